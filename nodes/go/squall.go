@@ -12,8 +12,9 @@
 // What this does not do: disks, bounds on what a harness may send. Time is the machine's, unless
 // the harness has a service for it and says so by SQUALL_TIMER=1. If it also says SQUALL_TURNS=1, the
 // node tells it when each turn is over, so that time can be virtual. Then math/rand depends on the
-// seed of the run and the id of the node only; math/rand/v2 and the order of maps stay random, and
-// time.Now tells the time of the machine: use Now.
+// seed of the run and the id of the node only; math/rand/v2 and the order of maps stay random. A
+// program whose source reads the clock or has timers of package time runs in real time: use Now,
+// After and Every.
 package squall
 
 import (
@@ -21,6 +22,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"go/scanner"
+	"go/token"
 	"hash/fnv"
 	"math"
 	"math/rand"
@@ -131,7 +134,8 @@ type Node struct {
 	wakeAt     float64    // the service will say something by then,
 	wakeID     int64      // in answer to this request
 	saysTurns  bool
-	readCount  int64 // lines
+	readCount  int64  // lines
+	ownClock   string // where the program uses the machine's clock, if it does
 }
 
 // New makes a node.
@@ -237,6 +241,9 @@ func (n *Node) Fresh() int64 {
 func (n *Node) Run() {
 	lines := make(chan []byte)
 	go read(lines)
+	if _, file, _, ok := runtime.Caller(1); ok && n.saysTurns {
+		n.ownClock = findClock(filepath.Dir(file))
+	}
 	for {
 		var due <-chan time.Time
 		if seconds, ok := n.fireDueTimers(); ok {
@@ -263,6 +270,9 @@ func (n *Node) Run() {
 // endTurn lets time pass, where it is virtual: whatever else keeps time has to be known.
 func (n *Node) endTurn() {
 	body := Body{"type": "turn", "read": n.readCount}
+	if n.ownClock != "" {
+		body["own"] = n.ownClock
+	}
 	// This one, and the one that reads.
 	const known = 2
 	for tries := 0; runtime.NumGoroutine() > known; tries++ {
@@ -273,6 +283,43 @@ func (n *Node) endTurn() {
 		time.Sleep(time.Millisecond) // most are over soon
 	}
 	n.post("timer", body, "", nil)
+}
+
+// machineClock has the functions of package time that virtual time would cheat.
+var machineClock = map[string]bool{
+	"Now": true, "Since": true, "Until": true, "After": true, "AfterFunc": true,
+	"Tick": true, "NewTimer": true, "NewTicker": true,
+}
+
+// findClock names the first use of the machine's clock in the sources of a folder. Go can neither
+// replace that clock nor tell who reads it, so the sources are the only evidence.
+func findClock(folder string) string {
+	paths, _ := filepath.Glob(filepath.Join(folder, "*.go"))
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		if err != nil || strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file := token.NewFileSet().AddFile(path, -1, len(source))
+		var tokens scanner.Scanner
+		tokens.Init(file, source, nil, 0)
+		var before [2]string
+		for {
+			at, kind, text := tokens.Scan()
+			if kind == token.EOF {
+				break
+			}
+			if before == [2]string{"time", "."} && machineClock[text] {
+				name, line := filepath.Base(path), file.Line(at)
+				return fmt.Sprintf("it calls time.%s (%s, line %d)", text, name, line)
+			}
+			if kind != token.IDENT {
+				text = kind.String()
+			}
+			before = [2]string{before[1], text}
+		}
+	}
+	return ""
 }
 
 // In the order of a message's life.

@@ -72,6 +72,10 @@ const OWN: &[(&str, &str)] = &[
         "import os\nnode._has_service = node._says_turns = False\n",
         "time is real: node.py does not use a library of squall's that knows virtual",
     ),
+    (
+        "import subprocess\nchild = subprocess.Popen([\"cat\"], stdin=subprocess.PIPE)\n",
+        "time is real: n0 keeps time by itself: it has a child process",
+    ),
     // Other libraries put blanks into their JSON.
     (
         "import json\nold = json.dumps\n\
@@ -95,6 +99,94 @@ fn who_keeps_time_by_itself_has_real_time_and_the_same_verdict() {
         let ended = run(&shell, &format!("test -w echo --bin ./node.py {load} --seed 1"));
         ended.assert_code(0).assert_closing(HELD).assert_says(says);
         assert_eq!(results(&shell)["findings"], json!([]), "{ended:#?}");
+    });
+}
+
+/// Ids from the clock, read once when the program begins, and a counter. They are unique only if
+/// each life begins at another time. Each is a language, a file, and the program.
+const IDS_BY_THE_CLOCK: &[(&str, &str, &str)] = &[
+    (
+        "python",
+        "node.py",
+        r#"#!/usr/bin/env python3
+from datetime import datetime
+from itertools import count
+from time import monotonic
+from squall import Node
+node, born, since, counter = Node(), datetime.now(), monotonic(), count()
+
+@node.on("generate")
+def generate(msg):
+    age = (datetime.now() - born).total_seconds()
+    assert 0 <= age < 60 and abs(age - (monotonic() - since)) < 0.002
+    node.reply(msg, {"type": "generate_ok", "id": f"{node.id} {born} {next(counter)}"})
+
+node.run()
+"#,
+    ),
+    (
+        "javascript",
+        "node.js",
+        r#"#!/usr/bin/env node
+const { Node } = require("./squall");
+const [node, born, since] = [new Node(), Date.now(), process.hrtime()];
+let count = 0;
+node.on("generate", (msg) => {
+  const [seconds, nanoseconds] = process.hrtime(since);
+  require("assert").equal(Date.now() - born, seconds * 1000 + nanoseconds / 1e6);
+  node.reply(msg, { type: "generate_ok", id: `${node.id} ${born} ${count++}` });
+});
+node.run();
+"#,
+    ),
+];
+
+#[test]
+fn a_program_reads_the_time_of_the_run_from_its_first_line_on() {
+    let languages = installed();
+    each(IDS_BY_THE_CLOCK, |(name, file, program)| {
+        let Some(language) = languages.iter().find(|it| it.name == *name) else { return };
+        let shell = started(language, "unique-ids");
+        fs::write(shell.path(&format!("mine/{file}")), program).unwrap();
+        let flags = "--node-count 2 --rate 20 --time-limit 10 --nemesis kill --seed 1";
+        let ended = run(&shell, &format!("test -w unique-ids --bin mine/{file} {flags}"));
+        ended.assert_code(0).assert_closing(HELD).assert_says("virtual time");
+        run(&shell, "replay latest").assert_code(0).assert_says("✓ the same run: hash ");
+    });
+}
+
+/// Timers that a library cannot feel: language, file, a line of the echo, what is put before it,
+/// and what is said.
+const HIDDEN: &[[&str; 5]] = &[
+    [
+        "javascript",
+        "node.js",
+        "node.run();",
+        "setInterval(() => {}, 1000).unref();\n",
+        "it has a timer of its own",
+    ],
+    [
+        "go",
+        "main.go",
+        "func main() {",
+        "import \"time\"\n// Not time.Now.\nvar _ = time.AfterFunc(time.Hour, func() {})\n",
+        "it calls time.AfterFunc (main.go, line ",
+    ],
+];
+
+#[test]
+fn a_timer_that_keeps_no_program_alive_is_found() {
+    let languages = installed();
+    each(HIDDEN, |[name, file, line, change, says]| {
+        let Some(language) = languages.iter().find(|it| it.name == *name) else { return };
+        let shell = Shell::new();
+        shell.run(&format!("new {name} echo --dir .")).assert_code(0);
+        let node = shell.read(file).replace(line, &format!("{change}{line}"));
+        fs::write(shell.path(file), node).unwrap();
+        assert!(language.build.is_empty() || succeeds(language.build, &shell.path(".")));
+        let load = "--node-count 1 --rate 10 --time-limit 1 --recovery 0";
+        let ended = run(&shell, &format!("test -w echo --bin ./{} {load}", language.program));
+        ended.assert_code(0).assert_closing(HELD).assert_says(says);
     });
 }
 

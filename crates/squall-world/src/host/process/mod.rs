@@ -242,7 +242,7 @@ impl ProcessHost {
         self
     }
 
-    fn start(&mut self, incarnation: u32, out: &mut Vec<Output>) {
+    fn start(&mut self, at: Moment, incarnation: u32, out: &mut Vec<Output>) {
         self.finish(DEATH, out);
         self.watch.begin();
         if incarnation == 0
@@ -254,7 +254,7 @@ impl ProcessHost {
             return;
         }
         let further = if self.turns.is_some() {
-            self.spec.variables_of_turns(incarnation)
+            self.spec.variables_of_turns(incarnation, self.watch.now_ms(at))
         } else {
             Vec::new()
         };
@@ -419,9 +419,9 @@ impl Host for ProcessHost {
         self.watch.skew(now, skew);
     }
 
-    fn life(&mut self, _at: Moment, _: ActorId, change: Life, out: &mut Outputs) -> Progress {
+    fn life(&mut self, at: Moment, _: ActorId, change: Life, out: &mut Outputs) -> Progress {
         match (change, &self.life) {
-            (Life::Start { incarnation, key: _ }, _) => self.start(incarnation, &mut out.list),
+            (Life::Start { incarnation, key: _ }, _) => self.start(at, incarnation, &mut out.list),
             (Life::Kill { power: _ }, _) => {
                 self.finish(FAULT, &mut out.list);
                 // Whoever is killed does not end by itself, even if it was about to.

@@ -27,7 +27,7 @@ impl ProcessSpec {
     /// time: then that is the first thing that it says. Starts it, and ends it again.
     #[must_use]
     pub fn speaks_in_turns(&self) -> bool {
-        let further = self.variables_of_turns(0);
+        let further = self.variables_of_turns(0, 0);
         let is_ready = self.empty_data().is_ok();
         let child = is_ready.then(|| self.spawn(("", Births::AmongOthers), &further));
         let Some(Ok(mut child)) = child else { return false };

@@ -101,14 +101,19 @@ impl ProcessSpec {
     }
 
     /// What a process in turns is told beside the rest: that it has to say when a turn is over, and
-    /// what chance has to begin with in this life, so that two runs are the same.
-    pub(super) fn variables_of_turns(&self, incarnation: u32) -> Vec<(&'static str, String)> {
+    /// what time and chance begin with in this life, so that two runs are the same.
+    pub(super) fn variables_of_turns(
+        &self,
+        incarnation: u32,
+        now_ms: u64,
+    ) -> Vec<(&'static str, String)> {
         let hash_seed = self.seed & u64::from(u32::MAX);
         let name = self.data.file_name().unwrap_or_default().to_string_lossy().into_owned();
         vec![
             (TURNS_VARIABLE, "1".to_owned()),
             ("SQUALL_LIFE", incarnation.to_string()),
             ("SQUALL_NODE", name),
+            ("SQUALL_NOW", now_ms.to_string()),
             ("PYTHONHASHSEED", hash_seed.to_string()),
             // Lets a program in Go choose the seed of its usual source of chance.
             ("GODEBUG", "randseednop=0".to_owned()),
