@@ -16,6 +16,9 @@ use crate::state::{Source, State};
 
 /// So much time is left to other work between two pieces of a state that is read.
 const BETWEEN_PIECES: Duration = Duration::from_micros(100);
+/// For each so many bytes of the last snapshot, the next one waits for `snapshot_entries` more. So
+/// the share of snapshots in the cost of a write does not grow with the state.
+const BYTES_PER_INTERVAL: u64 = 8 << 20;
 
 /// What a member knows of its snapshots. A piece has about as many bytes as a message with entries.
 pub(super) struct Keeping<S: Service> {
@@ -84,7 +87,8 @@ impl<S: Service> Group<S> {
             let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
             let later = |most: u64| most + most / 2 * place / members.len().max(1) as u64;
             let most_bytes = options.snapshot_bytes.max(self.keeping.kept_bytes);
-            since >= later(options.snapshot_entries)
+            let intervals = 1 + self.keeping.kept_bytes / BYTES_PER_INTERVAL;
+            since / intervals >= later(options.snapshot_entries)
                 || self.keeping.fresh_bytes >= later(most_bytes)
         };
         if !is_due {
@@ -173,6 +177,7 @@ impl<S: Service> Group<S> {
             match parts.read(&self.raft, ctx, read) {
                 Ok(Some(next)) => *cursor = next,
                 Ok(None) => {
+                    self.keeping.kept_bytes = reading.parts.bytes;
                     (self.state, self.applied) = (reading.sessions, reading.last);
                     self.waits.wake_all();
                     return self.set_clock(ctx.now());

@@ -46,7 +46,8 @@ pub const SHUFFLES: u64 = 10;
 pub struct Options {
     /// Times and sizes of the group.
     pub raft: Config,
-    /// After so many entries the state is kept, and the entries may go. Usual: 100,000.
+    /// After so many entries the state is kept, and the entries may go. A large state waits for as
+    /// many again for each 8 MiB that it has. Usual: 100,000.
     pub snapshot_entries: u64,
     /// Or after entries of so many bytes, or as many as the state had the last time, whichever is
     /// more. Usual: 64 MiB.
