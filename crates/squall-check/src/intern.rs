@@ -140,6 +140,10 @@ impl<'v> Interner<'v> {
     /// As [`Interner::id`], for a value that is likely to be the one with this number: lists of
     /// reads come in the order of the adds more often than not, and then no table is asked.
     pub(crate) fn id_guessed(&mut self, guess: u32, value: &'v Value) -> u32 {
+        // The guessed value lies somewhere in the history, and costs a cache miss.
+        if let Some(id) = self.small.get(value) {
+            return id;
+        }
         match self.values.get(guess as usize) {
             Some(&known) if known == value => guess,
             _ => self.id(value),

@@ -1,6 +1,8 @@
 //! From operations to dense ids: the elements in order of their adds, and the reads as lists of
 //! ids.
 
+use std::ops::Range;
+
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use super::Options;
@@ -37,7 +39,7 @@ pub(super) struct Read<'h> {
     /// these are the elements below it, and the only ones the read says anything about.
     pub watermark: usize,
     /// Ids of the elements it contains, below the watermark, in `Elements::contents`.
-    contents: std::ops::Range<usize>,
+    contents: Range<usize>,
 }
 
 /// Something that a read should not contain.
@@ -77,7 +79,8 @@ pub(super) struct Elements<'h> {
     pub final_start: usize,
     /// Reads whose result is no list.
     pub problems: Vec<Problem>,
-    contents: Vec<u32>,
+    /// Runs of consecutive ids: most reads are a few of them.
+    contents: Vec<Range<u32>>,
 }
 
 impl<'h> Elements<'h> {
@@ -110,8 +113,8 @@ impl<'h> Elements<'h> {
     }
 
     /// The ids that a read contains.
-    pub(super) fn contents(&self, read: &Read<'h>) -> &[u32] {
-        &self.contents[read.contents.clone()]
+    pub(super) fn contents(&self, read: &Read<'h>) -> impl Iterator<Item = usize> {
+        self.contents[read.contents.clone()].iter().cloned().flatten().map(|id| id as usize)
     }
 
     /// Elements that somebody tried to add.
@@ -173,7 +176,10 @@ impl<'h> Elements<'h> {
                 continue;
             }
             if id < watermark {
-                self.contents.push(u32::try_from(id).expect("interned ids are u32"));
+                match self.contents[start..].last_mut() {
+                    Some(run) if run.end as usize == id => run.end = guess,
+                    _ => self.contents.push(guess - 1..guess),
+                }
                 self.prove(id, operation);
             } else if values.is_new_intruder(id) {
                 let failed = id.checked_sub(self.list.len()).and_then(|i| self.only_failed.get(i));
@@ -202,9 +208,9 @@ impl<'h> Elements<'h> {
 /// Every value met so far, with its multiplicity in the current read.
 struct Values<'h> {
     ids: Interner<'h>,
-    read: u64,
+    read: u32,
     /// By id: the last read that contains it, and how often.
-    stamps: Vec<(u64, u64)>,
+    stamps: Vec<(u32, u32)>,
     is_intruder: Vec<bool>,
     duplicated: Vec<Option<(&'h Value, u64, &'h Operation<'h>)>>,
 }
@@ -232,7 +238,7 @@ impl<'h> Values<'h> {
         let (read, count) = &mut self.stamps[id];
         *count = if *read == self.read { *count + 1 } else { 1 };
         *read = self.read;
-        let count = *count;
+        let count = u64::from(*count);
         if count > 1 {
             if id >= self.duplicated.len() {
                 self.duplicated.resize(id + 1, None);

@@ -1,5 +1,7 @@
 //! The two passes over the reads, and the comparison of the final ones.
 
+use std::collections::BTreeMap;
+
 use squall_history::{Operation, Value};
 
 use super::Options;
@@ -15,9 +17,9 @@ pub(super) struct Passes<'h> {
     /// The last invoked read that lacks it.
     pub last_absent: Vec<Option<&'h Operation<'h>>>,
     /// Final reads that lack an element although it was known before them.
-    pub missing: Vec<Vec<&'h Operation<'h>>>,
+    pub missing: BTreeMap<usize, Vec<&'h Operation<'h>>>,
     /// Final reads that lack an element which other final reads contain.
-    pub differing: Vec<Vec<&'h Operation<'h>>>,
+    pub differing: BTreeMap<usize, Vec<&'h Operation<'h>>>,
 }
 
 impl<'h> Passes<'h> {
@@ -26,8 +28,8 @@ impl<'h> Passes<'h> {
         let mut passes = Self {
             last_present: vec![None; count],
             last_absent: vec![None; count],
-            missing: vec![Vec::new(); count],
-            differing: vec![Vec::new(); count],
+            missing: BTreeMap::new(),
+            differing: BTreeMap::new(),
         };
         passes.ascend(elements);
         passes.descend(elements);
@@ -37,8 +39,8 @@ impl<'h> Passes<'h> {
 
     fn ascend(&mut self, elements: &Elements<'h>) {
         for read in &elements.reads {
-            for &id in elements.contents(read) {
-                self.last_present[id as usize] = Some(read.operation);
+            for id in elements.contents(read) {
+                self.last_present[id] = Some(read.operation);
             }
         }
     }
@@ -53,8 +55,8 @@ impl<'h> Passes<'h> {
             (1..=count).map(|id| if id == count { NONE } else { id }).collect();
         let mut head = if count == 0 { NONE } else { 0 };
         for (number, read) in elements.reads.iter().enumerate().rev() {
-            for &id in elements.contents(read) {
-                stamps[id as usize] = number;
+            for id in elements.contents(read) {
+                stamps[id] = number;
             }
             let mut before = NONE;
             let mut id = head;
@@ -80,8 +82,8 @@ impl<'h> Passes<'h> {
         let finals: Vec<&Read<'h>> = elements.reads.iter().filter(is_final).collect();
         let mut present = vec![0_usize; elements.list.len()];
         for read in &finals {
-            for &id in elements.contents(read) {
-                present[id as usize] += 1;
+            for id in elements.contents(read) {
+                present[id] += 1;
             }
         }
         let mut known = Vec::new();
@@ -102,12 +104,12 @@ impl<'h> Passes<'h> {
         }
         let mut stamps = vec![usize::MAX; elements.list.len()];
         for (number, read) in finals.iter().enumerate() {
-            for &id in elements.contents(read) {
-                stamps[id as usize] = number;
+            for id in elements.contents(read) {
+                stamps[id] = number;
             }
             for (ids, lists) in [(&known, &mut self.missing), (&others, &mut self.differing)] {
                 for &id in ids.iter().filter(|&&id| stamps[id] != number) {
-                    lists[id].push(read.operation);
+                    lists.entry(id).or_default().push(read.operation);
                 }
             }
         }

@@ -66,7 +66,7 @@ impl<'a, 'h> Report<'a, 'h> {
 
     fn not_converged(&self) -> impl Iterator<Item = usize> + '_ {
         let is_missing = |id: &usize| {
-            !self.passes.missing[*id].is_empty() || !self.passes.differing[*id].is_empty()
+            self.passes.missing.contains_key(id) || self.passes.differing.contains_key(id)
         };
         (0..self.fates.len()).filter(is_missing)
     }
@@ -77,7 +77,8 @@ impl<'a, 'h> Report<'a, 'h> {
 
     /// The final reads that lack an element, as the nodes they asked.
     fn lacking(&self, id: usize) -> impl Iterator<Item = &'h Operation<'h>> + '_ {
-        self.passes.missing[id].iter().chain(&self.passes.differing[id]).copied()
+        let lists = self.passes.missing.get(&id).into_iter().chain(self.passes.differing.get(&id));
+        lists.flatten().copied()
     }
 
     /// Milliseconds from the moment an element was known until just after `last`, a read that shows
@@ -315,10 +316,10 @@ fn asked(read: &Operation<'_>) -> String {
 /// What became of an element: by its last reads, and lost as well if a final read lacks it against
 /// the rules.
 fn fate(id: usize, elements: &Elements<'_>, passes: &Passes<'_>) -> Fate {
-    if passes.missing[id].is_empty() {
-        fate_by_reads(&elements.list[id], id, passes)
-    } else {
+    if passes.missing.contains_key(&id) {
         Fate::Lost
+    } else {
+        fate_by_reads(&elements.list[id], id, passes)
     }
 }
 
