@@ -11,6 +11,7 @@ mod chat;
 mod checkers;
 mod engine;
 mod first;
+mod languages;
 mod logs;
 mod machine;
 mod members;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::{
-    Effort, Error, Figure, Row, Target, broadcast, build, chat, checkers, engine, first, logs,
-    members, peers, processes, queue, release, seeds, simulators, transactions, turns, workbench,
+    Effort, Error, Figure, Row, Target, broadcast, build, chat, checkers, engine, first, languages,
+    logs, members, peers, processes, queue, release, seeds, simulators, transactions, turns,
+    workbench,
 };
 
 /// All rows, by topic.
@@ -332,6 +333,18 @@ pub const ROWS: &[Row] = &[
     row("turns", "echo in JavaScript", Target::shown("/s"), turns::echo_javascript),
     row("turns", "echo in Go", Target::shown("/s"), turns::echo_go),
     row("turns", "echo in Rust", Target::shown("/s"), turns::echo_rust),
+    row(
+        "languages",
+        "runs that differ in two OS processes, of 1,000 in five languages",
+        Target::exactly(0.0, ""),
+        languages::differing,
+    ),
+    row(
+        "languages",
+        "50 seeds find a broadcast without retries, and replay repeats it: slowest language",
+        Target::less(30.0, "s"),
+        languages::finds_lost_values,
+    ),
     row(
         "workbench",
         "1,000 processes: memory of squall",

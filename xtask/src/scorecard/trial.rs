@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -58,7 +59,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     }
     let verdict: Value = serde_json::from_str(last).unwrap_or_default();
     let seeds = match verdict.pointer("/paths/sweep").and_then(Value::as_str) {
-        Some(path) => lines_of(path)?,
+        Some(path) => lines_of(&root().join(path))?,
         None => Vec::new(),
     };
     let (wall, resident_bytes_max, threads_max) =
@@ -66,9 +67,9 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     Ok(Trial { command, wall, resident_bytes_max, threads_max, verdict, seeds })
 }
 
-fn lines_of(path: &str) -> Result<Vec<Value>, Error> {
-    let path = root().join(path);
-    let text = fs::read_to_string(&path);
+/// The lines of a file of JSON lines.
+pub(super) fn lines_of(path: &Path) -> Result<Vec<Value>, Error> {
+    let text = fs::read_to_string(path);
     let text = text.map_err(|error| Error::Io(path.display().to_string(), error))?;
     let parsed = text.lines().map(|line| {
         serde_json::from_str(line)

@@ -1,0 +1,194 @@
+//! One seed, one run, in every language: the starter of `broadcast`, changed so that it tells each
+//! value to the other nodes once, after a random delay. It has no retries.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Mutex;
+
+use serde_json::Value;
+
+use super::trial::number;
+use super::{Effort, Figure};
+use crate::Error;
+use crate::measure::{Program, Ran, Scratch, load, squall};
+
+/// A starter, and what makes it tell the others.
+struct Language {
+    name: &'static str,
+    source: &'static str,
+    /// Pairs of a text of the starter and its replacement.
+    changes: &'static [[&'static str; 2]],
+    build: &'static str,
+    program: &'static str,
+}
+
+const SCRIPT: &[[&str; 2]] = &[[
+    "  node.reply(msg, { type: \"broadcast_ok\" });",
+    "  if (node.peers.includes(msg.src)) return;
+  node.after(Math.random() / 10, () => node.peers.forEach((peer) => node.send(peer, msg.body)));
+  node.reply(msg, { type: \"broadcast_ok\" });",
+]];
+
+const LANGUAGES: &[Language] = &[
+    Language {
+        name: "python",
+        source: "node.py",
+        changes: &[[
+            "    node.reply(msg, {\"type\": \"broadcast_ok\"})",
+            "    if msg.src in node.peers:
+        return
+    node.after(node.random.random() / 10, lambda: [node.send(p, msg.body) for p in node.peers])
+    node.reply(msg, {\"type\": \"broadcast_ok\"})",
+        ]],
+        build: "true",
+        program: "./node.py",
+    },
+    Language {
+        name: "javascript",
+        source: "node.js",
+        changes: SCRIPT,
+        build: "true",
+        program: "./node.js",
+    },
+    Language {
+        name: "typescript",
+        source: "node.ts",
+        changes: SCRIPT,
+        build: "npm install && npm run build",
+        program: "./node.js",
+    },
+    Language {
+        name: "go",
+        source: "main.go",
+        changes: &[
+            ["import \"node/squall\"", "import (\n\"math/rand\"\n\"node/squall\"\n)"],
+            [
+                "node.Reply(msg, squall.Body{\"type\": \"broadcast_ok\"})",
+                "if msg.Src[0] == 'n' { return }
+                node.After(rand.Float64()/10, func() {
+                    for _, peer := range node.Peers { node.Send(peer, msg.Body) }
+                })
+                node.Reply(msg, squall.Body{\"type\": \"broadcast_ok\"})",
+            ],
+        ],
+        build: "go build -o node .",
+        program: "./node",
+    },
+    Language {
+        name: "rust",
+        source: "src/main.rs",
+        changes: &[
+            ["type Timer = Never;", "type Timer = i64;"],
+            [
+                "let Input::Message {",
+                "if let Input::Timer(value) = input {
+                    let tell = Json(json!({ \"type\": \"broadcast\", \"message\": value }));
+                    return ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &tell));
+                }
+                let Input::Message {",
+            ],
+            [
+                "ctx.reply(from, &Json(json!({ \"type\": \"broadcast_ok\" })));",
+                "if ctx.members().contains(&from.actor) { return; }
+                let delay = squall_node::Duration::from_millis(ctx.random().below(100));
+                ctx.arm(delay, body[\"message\"].as_i64().unwrap_or(0));
+                ctx.reply(from, &Json(json!({ \"type\": \"broadcast_ok\" })));",
+            ],
+        ],
+        build: "cargo build --release",
+        program: "target/release/node",
+    },
+];
+
+const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-limit 5 --recovery 2";
+/// Seeds of each language that run twice: a thousand in all.
+const DOUBLED: usize = 200;
+
+/// What one language has shown.
+#[derive(Clone, Copy)]
+struct Shown {
+    name: &'static str,
+    /// Seeds whose hash was another one in the second process.
+    differing: usize,
+    /// Seconds of a sweep of 50 seeds, and how many of these were broken.
+    sweep_seconds: f64,
+    broken: usize,
+    /// Whether `replay` of the kept run had the same hash.
+    is_repeated: bool,
+}
+
+static SHOWN: Mutex<Vec<Shown>> = Mutex::new(Vec::new());
+
+/// Runs whose hashes differ between two processes.
+pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
+    let all = shown()?;
+    let each = listed(&all, |it| format!("{} of {DOUBLED}", it.differing));
+    let note = format!("`squall {LOAD} --nemesis partition,kill --seeds 0..{DOUBLED}`: {each}");
+    Ok(Figure { value: number(all.iter().map(|it| it.differing).sum()), note })
+}
+
+/// Seconds of the slowest language for 50 seeds; infinite if one of them shows no broken run again.
+pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
+    let all = shown()?;
+    let seconds = |it: &Shown| if it.is_repeated { it.sweep_seconds } else { f64::INFINITY };
+    let each = listed(&all, |it| format!("{} broken in {:.1} s", it.broken, it.sweep_seconds));
+    let note = format!("`squall {LOAD} --nemesis partition --seeds 0..50`: {each}; {}", load());
+    Ok(Figure { value: all.iter().map(seconds).fold(0.0, f64::max), note })
+}
+
+fn listed(all: &[Shown], text: impl Fn(&Shown) -> String) -> String {
+    all.iter().map(|it| format!("{} {}", it.name, text(it))).collect::<Vec<_>>().join(", ")
+}
+
+fn shown() -> Result<Vec<Shown>, Error> {
+    let mut shown = SHOWN.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
+    if shown.is_empty() {
+        *shown = LANGUAGES.iter().map(measure).collect::<Result<_, _>>()?;
+    }
+    Ok(shown.clone())
+}
+
+fn measure(language: &Language) -> Result<Shown, Error> {
+    let (squall, scratch) = (squall()?, Scratch::new("languages")?);
+    let folder = scratch.path().join("node");
+    write(language, &squall, &folder)?;
+    let sweep = |flags: &str| {
+        let line = format!("{LOAD} --clock virtual --bin {} {flags}", language.program);
+        let ran = Program::new(&squall).args(line.split(' ')).in_folder(&folder).run()?;
+        Ok::<_, Error>((ran.wall.as_secs_f64(), seeds_of(&ran, &folder)?))
+    };
+    let (sweep_seconds, seeds) = sweep("--nemesis partition --seeds 0..50")?;
+    let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
+    let again = Program::new(&squall).args(["replay", "latest"]).in_folder(&folder).run()?;
+    let is_repeated = again.code == Some(1) && again.stdout.contains("the same run");
+    let doubled = format!("--nemesis partition,kill --seeds 0..{DOUBLED}");
+    let [(_, first), (_, second)] = [sweep(&doubled)?, sweep(&doubled)?];
+    let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
+    let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
+    Ok(Shown { name: language.name, differing, sweep_seconds, broken, is_repeated })
+}
+
+/// Writes the program, and builds it.
+fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error> {
+    let new = Program::new(squall).args(["new", language.name, "broadcast", "--dir"]);
+    new.args([folder]).run_well()?;
+    let path = folder.join(language.source);
+    let failed = |error| Error::Io(path.display().to_string(), error);
+    let mut source = fs::read_to_string(&path).map_err(failed)?;
+    for [old, new] in language.changes {
+        if !source.contains(old) {
+            return Err(Error::Answer(format!("{} lacks {old:?}", language.source)));
+        }
+        source = source.replace(old, new);
+    }
+    fs::write(&path, source).map_err(failed)?;
+    Program::new("sh").args(["-c", language.build]).in_folder(folder).run_well().map(drop)
+}
+
+/// The lines of the `sweep.jsonl` that a sweep in this folder has written.
+fn seeds_of(ran: &Ran, folder: &Path) -> Result<Vec<Value>, Error> {
+    let verdict = ran.json_lines()?.pop().unwrap_or_default();
+    let path = verdict.pointer("/paths/sweep").and_then(Value::as_str);
+    let path = path.ok_or_else(|| Error::Answer(format!("no sweep: {}", ran.stderr)))?;
+    super::trial::lines_of(&folder.join(path))
+}
