@@ -8,9 +8,10 @@ use std::sync::Arc;
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SyncMark};
+use crate::journal::{self, Journal};
 use crate::log::Log;
 use crate::removed::Removals;
-use crate::sync::{Piece, SyncJob, write_whole};
+use crate::sync::{Piece, SyncJob, Written, write_whole};
 
 /// Space is reserved in steps of this, so that a full disk is noticed before anything is promised.
 const RESERVE_BYTES: u64 = 2 << 20;
@@ -28,13 +29,15 @@ const REMARK: &str = "DURABLE";
 const RENEWED: &str = ".renewed";
 /// No longer write gets of that space.
 const SHORT_BYTES: usize = 512 << 10;
+/// A life gets a journal when one sync covers so many logs. One Raft group has fewer.
+const JOURNALED_LOGS_MIN: usize = 3;
 
 /// A directory of real files.
 ///
 /// What is written stays in memory until a sync. That writes it, each stretch in one piece, and
 /// then calls `fdatasync` for each file, and `fsync` for the directory if names have changed. So a
 /// process that is killed loses what a machine without power loses, and no more: nobody has been
-/// told of it.
+/// told of it. Where many logs are written at a time, one journal is synced in their place.
 ///
 /// A sync can run on another thread: [`FileDevice::job`] hands it out after
 /// [`Device::begin_sync`], and [`FileDevice::done`] takes back what became of it before
@@ -49,6 +52,9 @@ pub struct FileDevice {
     directory: PathBuf,
     files: Vec<Handle>,
     removals: Removals,
+    journal: Option<Journal>,
+    /// False once a journal was tried, or a sync has failed.
+    may_begin_journal: bool,
     names_changed: bool,
     /// What a former life left has not been synced yet.
     inherited: bool,
@@ -89,6 +95,8 @@ impl FileDevice {
             directory: directory.to_owned(),
             files: Vec::new(),
             removals: Removals::default(),
+            journal: None,
+            may_begin_journal: true,
             names_changed: false,
             inherited: false,
             remark: None,
@@ -99,6 +107,8 @@ impl FileDevice {
             fails_at: None,
         };
         device.restore_names()?;
+        journal::replay(directory)
+            .map_err(|error| failed(&directory.join(journal::NAME), &error))?;
         device.inherited = !device.names()?.is_empty();
         device.spare();
         Ok(device)
@@ -198,17 +208,54 @@ impl FileDevice {
                 return None;
             }
             handle.writing = Arc::new(std::mem::take(&mut handle.waiting));
-            Some((Arc::clone(file), Arc::clone(&handle.writing)))
+            Some((&*handle.name, (Arc::clone(file), Arc::clone(&handle.writing))))
         });
-        let files = files.collect();
-        let has_names = std::mem::take(&mut self.names_changed) || self.inherited;
+        let (logs, cells): (Vec<_>, Vec<_>) = files.partition(|(it, _)| it.ends_with(Log::SUFFIX));
+        let mut has_names = std::mem::take(&mut self.names_changed) || self.inherited;
+        // The journal can neither create a file nor remove one: new names need a checkpoint.
+        let journal = self.journal.as_mut().filter(|_| !has_names && !logs.is_empty());
+        let record = journal.and_then(|journal| journal.record(&logs));
+        let [mut logs, mut files]: [Vec<Written>; 2] =
+            [logs, cells].map(|named| named.into_iter().map(|(_, written)| written).collect());
+        let logs_count = logs.len();
+        if let Some(record) = record {
+            files.push(record);
+        } else if has_names || logs_count > 0 {
+            files.append(&mut logs);
+            self.journal.iter_mut().for_each(|journal| journal.checkpoint(&mut files));
+        }
+        if logs_count >= JOURNALED_LOGS_MIN
+            && !inherited
+            && std::mem::take(&mut self.may_begin_journal)
+            && let Some(zeros) = self.begin_journal()
+        {
+            files.push(zeros);
+            has_names = true;
+        }
         SyncJob {
             files,
+            journaled: logs,
             directory: has_names.then(|| self.directory.clone()),
             path: self.directory.clone(),
             must_fail,
             removed: self.removals.next(),
         }
+    }
+
+    /// Creates the journal, if there is space, and says what is to be written into it.
+    fn begin_journal(&mut self) -> Option<Written> {
+        let path = self.directory.join(journal::NAME);
+        let file = File::create(&path).and_then(|file| {
+            reserve(&file, 0, journal::BYTES as u64, true)?;
+            Ok(file)
+        });
+        let Ok(file) = file else {
+            fs::remove_file(&path).ok();
+            return None;
+        };
+        let (journal, zeros) = Journal::new(file);
+        self.journal = Some(journal);
+        Some(zeros)
     }
 }
 
@@ -236,7 +283,7 @@ impl Device for FileDevice {
                 let entry = entry?;
                 if let (true, Ok(name)) =
                     (entry.file_type()?.is_file(), entry.file_name().into_string())
-                    && ![crate::lock::NAME, SPARE, REMARK].contains(&&*name)
+                    && ![crate::lock::NAME, SPARE, REMARK, journal::NAME].contains(&&*name)
                     && !removed.contains(&name)
                 {
                     names.push(name);
@@ -347,7 +394,11 @@ impl Device for FileDevice {
         };
         if outcome.is_ok() {
             self.inherited = false;
-            self.files.iter_mut().for_each(|handle| handle.writing = Arc::default());
+            let written = self.files.iter_mut().filter(|handle| !handle.writing.is_empty());
+            written.for_each(|handle| handle.writing = Arc::default());
+        } else {
+            // After a checkpoint that has failed, the next life needs the journal as it is.
+            (self.journal, self.may_begin_journal) = (None, false);
         }
         outcome
     }

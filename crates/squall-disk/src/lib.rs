@@ -33,6 +33,7 @@ mod log;
 
 mod device;
 mod file;
+mod journal;
 mod lock;
 mod memory;
 mod removed;

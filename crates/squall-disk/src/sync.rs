@@ -24,6 +24,8 @@ pub(crate) type Written = (Arc<File>, Arc<Vec<Piece>>);
 #[derive(Debug)]
 pub struct SyncJob {
     pub(crate) files: Vec<Written>,
+    /// Logs that are only written: the journal among the `files` has the same pieces.
+    pub(crate) journaled: Vec<Written>,
     /// Its names have changed.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) path: PathBuf,
@@ -63,6 +65,7 @@ impl SyncJob {
             if self.must_fail {
                 return Err(io::Error::other("not all files can be synced"));
             }
+            self.journaled.iter().try_for_each(write_pieces)?;
             sync_files(&self.files)?;
             self.directory.as_deref().map_or(Ok(()), sync_directory)
         };
@@ -77,11 +80,9 @@ const SYNCED_TOGETHER: usize = 12;
 /// Writes and syncs each file. No order is promised between files.
 fn sync_files(files: &[Written]) -> io::Result<()> {
     let each = |files: &[Written]| -> io::Result<()> {
-        for (file, pieces) in files {
-            for piece in pieces.iter() {
-                write_whole(file, piece.offset, &piece.bytes)?;
-            }
-            file.sync_data()?;
+        for written in files {
+            write_pieces(written)?;
+            written.0.sync_data()?;
         }
         Ok(())
     };
@@ -102,6 +103,10 @@ fn sync_files(files: &[Written]) -> io::Result<()> {
         }
         outcome
     })
+}
+
+fn write_pieces((file, pieces): &Written) -> io::Result<()> {
+    pieces.iter().try_for_each(|piece| write_whole(file, piece.offset, &piece.bytes))
 }
 
 #[cfg(unix)]

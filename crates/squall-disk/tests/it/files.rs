@@ -6,10 +6,10 @@ use squall_disk::{Device, FileDevice, Store};
 use squall_node::{Bounds, Disk};
 
 /// An empty directory that goes when the test has ended.
-struct Directory(PathBuf);
+pub(crate) struct Directory(pub(crate) PathBuf);
 
 impl Directory {
-    fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         let path = std::env::temp_dir().join(format!("squall-disk-{name}-{}", std::process::id()));
         if path.exists() {
             std::fs::remove_dir_all(&path).unwrap();
@@ -17,7 +17,7 @@ impl Directory {
         Self(path)
     }
 
-    fn store(&self) -> Store<FileDevice> {
+    pub(crate) fn store(&self) -> Store<FileDevice> {
         Store::new(FileDevice::open(&self.0).unwrap())
     }
 }
@@ -28,7 +28,7 @@ impl Drop for Directory {
     }
 }
 
-fn sync(store: &mut Store<FileDevice>) {
+pub(crate) fn sync(store: &mut Store<FileDevice>) {
     let mark = store.begin_sync();
     store.end_sync(mark).unwrap();
 }

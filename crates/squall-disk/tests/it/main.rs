@@ -5,6 +5,7 @@
 mod damage;
 mod device;
 mod files;
+mod journal;
 mod matrix;
 mod model;
 mod page_cache;

@@ -1,0 +1,98 @@
+//! Many logs that are synced through one journal, and what a loss of power leaves of them.
+
+use std::fs;
+use std::path::PathBuf;
+
+use squall_disk::{FileDevice, Store};
+use squall_node::Disk;
+
+use crate::files::{Directory, sync};
+
+const LOGS: [&str; 4] = ["a", "b", "c", "d"];
+
+/// One more record of so many bytes in each log, and one sync.
+fn append(store: &mut Store<FileDevice>, mark: u8, bytes: usize) {
+    for log in LOGS {
+        store.append(log, 1, 0, &vec![mark; bytes]).unwrap();
+    }
+    sync(store);
+}
+
+/// The files of the logs, with what they have now.
+fn logs(directory: &Directory) -> Vec<(PathBuf, Vec<u8>)> {
+    let paths = fs::read_dir(&directory.0).unwrap().map(|entry| entry.unwrap().path());
+    let logs = paths.filter(|path| path.extension().is_some_and(|it| it == "log"));
+    logs.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+/// A loss of power: the logs are as they were when they were last synced themselves.
+fn put_back(logs: &[(PathBuf, Vec<u8>)]) {
+    assert_eq!(logs.len(), LOGS.len());
+    logs.iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
+}
+
+/// The marks that the next life finds, which must be the same in each log.
+fn marks(directory: &Directory) -> Vec<u8> {
+    let mut store = directory.store();
+    let found = LOGS.map(|log| {
+        let mut marks = Vec::new();
+        let (mut next, end) = (1, store.bounds(log).unwrap().next);
+        while next < end {
+            next = store.read(log, next, end, &mut |record| marks.push(record.payload[0])).unwrap();
+        }
+        marks
+    });
+    assert!(found.iter().all(|marks| *marks == found[0]), "{found:?}");
+    found[0].clone()
+}
+
+#[test]
+fn what_only_the_journal_has_comes_back_unless_its_record_is_torn() {
+    for is_torn in [false, true] {
+        let directory = Directory::new("journal");
+        let mut store = directory.store();
+        append(&mut store, 1, 100);
+        let synced = logs(&directory);
+        (2..=4).for_each(|mark| append(&mut store, mark, 100));
+        drop(store);
+        put_back(&synced);
+        let path = directory.0.join("JOURNAL");
+        if is_torn {
+            // Its sync has not ended, so nothing says that it was durable.
+            fs::remove_file(directory.0.join("DURABLE")).ok();
+            let mut journal = fs::read(&path).unwrap();
+            let last = journal.windows(50).rposition(|it| it == [4; 50]).unwrap();
+            journal[last] = 0;
+            fs::write(&path, journal).unwrap();
+        }
+        let whole: &[u8] = if is_torn { &[1, 2, 3] } else { &[1, 2, 3, 4] };
+        assert_eq!(marks(&directory), whole);
+        assert!(!path.exists());
+        assert_eq!(marks(&directory), whole, "the logs have it themselves now");
+    }
+}
+
+#[test]
+fn a_full_journal_begins_again_after_the_logs_are_synced() {
+    let directory = Directory::new("laps");
+    let mut store = directory.store();
+    // The first sync makes the journal. Ten records fill it, so the next sync is a checkpoint.
+    (1..=12).for_each(|mark| append(&mut store, mark, 100_000));
+    let synced = logs(&directory);
+    (13..=14).for_each(|mark| append(&mut store, mark, 100_000));
+    drop(store);
+    put_back(&synced);
+    assert_eq!(marks(&directory), (1..=14).collect::<Vec<u8>>());
+}
+
+#[test]
+fn one_log_needs_no_journal() {
+    let directory = Directory::new("no-journal");
+    let mut store = directory.store();
+    for _ in 0..3 {
+        store.append("log", 1, 0, b"entry").unwrap();
+        store.put("vote", b"n1").unwrap();
+        sync(&mut store);
+    }
+    assert!(!directory.0.join("JOURNAL").exists());
+}
