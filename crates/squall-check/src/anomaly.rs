@@ -302,6 +302,24 @@ classes! {
     GHOST: "ghost", 4,
         "Somebody who has been silent for long is still shown.",
         "look at whether news from another node count as new, and at who forgets";
+    STALE_READ: "stale-read", 4,
+        "A read returned a value that an acknowledged write had replaced before the read began.",
+        "look at which copies a read asks, and at which of them a write has reached";
+    FORGOTTEN_WRITE: "forgotten-write", 5,
+        "In the end a key has a value that an acknowledged write had replaced.",
+        "look at where a write is when it is acknowledged, and at what can overwrite it";
+    DIVERGED: "diverged", 4,
+        "In the end nodes return different values of a key.",
+        "look at how a copy learns of the writes and deletes that it has missed";
+    TWO_PLACES: "two-places", 5,
+        "A key was placed on two different servers, although the servers were the same.",
+        "look at whether the place depends on anything but the key and the servers";
+    TOO_MANY_MOVED: "too-many-moved", 4,
+        "Far more keys than necessary move when a server is added.",
+        "look at whether the place of a key depends on the number of servers";
+    UNBALANCED: "unbalanced", 3,
+        "A server has far more keys than its share.",
+        "look at how many points on the ring each server has";
 }
 
 /// Classes of which each anomaly stays one whatever else clients did: the answers that it names

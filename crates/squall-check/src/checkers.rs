@@ -20,11 +20,12 @@ pub use crate::others::{rename_functions, with_answers};
 pub use crate::sight::{Details, Sight};
 use crate::sight::{known_keys, looks_keyed};
 use crate::spellings::Answers;
+use crate::store::Promise;
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 use crate::{
     bank, chat, clocks, counter, echo, election, independent, isolation, kafka, lengths, linear,
-    lock, minimal, nil_reads, outcomes, parallel, presence, queue, refusals, set_full, spellings,
-    unique_ids,
+    lock, minimal, nil_reads, outcomes, parallel, placement, presence, queue, refusals, set_full,
+    spellings, store, unique_ids,
 };
 
 /// What the form of a history leaves open, or its owner knows better.
@@ -259,6 +260,7 @@ impl Checker {
         let answers = match self.name {
             "kafka" => return spellings::number_keys(history),
             "register" | "fifo" | "counter" | "g-counter" => Answers::Values,
+            _ if self.functions == KEYS => Answers::Values,
             "kv" | "kv-delete" => {
                 if spellings::names_no_key(history) {
                     spellings::give_one_key(history);
@@ -293,7 +295,8 @@ impl Checker {
 
     /// Whether its histories are of one thing, whatever their values look like.
     pub(crate) fn is_whole(&self) -> bool {
-        const WHOLE: [&str; 11] = [
+        const WHOLE: [&str; 12] = [
+            "placement",
             "etcd-kv",
             "kafka",
             "chat",
@@ -491,6 +494,26 @@ pub static CHECKERS: &[Checker] = &[
             let options = presence::Options { faults, ..presence::Options::default() };
             if reading.has_real_time { presence::check(history, &options) } else { not_timed() }
         },
+    },
+    Checker {
+        fits: |sight| {
+            sight.has_only(KEYS) && sight.has_one(&["delete"]) && sight.has_one(&["write"])
+        },
+        ..of_store(Promise::Linearizable, |it, how| keys(it, Promise::Linearizable, how))
+    },
+    of_store(Promise::Fresh, |history, reading| keys(history, Promise::Fresh, reading)),
+    of_store(Promise::Durable, |history, reading| keys(history, Promise::Durable, reading)),
+    of_store(Promise::Eventual, |history, reading| keys(history, Promise::Eventual, reading)),
+    Checker {
+        name: "placement",
+        promise: "each key has one place, servers get even shares, and few keys move to a new one",
+        calls: "place, with a key and servers -> the same, and the server that has it",
+        functions: &["place"],
+        has_models: false,
+        has_owners: false,
+        fits: |sight| sight.has_only(&["place"]),
+        traffic: placement::traffic,
+        check: |history, _| placement::check(history),
     },
     Checker {
         name: "queue",
@@ -744,6 +767,31 @@ pub static CHECKERS: &[Checker] = &[
         },
     },
 ];
+
+/// What the clients of a store do.
+const KEYS: &[&str] = &["read", "write", "delete"];
+
+/// The checker of a store. No history tells that less than linearizability was promised.
+const fn of_store(promise: Promise, check: fn(&History, &Reading) -> Outcome) -> Checker {
+    Checker {
+        name: promise.checker(),
+        promise: promise.text(),
+        calls: "read -> VALUE, write VALUE, delete; final reads have the field \"final\": true",
+        functions: KEYS,
+        has_models: false,
+        has_owners: false,
+        fits: |_| false,
+        traffic: ties::store,
+        check,
+    }
+}
+
+fn keys(history: &History, promise: Promise, reading: &Reading) -> Outcome {
+    if !reading.has_real_time {
+        return not_timed();
+    }
+    store::check(history, promise, &options(reading, reading.has_keys(history)))
+}
 
 /// What people in a chat do.
 const TALK: &[&str] = &["say", "history"];

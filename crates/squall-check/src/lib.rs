@@ -24,6 +24,8 @@
 //! | [`clocks`] | whatever led to an event has a smaller stamp |
 //! | [`election`] | a term has one leader at most |
 //! | [`presence`] | who is there is shown, and who has left is not |
+//! | [`store`] | keys are linearizable, fresh, durable, or equal in the end |
+//! | [`placement`] | each key has one place, shares are even, and few keys move |
 //! | [`statistics`] | counts, availability, exceptions |
 //!
 //! [`checkers`] has those by name that need nothing but a history; they find the smallest part of
@@ -110,6 +112,10 @@ pub mod clocks;
 pub mod election;
 
 pub mod presence;
+
+pub mod store;
+
+pub mod placement;
 
 pub mod chat;
 pub mod queue;

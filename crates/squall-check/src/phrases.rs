@@ -15,6 +15,7 @@ const SHOWN: &[(&str, &[&str])] = &[
     ("post", &["letter", "to"]),
     ("leader", &["leader", "term"]),
     ("alive", &["user"]),
+    ("place", &["key", "servers", "server"]),
 ];
 
 /// Letters of a phrase.

@@ -304,6 +304,22 @@ pub(crate) fn state(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     operations.iter().map(traffic).collect()
 }
 
+/// A read meets the writes of the value that it returns; a delete writes nil.
+pub(crate) fn store(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
+    let traffic = |operation: &Operation<'_>| {
+        let (key, written) = split(&operation.invocation.value, rules.is_keyed);
+        let mut traffic = Traffic { span: span(operation), key: key.clone(), ..Traffic::default() };
+        match (operation.f(), operation.outcome()) {
+            ("read", Kind::Ok) => traffic.meet(key, split(operation.value(), rules.is_keyed).1),
+            ("read", _) => {}
+            ("delete", _) => traffic.put(key, &Value::Nil),
+            _ => traffic.put(key, written),
+        }
+        traffic
+    };
+    operations.iter().map(traffic).collect()
+}
+
 /// Pieces of texts that are looked up to find the words in them; see [`texts`].
 const PIECES_MAX: usize = 1 << 24;
 

@@ -262,7 +262,8 @@ impl<'a> Scene<'a> {
         }
         match (anomaly.details.get("key"), event.value.as_pair()) {
             (Some(key), Some((of, value))) if !key.is_nil() && key == of => {
-                format!("{} {}", op.f, value.to_edn())
+                let is_bare = op.f == "delete" && value.is_nil();
+                if is_bare { op.f.clone() } else { format!("{} {}", op.f, value.to_edn()) }
             }
             _ => op.text.clone() + &committed(event, anomaly),
         }

@@ -60,6 +60,7 @@ mod people_answers;
 mod people_fields;
 
 mod chats;
+mod placements;
 mod presences;
 mod queues;
 
@@ -82,6 +83,7 @@ mod small;
 
 mod special;
 
+mod stores;
 mod strangers;
 
 mod told;

@@ -11,6 +11,7 @@ use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
 use squall_check::checkers::{self, CHECKERS, Reading};
 use squall_check::linear::NilRead;
+use squall_check::store::Promise;
 use squall_check::{Outcome, Verdict};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value, jsonl};
@@ -20,7 +21,7 @@ use crate::logs;
 use crate::sets;
 use crate::simulated::{self, Chance, Simulated};
 use crate::transactions;
-use crate::{chats, clocks, elections, presences, queues};
+use crate::{chats, clocks, elections, placements, presences, queues, stores};
 
 /// Histories of a family.
 const HISTORIES: u64 = 500;
@@ -177,6 +178,7 @@ pub(crate) fn families() -> Vec<Family> {
     [objects(), larger_objects(), transactions_and_logs(), nodes(), locks(), sums_and_sets()]
         .into_iter()
         .flatten()
+        .chain(keys())
         .collect()
 }
 
@@ -366,6 +368,26 @@ fn nodes() -> Vec<Family> {
             ..PLAIN
         },
     ]
+}
+
+/// What a store has, and where.
+fn keys() -> Vec<Family> {
+    let store = |promise: Promise| Family {
+        name: promise.checker(),
+        history: stores::any,
+        failed: Some(|fresh| ("write", pair(0, fresh))),
+        open: Some(("read", pair(0, Value::Nil))),
+        rename: Some(other),
+        ..PLAIN
+    };
+    let placement = Family {
+        name: "placement",
+        history: placements::any,
+        failed: Some(|fresh| ("place", Value::record([("key", fresh.into())]))),
+        rename: Some(other),
+        ..PLAIN
+    };
+    Promise::ALL.into_iter().map(store).chain([placement]).collect()
 }
 
 fn locks() -> Vec<Family> {

@@ -31,6 +31,7 @@ const FUNCTIONS: &[&str] = &[
     "leader",
     "alive",
     "online",
+    "place",
 ];
 
 #[test]
@@ -58,7 +59,8 @@ fn no_code_is_told_more_often_than_anybody_reads() {
     }
     silent.dedup();
     // To these, a value is a value.
-    assert_eq!(silent, ["set-full", "unique-ids", "echo"]);
+    let stores = ["store", "store-fresh", "store-durable", "store-eventual"];
+    assert_eq!(silent, [&stores[..], &["set-full", "unique-ids", "echo"]].concat());
 }
 
 /// Whoever hears that the budget is used up can do something about that.

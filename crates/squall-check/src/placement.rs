@@ -1,0 +1,141 @@
+//! Placement: which of some servers has a key.
+//!
+//! | operation | value | value of its `ok` |
+//! |---|---|---|
+//! | `place` | `key`, and `servers`: a list of names | the same, and `server`: one of them |
+//!
+//! | class | rule |
+//! |---|---|
+//! | `two-places` | the same key and servers give the same server, whoever is asked |
+//! | `too-many-moved` | if one server is added to N, at most 1.5 / N of the keys get another one |
+//! | `unbalanced` | no server has more than 1.5 times its share of the keys |
+//!
+//! The last two are about all keys there could be, and a history has a sample. So a limit counts as
+//! exceeded only by more than three standard deviations of any sample of that size: 1.5 √n keys.
+//! Result: `:moved-percent` and `:fullest-percent`, the greatest of each.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
+
+use crate::anomaly::{Anomalies, Anomaly, TOO_MANY_MOVED, TWO_PLACES, UNBALANCED};
+use crate::clocks::name;
+use crate::minimal::ties::{Rules, Traffic};
+use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+const EXPECTED: &str =
+    "expected {\"key\":K,\"servers\":[…],\"server\":S}, with S among the servers";
+
+/// The first answer about each key, among the same servers.
+type Answers<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
+
+/// Judges a history of questions about where keys belong.
+#[must_use]
+pub fn check(history: &History) -> Outcome {
+    let operations = history.operations();
+    let mut all: BTreeMap<BTreeSet<&Value>, Answers<'_>> = BTreeMap::new();
+    let (mut found, mut problems, mut compared) = (Anomalies::default(), Vec::new(), 0_usize);
+    for op in operations.list.iter().filter(|op| op.f() == "place" && op.outcome() == Kind::Ok) {
+        let Some((key, servers, server)) = answer(op) else {
+            problems.push(op.misfit(EXPECTED));
+            continue;
+        };
+        let (first, before) = *all.entry(servers).or_default().entry(key).or_insert((server, op));
+        compared += usize::from(before.start != op.start);
+        if first != server {
+            found.add(&TWO_PLACES, || {
+                let [key_name, first, second] = [key, first, server].map(name);
+                let title = format!("{key_name} was placed on {first}, and then on {second}");
+                Anomaly::about(&TWO_PLACES, title, ("key", key), [before, op])
+            });
+        }
+    }
+    let (mut fullest, mut moved) = (0, 0);
+    for (servers, answers) in &all {
+        fullest = fullest.max(judge_balance(servers.len(), answers, &mut found));
+        let has_one_more =
+            |more: &BTreeSet<&Value>| more.len() == servers.len() + 1 && more.is_superset(servers);
+        for (_, after) in all.iter().filter(|(more, _)| has_one_more(more)) {
+            moved = moved.max(judge_moves(servers.len(), [answers, after], &mut found));
+        }
+    }
+    let verdict = match (found.is_empty(), compared) {
+        (false, _) => Verdict::Broken,
+        (true, 0) => Verdict::NotExercised,
+        (true, _) => Verdict::Held,
+    };
+    let figures = [("moved-percent", moved), ("fullest-percent", fullest)];
+    let mut outcome = Outcome::new(verdict, figures.map(|(it, n)| (it, Value::uint(n as u64))));
+    outcome.anomalies = found.into_vec();
+    if verdict == Verdict::NotExercised {
+        let text = "no question was answered twice";
+        outcome.reason = Some(Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses));
+    }
+    problems.truncate(PROBLEMS_MAX);
+    problems.extend(operations.problems.iter().cloned());
+    outcome.capped_by(problems)
+}
+
+/// The key, the servers, and the one that was chosen.
+fn answer<'h>(op: &'h Operation<'h>) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
+    let asked = &op.invocation.value;
+    let servers: BTreeSet<_> = asked.get("servers")?.as_list()?.iter().collect();
+    let server = op.value().get("server").filter(|server| servers.contains(server))?;
+    Some((asked.get("key")?, servers, server))
+}
+
+/// Whether so many of these keys are more than 1.5 times the share of one server, beyond chance.
+fn is_too_many(count: usize, keys: usize, servers: usize) -> bool {
+    2 * count * servers > 3 * keys + 3 * (keys.isqrt() + 1) * servers
+}
+
+/// Gives the percentage of the keys that the fullest server has.
+fn judge_balance(servers: usize, answers: &Answers<'_>, found: &mut Anomalies) -> usize {
+    let mut counts = BTreeMap::<&Value, usize>::new();
+    answers.values().for_each(|(server, _)| *counts.entry(server).or_default() += 1);
+    let Some((server, count)) = counts.into_iter().max_by_key(|(_, count)| *count) else {
+        return 0;
+    };
+    let keys = answers.len();
+    if is_too_many(count, keys, servers) {
+        found.add(&UNBALANCED, || {
+            let (which, share) = (name(server), keys / servers);
+            let title = format!(
+                "server {which} has {count} of {keys} keys; its share among {servers} is {share}"
+            );
+            let examples = answers.values().filter(|(it, _)| *it == server).map(|(_, op)| *op);
+            Anomaly::about(&UNBALANCED, title, ("server", server), examples.take(2))
+        });
+    }
+    100 * count / keys
+}
+
+/// Gives the percentage of the keys that move when one server is added to so many.
+fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut Anomalies) -> usize {
+    let both = || before.iter().filter_map(|(key, old)| Some((*key, *old, *after.get(key)?)));
+    let moves = || both().filter(|(_, (old, _), (new, _))| old != new);
+    let (keys, count) = (both().count(), moves().count());
+    if is_too_many(count, keys, servers)
+        && let Some((key, (_, old), (_, new))) = moves().next()
+    {
+        found.add(&TOO_MANY_MOVED, || {
+            let needed = keys / (servers + 1);
+            let title = format!(
+                "{count} of {keys} keys moved when a server was added to {servers}; \
+                 {needed} would do"
+            );
+            Anomaly::about(&TOO_MANY_MOVED, title, ("key", key), [old, new])
+        });
+    }
+    100 * count / keys.max(1)
+}
+
+/// Keys that somebody has picked are no sample, so a history stays whole.
+pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+    let traffic = |_| {
+        let mut traffic = Traffic::default();
+        traffic.share(&Value::Nil, &Value::Nil);
+        traffic
+    };
+    operations.iter().map(traffic).collect()
+}
