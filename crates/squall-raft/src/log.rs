@@ -218,6 +218,14 @@ impl Log {
         Ok(())
     }
 
+    /// Lets go of the copies in memory up to this entry.
+    pub(crate) fn release(&mut self, upto: Index) {
+        while self.recent.front().is_some_and(|entry| entry.id.index <= upto) {
+            let old = self.recent.pop_front().expect("there is one");
+            self.recent_bytes -= size_of(&old);
+        }
+    }
+
     /// Removes the entries from `index` on, which is behind the base.
     pub(crate) fn truncate_from(
         &mut self,

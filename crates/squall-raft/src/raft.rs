@@ -431,6 +431,15 @@ impl Raft {
         self.log.read(cx.disk(), from, self.commit, bytes)
     }
 
+    /// The host has applied the entries up to this one. A member that is alone then needs them on
+    /// its disk only, and their memory is used again while it is in the cache.
+    pub fn applied(&mut self, upto: Index) {
+        let Members { voters, outgoing, learners } = self.members();
+        if voters.len() + outgoing.len() + learners.len() == 1 {
+            self.log.release(upto);
+        }
+    }
+
     /// Reads that may be answered once the entry beside them is applied.
     pub fn take_confirmed(&mut self) -> Vec<(u64, Index)> {
         core::mem::take(&mut self.confirmed)

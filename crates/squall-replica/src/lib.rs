@@ -70,4 +70,4 @@ pub use sessions::SESSIONS_MAX;
 pub use shown::summary;
 pub use squall_raft::{Config, RULES, Rule, Timer};
 pub use state::{Applied, Owner, Source, State, not_yet};
-pub use table::Table;
+pub use table::{Hashed, Table};

@@ -87,10 +87,14 @@ impl<T> Recent<T> {
     }
 
     fn put(&mut self, client: &str, at: Index, known: T) {
-        self.by_age.insert(at, client.into());
-        if let Some((before, _)) = self.clients.insert(client.into(), (at, known)) {
-            self.by_age.remove(&before);
+        if let Some(entry) = self.clients.get_mut(client) {
+            let (before, _) = core::mem::replace(entry, (at, known));
+            let name = self.by_age.remove(&before).unwrap_or_else(|| client.into());
+            self.by_age.insert(at, name);
+            return;
         }
+        self.by_age.insert(at, client.into());
+        self.clients.insert(client.into(), (at, known));
         if self.clients.len() > SESSIONS_MAX
             && let Some((_, oldest)) = self.by_age.pop_first()
         {

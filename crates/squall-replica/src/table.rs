@@ -3,6 +3,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
+use core::cmp::Ordering;
 
 /// Entries that are copied together, at most.
 const LEAF_MAX: usize = 128;
@@ -21,6 +22,15 @@ pub struct Table<K, V> {
 }
 
 type Leaf<K, V> = Arc<Vec<(K, V)>>;
+/// A leaf, and where in it a key is or would be.
+type Spot = (usize, Result<usize, usize>);
+
+/// Keys that are ordered by a hash first. It tells about where a key is, so that a search touches
+/// a few lines of the cache in place of a dozen.
+pub trait Hashed: Ord {
+    /// The hash. Searches are quick if hashes are spread over all numbers.
+    fn number(&self) -> u64;
+}
 
 impl<K, V> Table<K, V> {
     /// The number of entries.
@@ -100,13 +110,17 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     /// Puts an entry in the place of the one with the same key, if there is one, and gives that.
     pub fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
         let at = self.leaf_of(&key).unwrap_or(0);
+        let found = self.leaves.get(at).map_or(Err(0), |(_, leaf)| search(leaf, &key));
+        self.put((at, found), key, value)
+    }
+
+    fn put(&mut self, (at, found): Spot, key: K, value: V) -> Option<(K, V)> {
         let leaves = Arc::make_mut(&mut self.leaves);
         let Some((first, leaf)) = leaves.get_mut(at) else {
             leaves.push((key.clone(), Arc::new([(key, value)].into())));
             self.len = 1;
             return None;
         };
-        let found = search(leaf, &key);
         let (Ok(place) | Err(place)) = found;
         if place == 0 {
             *first = key.clone();
@@ -169,6 +183,53 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     {
         self.leaves.partition_point(|(first, _)| first.borrow() <= key).checked_sub(1)
     }
+}
+
+impl<K: Hashed + Clone, V: Clone> Table<K, V> {
+    /// The entry with this hash whose key `order` finds equal. It says how keys with the same hash
+    /// stand to the one that is sought.
+    pub fn find(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
+        let (at, found) = self.spot(number, order);
+        self.leaves.get(at)?.1.get(found.ok()?)
+    }
+
+    /// The same as [`Table::insert`], and quicker.
+    pub fn insert_hashed(&mut self, key: K, value: V) -> Option<(K, V)> {
+        let spot = self.spot(key.number(), |other| other.cmp(&key));
+        self.put(spot, key, value)
+    }
+
+    fn spot(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Spot {
+        let order = |key: &K| key.number().cmp(&number).then_with(|| order(key));
+        let guess = share(number, u64::MAX, self.leaves.len());
+        let at = gallop(&self.leaves, guess, |(first, _)| order(first).is_le()).saturating_sub(1);
+        let Some((first, leaf)) = self.leaves.get(at) else { return (0, Err(0)) };
+        let end = self.leaves.get(at + 1).map_or(u64::MAX, |(next, _)| next.number());
+        let guess = share(number.saturating_sub(first.number()), end - first.number(), leaf.len());
+        let place = gallop(leaf, guess, |(key, _)| order(key).is_lt());
+        let is_there = leaf.get(place).is_some_and(|(key, _)| order(key).is_eq());
+        (at, if is_there { Ok(place) } else { Err(place) })
+    }
+}
+
+/// The place among so many that `part` has among the numbers up to `whole`.
+fn share(part: u64, whole: u64, count: usize) -> usize {
+    let step = whole / (count as u64).max(1);
+    usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
+}
+
+/// The partition point, in time logarithmic in its distance from `guess`.
+fn gallop<T>(items: &[T], guess: usize, is_before: impl Fn(&T) -> bool) -> usize {
+    let (mut low, mut high, mut step) = (guess, guess, 1);
+    while items.get(high).is_some_and(&is_before) {
+        (low, high, step) = (high + 1, (high + step).min(items.len()), 2 * step);
+    }
+    if high == guess {
+        while low > 0 && !is_before(&items[low - 1]) {
+            (high, low, step) = (low - 1, low.saturating_sub(step), 2 * step);
+        }
+    }
+    low + items[low..high].partition_point(is_before)
 }
 
 fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {

@@ -14,11 +14,10 @@ pub fn slot(key: &[u8]) -> u16 {
 
 /// CRC-16/XMODEM: polynomial 0x1021, from 0, not reflected.
 fn crc16(bytes: &[u8]) -> u16 {
+    // Eight steps of the division at once: the polynomial is x¹⁶ + x¹² + x⁵ + 1.
     bytes.iter().fold(0, |crc, &byte| {
-        let mut crc = crc ^ u16::from(byte) << 8;
-        for _ in 0..8 {
-            crc = if crc & 0x8000 == 0 { crc << 1 } else { crc << 1 ^ 0x1021 };
-        }
-        crc
+        let top = crc >> 8 ^ u16::from(byte);
+        let top = top ^ top >> 4;
+        crc << 8 ^ top << 12 ^ top << 5 ^ top
     })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use squall_node::mix;
-use squall_replica::Table;
+use squall_replica::{Hashed, Table};
 
 /// A table, and the map that it should be, after so many changes.
 fn grown(changes: u64, keys: u64) -> (Table<u64, u64>, BTreeMap<u64, u64>) {
@@ -45,4 +45,33 @@ fn a_view_stays_as_it_was_and_is_read_piece_by_piece() {
         cursor = next;
     }
     assert_eq!(read, map.into_iter().collect::<Vec<_>>());
+}
+
+/// A hash, and what tells keys with the same hash apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key(u64, u64);
+
+impl Hashed for Key {
+    fn number(&self) -> u64 {
+        self.0
+    }
+}
+
+#[test]
+fn a_search_by_hash_finds_the_same_however_hashes_are_spread() {
+    let hashes: [fn(u64) -> u64; 5] = [mix, |n| n, |n| !n, |n| mix(n % 7), |n| mix(n) >> (n % 64)];
+    for hash in hashes {
+        let (mut table, mut map) = (Table::default(), BTreeMap::new());
+        for n in 0..10_000 {
+            let name = mix(n) % 3_000;
+            let key = Key(hash(name), name);
+            let found = table.find(key.0, |other: &Key| other.1.cmp(&name));
+            assert_eq!(found.map(|it| it.1), map.get(&key).copied());
+            match mix(!n) % 4 {
+                0 => assert_eq!(table.remove(&key).map(|it| it.1), map.remove(&key)),
+                _ => assert_eq!(table.insert_hashed(key, n).map(|it| it.1), map.insert(key, n)),
+            }
+        }
+        assert!(table.iter().copied().eq(map));
+    }
 }

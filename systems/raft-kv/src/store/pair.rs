@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use squall_node::binary::put_bytes;
 use squall_node::hash_bytes;
+use squall_replica::Hashed;
 
 /// A key with its value, in the bytes of a snapshot: the length of the key, the key, the length of
 /// the value, the value. Pairs are ordered by a number for their key first, so that a search looks
@@ -17,10 +17,15 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn new(key: &[u8], value: &[u8]) -> Self {
-        let mut bytes = Vec::with_capacity(8 + key.len() + value.len());
-        put_bytes(&mut bytes, key);
-        put_bytes(&mut bytes, value);
-        Self { number: hash_bytes(key), bytes: bytes.into() }
+        // One allocation: a `Vec` would be copied into another one.
+        let mut bytes: Arc<[u8]> = std::iter::repeat_n(0, 8 + key.len() + value.len()).collect();
+        let (first, second) = Arc::make_mut(&mut bytes).split_at_mut(4 + key.len());
+        for (place, part) in [(first, key), (second, value)] {
+            let length = u32::try_from(part.len()).expect("a request is shorter than 4 GiB");
+            place[..4].copy_from_slice(&length.to_le_bytes());
+            place[4..].copy_from_slice(part);
+        }
+        Self { number: hash_bytes(key), bytes }
     }
 
     /// What comes before all pairs of this number and of higher ones.
@@ -32,6 +37,12 @@ impl Pair {
         let (length, rest) = self.bytes.split_first_chunk().expect("it begins with a length");
         let (key, rest) = rest.split_at(u32::from_le_bytes(*length) as usize);
         (key, &rest[4..])
+    }
+}
+
+impl Hashed for Pair {
+    fn number(&self) -> u64 {
+        self.number
     }
 }
 
