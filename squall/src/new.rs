@@ -119,6 +119,18 @@ const STARTERS: &[Starter] = &[
         to_do: Some("count these signs of life, and tell the other nodes the counts."),
     },
     Starter {
+        workload: "store",
+        program: "store",
+        does: "Keeps a value for each key, until the key is deleted.",
+        to_do: Some("give each write a version, send it to a majority, and read from a majority."),
+    },
+    Starter {
+        workload: "placement",
+        program: "placement",
+        does: "Deals keys out to servers in turn, and remembers where they are.",
+        to_do: Some("compute the place from a hash, so that all nodes find the same one."),
+    },
+    Starter {
         workload: "queue",
         program: "queue",
         does: "Keeps jobs, and gives each to one worker at a time.",
@@ -153,7 +165,7 @@ macro_rules! starters {
     ($folder:literal, $end:literal) => {
         starters!($folder, $end, "echo" "unique-ids" "broadcast" "g-set" "counter" "lin-kv" "txn"
             "kafka" "lock" "queue" "chat" "clocks" "election"
-            "presence")
+            "presence" "store" "placement")
     };
     ($folder:literal, $end:literal, $($name:literal)*) => {
         &[$((

@@ -113,6 +113,12 @@ impl<N: Node> Ctx<'_, N> {
         self.core.say(to, None, message, Some(Gate::After(position)), self.fx);
     }
 
+    /// Says `message` at the end of this step to the clients of this node that listen, where its
+    /// runtime knows such clients. It is a message to the node itself that answers nothing.
+    pub fn announce(&mut self, message: &N::Message) {
+        self.core.say(self.core.me, None, message, Some(Gate::Now), self.fx);
+    }
+
     /// Answers a request when every write of this node so far, those of this step included, is
     /// durable. To a sender without `msg_id` it is a plain message.
     pub fn reply(&mut self, to: Sender, message: &N::Message) {

@@ -66,6 +66,8 @@ const DEPARTURE: &str = "departure";
 const TIME: &str = "time";
 const WISH: &str = "wish";
 const PROXY: &str = "proxy";
+const FORWARD_ASYNC: &str = "forward-async";
+const PROXY_ASYNC: &str = "proxy-async";
 pub(crate) const ANYWAY: &str = "anyway";
 
 impl<M> From<squall_raft::Message> for Message<M> {
@@ -80,12 +82,14 @@ impl<M: Wire> Wire for Message<M> {
             Self::Client(message) => message.name(),
             Self::Anyway(_) => ANYWAY.into(),
             Self::Member(message) => message.name(),
+            Self::Forward(forward) if forward.is_async => FORWARD_ASYNC.into(),
             Self::Forward(_) => FORWARD.into(),
             Self::ReadIndex { .. } => READ_INDEX.into(),
             Self::Elsewhere => ELSEWHERE.into(),
             Self::Departure(_) => DEPARTURE.into(),
             Self::Time { .. } => TIME.into(),
             Self::Wish(_) => WISH.into(),
+            Self::Proxy(forward) if forward.is_async => PROXY_ASYNC.into(),
             Self::Proxy(_) => PROXY.into(),
         }
     }
@@ -119,11 +123,12 @@ impl<M: Wire> Wire for Message<M> {
     }
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        if form == Form::Binary && name == FORWARD {
-            return Forward::decode(body).map(Self::Forward);
+        let forward = |is_async| Forward::decode(body).map(|it| Forward { is_async, ..it });
+        if form == Form::Binary && matches!(name, FORWARD | FORWARD_ASYNC) {
+            return forward(name == FORWARD_ASYNC).map(Self::Forward);
         }
-        if form == Form::Binary && name == PROXY {
-            return Forward::decode(body).map(Self::Proxy);
+        if form == Form::Binary && matches!(name, PROXY | PROXY_ASYNC) {
+            return forward(name == PROXY_ASYNC).map(Self::Proxy);
         }
         if form == Form::Binary && name == ANYWAY {
             let mut from = Reader::new(body);
@@ -163,7 +168,7 @@ pub fn describe(name: &str, body: &[u8]) -> Option<String> {
         let index = Reader::new(body).u64().ok()?;
         return Some(format!("{READ_INDEX}, entry {index}"));
     }
-    if name == FORWARD || name == PROXY {
+    if matches!(name, FORWARD | FORWARD_ASYNC | PROXY | PROXY_ASYNC) {
         let id = RequestId::decode(&mut Reader::new(body)).ok()?;
         let number = id.number.map_or_else(String::new, |number| format!(" {number}"));
         return Some(format!("{name}, request{number} of {}", id.owner.client));

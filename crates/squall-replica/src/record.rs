@@ -94,6 +94,8 @@ const DEPARTURE: u8 = 3;
 pub struct Forward<M> {
     pub(crate) id: RequestId,
     pub(crate) seat: Option<Seat>,
+    /// The leader may answer before the others have it. The name of its message tells that.
+    pub(crate) is_async: bool,
     pub(crate) request: M,
 }
 
@@ -246,7 +248,7 @@ impl<M: Wire> Forward<M> {
             (id.owner.first, seat) = (first, Some(found));
         }
         from.end()?;
-        Ok(Self { id, seat, request })
+        Ok(Self { id, seat, is_async: false, request })
     }
 }
 
@@ -265,6 +267,7 @@ pub(crate) fn put_word<M: Wire>(out: &mut Vec<u8>, message: &M) {
 /// Reads what [`put_word`] has written.
 pub(crate) fn word<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
     let form = if from.u8()? == 1 { Form::Binary } else { Form::Json };
-    let name = from.text()?;
-    M::decode(&name, form, from.bytes()?)
+    let name = core::str::from_utf8(from.bytes()?);
+    let name = name.map_err(|_| WireError::Malformed("no UTF-8".into()))?;
+    M::decode(name, form, from.bytes()?)
 }

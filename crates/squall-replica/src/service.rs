@@ -28,6 +28,12 @@ pub trait Service {
         true
     }
 
+    /// The answer to a command that is the same whatever the state is, if this is such a one. A
+    /// client that does not wait for a majority gets it as soon as the leader has the command.
+    fn answer_in_advance(_request: &Self::Message) -> Option<Self::Message> {
+        None
+    }
+
     /// The state's answer in words of clients.
     fn answer(answer: <Self::State as State>::Answer) -> Self::Message;
 }

@@ -102,6 +102,12 @@ pub trait State: Sized {
     /// as many of them as the topic is named here.
     fn touched(&mut self, _topics: &mut Vec<u64>) {}
 
+    /// Hands out what clients that listen are to hear of the commands since it was asked last. It
+    /// is no part of the state: whoever does not listen at that moment never hears it.
+    fn announcement(&mut self) -> Option<Self::Answer> {
+        None
+    }
+
     /// Adds what people should see of the state at the member of this name.
     fn show(&self, _member: &str, _out: &mut View) {}
 

@@ -93,8 +93,12 @@ impl<C> Client<C> {
 
     /// Whether its next request may be taken.
     pub(crate) fn may_ask(&self, connection: &Connection) -> bool {
-        let unheard = connection.waiting() + self.ready;
-        self.open.len() < self.window && unheard < UNHEARD_BYTES_MAX
+        self.open.len() < self.window && self.unheard(connection) < UNHEARD_BYTES_MAX
+    }
+
+    /// Bytes that wait for it to read them.
+    pub(crate) fn unheard(&self, connection: &Connection) -> usize {
+        connection.waiting() + self.ready
     }
 
     /// It asks something in so many bytes: the id of the request.

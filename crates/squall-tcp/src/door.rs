@@ -45,6 +45,10 @@ pub trait Door {
         Takes::Next
     }
 
+    /// Puts what the node has [announced](squall_node::Ctx::announce) into the language of a
+    /// client, as far as that one listens.
+    fn announce(&self, _client: &Self::Client, _news: &Self::Message, _out: &mut Vec<u8>) {}
+
     /// What somebody hears who is not let in, as there are too many.
     fn full(&self) -> Vec<u8>;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use squall_check::consistency::Model;
+use squall_check::store::Promise;
 use squall_world::{EventPlan, Plan};
 
 use crate::asserts::Assertion;
@@ -107,11 +108,10 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
         let known: Vec<_> = plan.nodes.iter().map(String::as_str).collect();
         return Err(wrong("bins", name, &known));
     }
-    for name in knobs.consistency_models.iter().flat_map(|list| list.split(',')) {
-        if Model::named(name).is_none() {
-            let known: Vec<_> = Model::all().map(Model::friendly).collect();
-            return Err(wrong("consistency_models", name, &known));
-        }
+    if let Some(list) = &knobs.consistency_models
+        && let Some((name, known)) = unknown_model(workload, list)
+    {
+        return Err(wrong("consistency_models", name, &known));
     }
     if knobs.concurrency.is_some_and(|n| n == 0 || n > CONCURRENCY_MAX) {
         let text = format!("the plan's knob concurrency must be from 1 to {CONCURRENCY_MAX}");
@@ -135,6 +135,17 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
         check_trigger(plan, event)?;
     }
     Ok(())
+}
+
+/// A name in this list that is no consistency of the workload, and those that are.
+fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec<&'static str>)> {
+    if workload.is_store() {
+        return Promise::named(list)
+            .is_none()
+            .then(|| (list, Promise::ALL.map(Promise::name).into()));
+    }
+    let name = list.split(',').find(|name| Model::named(name).is_none())?;
+    Some((name, Model::all().map(Model::friendly).collect()))
 }
 
 /// Nobody sees what a program writes, syncs or notes.

@@ -24,6 +24,10 @@ pub(crate) struct RunArgs {
     /// So many members begin the store; the others join it when they are started [default: all].
     #[arg(long, value_name = "NUM")]
     pub(crate) founders: Option<u16>,
+    /// How the store serves keys that begin with PREFIX, or all keys: leader, stale, async, or
+    /// quorums from r1w1 to r3w3. May be repeated [default: leader].
+    #[arg(long, value_name = "[PREFIX=]LEVEL")]
+    pub(crate) level: Vec<String>,
     /// Port of the first member's clients, or one for each protocol, with commas; the other members
     /// have the next ones. 0: any that are free.
     #[arg(long, value_name = "PORT", value_delimiter = ',')]

@@ -37,8 +37,8 @@ pub(crate) struct TestArgs {
     #[arg(value_name = "WORKLOAD")]
     pub(crate) words: Vec<String>,
     /// What the nodes do: broadcast, chat, clocks, echo, election, g-counter, g-set, kafka, lin-kv,
-    /// lock, pn-counter, presence, queue, txn-list-append, txn-rw-register or unique-ids [default:
-    /// lin-kv].
+    /// lock, placement, pn-counter, presence, queue, store, txn-list-append, txn-rw-register or
+    /// unique-ids [default: lin-kv].
     #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes")]
     pub(crate) workload: Option<String>,
     /// Your program, which every node runs; n2=FILE gives node n2 another one.
@@ -56,7 +56,8 @@ pub(crate) struct TestArgs {
     /// Number of replicas of the service lww-kv [default: 5].
     #[arg(long, value_name = "NUM", help_heading = "Nodes")]
     pub(crate) lww_replicas: Option<String>,
-    /// Consistency models that are checked, separated by commas [default: strict-serializable].
+    /// Consistency models that are checked, separated by commas [default: strict-serializable]. For
+    /// the workload store: linearizable, fresh, durable or eventual [default: linearizable].
     #[arg(
         long,
         visible_alias = "consistency",

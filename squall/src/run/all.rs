@@ -107,6 +107,7 @@ fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Laun
         if let Some(founders) = args.founders {
             command.extend(["--founders".into(), founders.to_string().into()]);
         }
+        command.extend(args.level.iter().map(|level| format!("--level={level}").into()));
         let is_later = is_later(args, number, &data.join(name));
         Launch { name: name.clone(), clients, program: program.clone(), args: command, is_later }
     };

@@ -25,7 +25,10 @@ pub(super) fn compose(system: &System, args: &RunArgs) -> String {
     );
     let founders = args.founders.unwrap_or(count);
     let begun_by = args.founders.map(|it| format!(" \"--founders\", \"{it}\","));
-    let begun_by = begun_by.unwrap_or_default();
+    // A text of JSON is one of YAML, too. Compose would replace what follows a single `$`.
+    let levels = args.level.iter().map(|it| format!("--level={}", it.replace('$', "$$")));
+    let levels = levels.map(|flag| format!(" {},", serde_json::Value::from(flag)));
+    let choices: String = begun_by.into_iter().chain(levels).collect();
     for n in 1..=count {
         // `docker compose up -d n4` starts it.
         let later = if n > founders { "    profiles: [later]\n" } else { "" };
@@ -43,7 +46,7 @@ pub(super) fn compose(system: &System, args: &RunArgs) -> String {
             "  n{n}:\n    image: squall\n{later}    hostname: n{n}\n    restart: \
              unless-stopped\n    read_only: true\n    stop_grace_period: 20s\n    \
              command:\n      [\"run\", \"{name}\", \"--me\", \"n{n}\", \"--members\", \
-             \"{members}\",\n       \"--listen\", \"{listen}\",{announced}{begun_by} \
+             \"{members}\",\n       \"--listen\", \"{listen}\",{announced}{choices} \
              \"--data\", \"/data\", \"--insecure\"]\n    ports: [{ports}]\n    volumes: \
              [\"n{n}:/data\"]\n    healthcheck:\n      test: [\"CMD\", \"/squall\", \"run\", \
              \"{name}\", \"--probe\", \"--listen\", \"{own}\"]\n      interval: 5s\n"

@@ -81,7 +81,8 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         }
     };
     let founders = args.founders.map_or(names.len(), usize::from);
-    let start = Start { options, doors, announced, entry, founders };
+    let levels = super::store::levels(&args.level)?;
+    let start = Start { options, doors, announced, entry, founders, levels };
     let ended = (system.serve)(start, &mut ready);
     drop(watched);
     ended.map(|()| 0)

@@ -25,13 +25,14 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use squall_store::server::Levels;
 use squall_tcp::{Handle, Options};
 use squall_web::Entry;
 
 use crate::cli::{RunArgs, unknown};
 use crate::exit::Failure;
 use crate::out::say;
-use crate::page::members::{KEYS, ROOMS, TASKS, Talk};
+use crate::page::members::{KEYS, LEVELS, ROOMS, TASKS, Talk};
 use crate::stop;
 
 /// A system that runs on real machines.
@@ -94,6 +95,7 @@ struct Start {
     entry: Entry,
     /// So many members begin the cluster.
     founders: usize,
+    levels: Levels,
 }
 
 /// Every system. One that implements `squall_system::System` is a line.
@@ -139,7 +141,7 @@ const SYSTEMS: &[System] = &[
         name: "store",
         doors: &[Door::redis(7_101, "redis-cli -c -p "), Door::http(4_001).extra()],
         serve: store::serve,
-        talk: &KEYS,
+        talk: &LEVELS,
         has_workers: false,
         announces: true,
         grows: true,
@@ -203,6 +205,9 @@ pub(crate) fn run(args: &RunArgs) -> Result<u8, Failure> {
     }
     if let Some(founders) = args.founders {
         check_founders(system, args, founders)?;
+    }
+    if !store::levels(&args.level)?.is_empty() && system.name != "store" {
+        return Err(Failure::usage(format!("--level: {} has no levels; store has", system.name)));
     }
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {
         if count > system.doors.len() {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use squall_check::statistics::Target;
+use squall_check::store::Promise;
 use squall_workbench::nodes::{self, Embedded};
 use squall_workbench::workloads::{WORKLOADS, Workload};
 use squall_workbench::{
@@ -135,7 +136,14 @@ fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failu
 /// What only this workload wants to know.
 fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Value)>, Failure> {
     let models = args.consistency_models.as_deref();
-    models.map_or(Ok(Vec::new()), |list| check::models(Some(list)))?;
+    match models {
+        Some(name) if workload.is_store() && Promise::named(name).is_none() => {
+            let known = Promise::ALL.map(Promise::name);
+            return Err(Failure::usage(unknown("consistency of a store", name, &known)));
+        }
+        Some(list) if !workload.is_store() => drop(check::models(Some(list))?),
+        _ => {}
+    }
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {
         let number = text.as_ref().map(|text| whole(flag, text, 1..MANY)).transpose()?;
         Ok(number.map(Value::from))

@@ -250,7 +250,7 @@ fn what_cannot_be_judged_is_told_with_its_place() {
         (
             "check reads.jsonl",
             65,
-            &["several models have the functions read", "--model: register, set-full, counter,"],
+            &["several models have the functions read", "--model: register, store, store-fresh,"],
         ),
         ("check nothing.json", 65, &["nothing.json has no client operations"]),
         (
@@ -408,9 +408,11 @@ fn the_history_of_a_kept_run_is_judged_as_the_run_was() {
         "kafka",
         "lin-kv",
         "lock",
+        "placement",
         "pn-counter",
         "presence",
         "queue",
+        "store",
         "txn-list-append",
         "txn-rw-register",
         "unique-ids",

@@ -40,3 +40,26 @@ fn each_rule_keeps_an_anomaly_away() {
     let unseen: Vec<_> = found.iter().filter(|(.., seed)| seed.is_none()).collect();
     assert!(unseen.is_empty(), "not shown by {SEEDS} seeds: {unseen:?}");
 }
+
+/// Groups move all the time, but for `r2w2`: it keeps only a weaker promise then.
+#[test]
+fn each_level_of_the_store_keeps_its_promise_and_breaks_the_next_stronger_one() {
+    const STORM: &str = "--rate 50 --time-limit 10 --nemesis-interval 1 --seeds 0..20 --nemesis";
+    let shell = Shell::new();
+    for (level, stronger) in [
+        ("leader", None),
+        ("r2w2", None),
+        ("stale", Some("fresh")),
+        ("r1w1", Some("fresh")),
+        ("async", Some("durable")),
+    ] {
+        let test = format!("test -w store --impl {level} {STORM}");
+        let moves = if level == "r2w2" { "" } else { "-- --shuffle-ms 300" };
+        let faults = "partition,kill,pause,disk,drop,dup,delay --latency 10";
+        shell.run(&format!("{test} {faults} --node-count 5 {moves}")).assert_code(0);
+        if let Some(promise) = stronger {
+            let more = format!("{test} {faults} --node-count 3 --consistency {promise}");
+            shell.run(&more).assert_code(1);
+        }
+    }
+}

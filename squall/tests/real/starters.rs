@@ -65,7 +65,8 @@ fn every_starter_holds_as_it_is() {
         shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
         assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name} {workload}");
         let load = load(workload);
-        let ended = run(&shell, &format!("test -w {workload} --bin mine/{program} {load}"));
+        let ended =
+            run(&shell, &format!("test -w {workload} --bin mine/{program} {load} --seed 1"));
         ended.assert_code(0).assert_closing(HELD);
     });
 }

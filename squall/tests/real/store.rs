@@ -45,7 +45,38 @@ try: one.pipeline().set("k0", 7).dbsize().execute()
 except redis.ResponseError as error: assert "transaction" in str(error), error
 else: raise AssertionError("the number of keys is no part of a transaction")
 assert c.get("k0") == "1" and one.flushall() and count() == 0
+# Each member tells of the keys that it leads.
+c.config_set("notify-keyspace-events", "KA")
+events = redis.Redis(port=c.get_node_from_key("bell").port, decode_responses=True).pubsub()
+events.subscribe("__keyspace@0__:bell")
+assert events.get_message(timeout=30)["type"] == "subscribe"
+c.set("bell", 1, px=1)
+assert [events.get_message(timeout=30)["data"] for _ in range(3)] == ["set", "expire", "expired"]
 print("done")
+"#;
+
+/// The same for the two libraries in JavaScript, each as a client of a cluster and as a plain one.
+const JAVASCRIPT: &str = r#"
+const assert = require("assert"), Redis = require("ioredis"), redis = require("redis");
+const port = Number(process.argv[1]), url = `redis://127.0.0.1:${port}`;
+const numbers = [...Array(50).keys()];
+(async () => {
+  const clients = [
+    new Redis.Cluster([{ host: "127.0.0.1", port }]),
+    new Redis(port, "127.0.0.1"),
+    redis.createCluster({ rootNodes: [{ url }] }),
+    redis.createClient({ url }),
+  ];
+  for (const client of clients.slice(2)) await client.connect();
+  for (const [round, client] of clients.entries()) {
+    const counts = await Promise.all(numbers.map((n) => client.incr(`js${n}`)));
+    assert.deepEqual(counts, numbers.map(() => round + 1));
+    const results = await client.multi().set("{js}a", "7").get("{js}a").exec();
+    assert.deepEqual(results.flat().filter(Boolean), ["OK", "7"]);
+  }
+  console.log("done");
+  process.exit(0);
+})();
 "#;
 
 fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<Answer> {
@@ -111,6 +142,12 @@ fn clients_of_clusters_find_their_keys() {
     } else {
         println!("skipped: redis-py is not installed");
     }
+    if knows("node", &["-e", "require('ioredis'), require('redis')"]) {
+        let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
+        Ended::of("ioredis and node-redis", output.unwrap()).assert_code(0).assert_says("done");
+    } else {
+        println!("skipped: ioredis and node-redis are not installed");
+    }
     // Whoever dies takes nothing along: each key is at three members.
     for key in 0..30_u8 {
         cluster.ask(usize::from(key % 5), &[b"SET", &[b'a', key], &[key]]);
@@ -155,6 +192,41 @@ fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
         assert_eq!(client.ask(&[b"READWRITE"]).unwrap(), Answer::Text("OK".into()));
         assert!(matches!(client.ask(&[b"GET", b"x"]).unwrap(), Answer::Error(_)));
     }
+}
+
+/// One of three members is left, and takes the writes that can do without the others.
+#[test]
+fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
+    const FLAGS: &str = "--level cart:=r1w1 --level pair:=r2w2";
+    let mut cluster = Cluster::of("store", 3);
+    (0..3).for_each(|at| cluster.start(at, FLAGS));
+    for key in ["cart:ada", "cart:bob", "pair:1", "plain"] {
+        cluster.ask(1, &[b"SET", key.as_bytes(), b"old"]);
+    }
+    (1..3).for_each(|at| cluster.kill(at));
+    let mut client = Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
+    let mut ask = |line: &str| {
+        let parts: Vec<_> = line.split(' ').map(str::as_bytes).collect();
+        client.ask(&parts).unwrap()
+    };
+    let (ok, new) = (Answer::Text("OK".into()), Answer::Value(Some(b"new".to_vec())));
+    assert_eq!([ask("SET cart:ada new"), ask("GET cart:ada")], [ok.clone(), new.clone()]);
+    assert!(matches!(ask("DEL cart:bob"), Answer::Number(_)));
+    assert!(matches!(ask("GET pair:1"), Answer::Error(_)));
+    assert!(matches!(ask("SQ.LEVEL often"), Answer::Error(text) if text.contains("r1w1")));
+    assert_eq!([ask("SQ.LEVEL eventual"), ask("SET plain new")], [ok.clone(), ok]);
+    cluster.kill(0);
+    (0..3).for_each(|at| cluster.start(at, ""));
+    let gone = Answer::Value(None);
+    for (key, value) in [("cart:ada", &new), ("plain", &new), ("cart:bob", &gone)] {
+        until("its leader has it", || cluster.ask(2, &[b"GET", key.as_bytes()]) == *value);
+    }
+    // A backup asks leaders, whatever the level of a key is.
+    cluster.kill(0);
+    cluster.start(0, FLAGS);
+    until("all members lead", || leaders(&cluster, 0).len() == 3);
+    let backup = format!("backup keys.resp --at {}", cluster.members[0].clients);
+    until("a backup", || cluster.shell.run(&backup).out.contains("3 keys"));
 }
 
 /// What one store has under load, the other one has afterwards.

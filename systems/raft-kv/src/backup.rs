@@ -137,7 +137,8 @@ fn connect(at: SocketAddr, password: Option<&[u8]>) -> io::Result<Client> {
     let mut client = Client::connect(at, PATIENCE)?;
     match password.map(|password| client.ask(&[b"AUTH", password])).transpose()? {
         Some(Answer::Error(text)) => Err(io::Error::other(text)),
-        _ => Ok(client),
+        // Other levels refuse most commands. A server that has no levels refuses this one.
+        _ => client.ask(&[b"SQ.LEVEL", b"leader"]).map(|_| client),
     }
 }
 

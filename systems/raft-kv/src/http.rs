@@ -4,9 +4,12 @@
 //! GET /key/{key}      PUT /key/{key}?ttl=SECONDS      DELETE /key/{key}      GET /status
 //! ```
 //!
+//! Each request about a key may name its level in a store that has some: `?consistency=r1w1`.
+//!
 //! A value is kept as the text that was sent. One that a client of Redis has written may be no
 //! JSON, and is a text here.
 
+use std::fmt::Debug;
 use std::time::{Duration, SystemTime};
 
 use axum::Router;
@@ -22,13 +25,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use squall_node::{Refusal, code};
+use squall_replica::groups::{Level, Message};
 use squall_tcp::MemberHandle;
 use squall_web::{Error, Json, Query};
 
 use crate::message::Word;
+use crate::redis::NO_LEVELS;
 use crate::words::{Change, Expiry};
 
-type Node = MemberHandle<Word>;
+/// Words of clients are the same bytes at members with one group and with many.
+type Node = MemberHandle<Message<Word>>;
 
 /// The routes, for a member's web server.
 pub fn routes(node: Node) -> Router {
@@ -39,11 +45,28 @@ pub fn routes(node: Node) -> Router {
 }
 
 /// Asks the member. What another leader has made void was not done, and can be tried again.
-async fn ask(node: &Node, word: Word) -> Result<Word, Refusal> {
-    node.request(word).await.map_err(|refusal| match refusal.code {
-        code::ABORT => Refusal { code: code::TEMPORARILY_UNAVAILABLE, ..refusal },
-        _ => refusal,
-    })
+async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Error> {
+    let invalid = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
+    let level = level.map(|name| name.parse::<Level>()).transpose().map_err(|why| invalid(&why))?;
+    let request = match level {
+        Some(level) => Message::At(level, word),
+        None => Message::Client(word),
+    };
+    match node.request(request).await {
+        Ok(Message::Client(answer)) => Ok(answer),
+        Ok(other) => Err(wrong(&other)),
+        Err(refusal) => Err(match refusal.code {
+            code::ABORT => Refusal { code: code::TEMPORARILY_UNAVAILABLE, ..refusal }.into(),
+            code::NOT_SUPPORTED if level.is_some() => invalid(NO_LEVELS),
+            _ => refusal.into(),
+        }),
+    }
+}
+
+/// What may stand behind the `?` of a read or a removal. Anything else is ignored.
+#[derive(Debug, Deserialize)]
+struct Consistency {
+    consistency: Option<String>,
 }
 
 /// A key with its value.
@@ -53,8 +76,12 @@ struct Pair {
     value: Box<RawValue>,
 }
 
-async fn read(State(node): State<Node>, Key(key): Key) -> Result<Json<Pair>, Error> {
-    match ask(&node, Word::Get(key.clone().into_bytes())).await? {
+async fn read(
+    State(node): State<Node>,
+    Key(key): Key,
+    Query(Consistency { consistency }): Query<Consistency>,
+) -> Result<Json<Pair>, Error> {
+    match ask(&node, Word::Get(key.clone().into_bytes()), consistency).await? {
         Word::Value(Some(value)) => Ok(Json(Pair { key, value: shown(&value) })),
         Word::Value(None) => Err(not_found(&key)),
         other => Err(wrong(&other)),
@@ -90,12 +117,13 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 struct Choices {
     /// The key is gone after so many seconds.
     ttl: Option<u64>,
+    consistency: Option<String>,
 }
 
 async fn write(
     State(node): State<Node>,
     Key(key): Key,
-    Query(Choices { ttl }): Query<Choices>,
+    Query(Choices { ttl, consistency }): Query<Choices>,
     headers: HeaderMap,
     Json(value): Json<Box<RawValue>>,
 ) -> Result<Json<Written>, Error> {
@@ -122,7 +150,7 @@ async fn write(
     };
     let (name, text) = (key.clone().into(), value.get().into());
     let set = Change::Set { key: name, value: text, only_if, expiry, gives_old: false };
-    match ask(&node, Word::Change(set)).await? {
+    match ask(&node, Word::Change(set), consistency).await? {
         Word::Done(true) => Ok(Json(Written { success: true, pair: Pair { key, value } })),
         Word::Done(false) => {
             Err(Error::new(StatusCode::PRECONDITION_FAILED, "Precondition failed").with("key", key))
@@ -134,12 +162,13 @@ async fn write(
 async fn remove(
     State(node): State<Node>,
     Key(key): Key,
+    Query(Consistency { consistency }): Query<Consistency>,
     headers: HeaderMap,
 ) -> Result<Json<Value>, Error> {
     if headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH) {
         return Err(Error::new(StatusCode::BAD_REQUEST, "DELETE has no conditions"));
     }
-    match ask(&node, Word::Del(vec![key.clone().into_bytes()])).await? {
+    match ask(&node, Word::Del(vec![key.clone().into_bytes()]), consistency).await? {
         Word::Changed(0) => Err(not_found(&key)),
         Word::Changed(_) => Ok(Json(json!({ "success": true, "key": key }))),
         other => Err(wrong(&other)),
@@ -191,7 +220,7 @@ fn not_found(key: &str) -> Error {
 }
 
 /// An answer to something else: a mistake of ours, after which nobody knows what has happened.
-fn wrong(answer: &Word) -> Error {
+fn wrong(answer: &dyn Debug) -> Error {
     let text = format!("an answer to something else: {answer:?}");
     Refusal { code: code::CRASH, text }.into()
 }

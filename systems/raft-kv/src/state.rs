@@ -14,6 +14,14 @@ pub use crate::store::{Store, VALUE_BYTES_MAX};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kv(Store);
 
+impl Kv {
+    /// Its keys and values.
+    #[must_use]
+    pub const fn store(&self) -> &Store {
+        &self.0
+    }
+}
+
 impl Service for Kv {
     type Message = Word;
     type State = Store;
@@ -61,6 +69,18 @@ impl Service for Kv {
         }
     }
 
+    fn answer_in_advance(request: &Word) -> Option<Word> {
+        let is_certain = matches!(
+            request,
+            Word::Set { only_if: None, .. }
+                | Word::Change(
+                    Change::Set { only_if: None, gives_old: false, .. }
+                        | Change::MSet { only_new: false, .. }
+                )
+        );
+        is_certain.then_some(Word::Done(true))
+    }
+
     fn answer(answer: Word) -> Word {
         answer
     }
@@ -73,6 +93,9 @@ impl State for Kv {
     type View = Self;
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
+        // Nobody waits for its keys, or listens.
+        self.0.touched.clear();
+        self.0.announcement();
         self.0.apply(at, command)
     }
 

@@ -26,7 +26,12 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
         match self.door.decode(client, bytes) {
             Step::More => Step::More,
             Step::Ask { used, request: squall_replica::Message::Client(word) } => {
-                Step::Ask { used, request: Message::Client(with_keys(client, word)) }
+                let word = with_keys(client, word);
+                let request = match client.level() {
+                    Some(level) => Message::At(level, word),
+                    None => Message::Client(word),
+                };
+                Step::Ask { used, request }
             }
             Step::Ask { used, request: squall_replica::Message::Anyway(word) } => {
                 Step::Ask { used, request: Message::Anyway(word) }
@@ -66,6 +71,14 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
 
     fn takes(&self, client: &Dialect) -> Takes {
         self.door.takes(client)
+    }
+
+    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+        if let Message::Client(news) = news
+            && client.listens()
+        {
+            self.door.announce(client, &squall_replica::Message::Client(news.clone()), out);
+        }
     }
 
     fn full(&self) -> Vec<u8> {

@@ -66,12 +66,15 @@ fn of_change(change: &Change) -> About<'_> {
         | Change::GetEx { key, .. }
         | Change::Expire { key, .. }
         | Change::Ttl { key, .. }
+        | Change::Merge { key, .. }
         | Change::Extend { key, .. } => About::Keys(vec![key]),
         Change::MSet { pairs, .. } => {
             About::Keys(pairs.iter().step_by(2).map(Vec::as_slice).collect())
         }
         Change::Rename { key, to, .. } => About::Keys(vec![key, to]),
-        Change::FlushAll => About::All,
+        Change::FlushAll | Change::Announce(Some(_)) => About::All,
+        // Any group knows it.
+        Change::Announce(None) => About::Keys(Vec::new()),
         // Its keys come with it in a transaction.
         Change::Watch => About::Keys(Vec::new()),
         Change::Call(words) => About::Keys(keys_of(words)),

@@ -4,8 +4,8 @@ use squall_node::{Refusal, code, hash_bytes};
 use squall_raft_kv::message::Word;
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
-use squall_raft_kv::words::Question;
-use squall_replica::groups::{Groups, Spread};
+use squall_raft_kv::words::{Change, Expiry, Question};
+use squall_replica::groups::{Access, Groups, Spread, Version, Versioned};
 use squall_replica::{Ask, Service};
 
 use crate::cluster::id;
@@ -40,6 +40,10 @@ impl Service for Spreading {
         Kv::may_free_space(request)
     }
 
+    fn answer_in_advance(request: &Word) -> Option<Word> {
+        Kv::answer_in_advance(request)
+    }
+
     fn answer(answer: Word) -> Word {
         answer
     }
@@ -49,6 +53,10 @@ impl Spread for Spreading {
     fn slot(request: &Word) -> Result<Option<u16>, Refusal> {
         let refused =
             |text: &str| Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() };
+        // Nearly all requests, for which no list of keys is made.
+        if let Word::Get(key) | Word::Set { key, .. } = request {
+            return Ok(Some(slot(key)));
+        }
         let keys = match about(request) {
             About::Keys(keys) => keys,
             // It would be done in each group, and those have other keys.
@@ -80,6 +88,54 @@ impl Spread for Spreading {
 
     fn done() -> Word {
         Word::Done(true)
+    }
+
+    fn keys(request: &Word) -> Vec<&[u8]> {
+        match about(request) {
+            About::Keys(keys) => keys,
+            About::All => Vec::new(),
+        }
+    }
+
+    fn keys_count(state: &Store) -> usize {
+        state.keys_count()
+    }
+
+    fn access(request: &Word) -> Option<Access<'_>> {
+        match request {
+            Word::Get(key) => Some(Access::Read(key)),
+            Word::Ask(Question::Exists(keys)) if keys.len() == 1 => Some(Access::Read(&keys[0])),
+            Word::Del(keys) if keys.len() == 1 => Some(Access::Write(&keys[0], None)),
+            Word::Set { key, value, only_if: None }
+            | Word::Change(Change::Set {
+                key,
+                value,
+                only_if: None,
+                expiry: Expiry::Never,
+                gives_old: false,
+            }) => Some(Access::Write(key, Some(value))),
+            _ => None,
+        }
+    }
+
+    fn accessed(request: &Word, found: Option<Vec<u8>>) -> Word {
+        match request {
+            Word::Get(_) => Word::Value(found),
+            Word::Ask(_) | Word::Del(_) => Word::Changed(found.is_some().into()),
+            _ => Word::Done(true),
+        }
+    }
+
+    fn version(state: &Store, key: &[u8]) -> Version {
+        state.version(key)
+    }
+
+    fn versioned(state: &Store, key: &[u8]) -> Versioned {
+        state.versioned(key)
+    }
+
+    fn merge(key: &[u8], new: Versioned) -> Word {
+        Word::Change(Change::Merge { key: key.to_vec(), new })
     }
 
     fn is_called(name: &str, so: &str) -> bool {

@@ -136,7 +136,10 @@ impl<O: Nests> Ctx<'_, O> {
         let members = Arc::clone(&self.core.members);
         for effect in fx.list.drain(..) {
             match effect {
-                Effect::Send(message) if message.to == self.core.me => answers.push(message),
+                Effect::Send(message) if message.to == self.core.me => match message.in_reply_to {
+                    Some(_) => answers.push(message),
+                    None => self.core.pass_on(message, self.fx),
+                },
                 // What it waits for was its own matter.
                 Effect::Send(message) if members.contains(&message.to) => {
                     let carrier = O::between(*number, &message);
@@ -181,7 +184,7 @@ impl Part<'_> {
         name: &str,
         act: impl FnOnce(&mut dyn Disk, &str) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
-        let done = act(self.disk, &format!("{}{name}", self.prefix));
+        let done = act(self.disk, &[self.prefix, name].concat());
         self.writes += u64::from(done.is_ok());
         done
     }

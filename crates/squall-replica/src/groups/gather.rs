@@ -69,9 +69,6 @@ impl<S: Spread> Groups<S> {
 
     /// Hears what groups have answered to this member itself.
     pub(super) fn gather(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if self.gathering.is_empty() {
-            return;
-        }
         let answers = self.kept.values_mut().flat_map(Nested::take_answers);
         for Outgoing { in_reply_to, name, form, body, .. } in answers.collect::<Vec<_>>() {
             let own = Sender { actor: ctx.me(), msg_id: in_reply_to };
@@ -93,6 +90,9 @@ impl<S: Spread> Groups<S> {
             };
         }
         let Some(number) = to.msg_id else { return };
+        if answer.is_ok() {
+            self.pending.was_handed_over(number);
+        }
         let Some(waiting) = self.gathering.get_mut(&number) else { return };
         match answer {
             Ok(answer) => waiting.answers.push(answer),

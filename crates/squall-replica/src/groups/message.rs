@@ -1,14 +1,15 @@
 //! What members say to each other whose state is spread over groups.
 
 use alloc::borrow::Cow;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 use squall_node::{ActorId, Form, Outgoing, Wire, WireError};
 use squall_raft::Term;
 
-use super::Places;
+use super::versions::{self, Exchange};
+use super::{Level, Places};
 use crate::message::ANYWAY;
 use crate::record::{put_word, word};
 
@@ -19,6 +20,15 @@ pub enum Message<M> {
     Client(M),
     /// A question of a client that takes an old answer rather than none.
     Anyway(M),
+    /// A word of a client that chooses how it is served.
+    At(Level, M),
+    /// A step of a request without a leader.
+    Exchange {
+        /// The number of that request at the member that serves it.
+        number: u64,
+        /// The step.
+        step: Exchange,
+    },
     /// A word within one group.
     Within {
         /// Which group.
@@ -67,6 +77,7 @@ pub struct News {
 const WITHIN: &str = "within";
 const NEWS: &str = "news";
 const SEAT: &str = "seat";
+const AT: &str = "at";
 
 impl From<&Outgoing> for Carried {
     fn from(message: &Outgoing) -> Self {
@@ -94,6 +105,8 @@ impl<M: Wire> Wire for Message<M> {
         match self {
             Self::Client(word) => word.name(),
             Self::Anyway(_) => ANYWAY.into(),
+            Self::At(..) => AT.into(),
+            Self::Exchange { step, .. } => step.name().into(),
             Self::Within { .. } => WITHIN.into(),
             Self::News(_) => NEWS.into(),
             Self::Seat { .. } => SEAT.into(),
@@ -119,6 +132,14 @@ impl<M: Wire> Wire for Message<M> {
                 put_bytes(out, &word.body);
             }
             Self::Anyway(question) => put_word(out, question),
+            Self::At(level, request) => {
+                put_bytes(out, level.to_string().as_bytes());
+                put_word(out, request);
+            }
+            Self::Exchange { number, step } => {
+                put_u64(out, *number);
+                step.encode(out);
+            }
             Self::Seat { whom, joins } => {
                 put_bytes(out, whom.as_bytes());
                 out.push(u8::from(*joins));
@@ -162,6 +183,17 @@ impl<M: Wire> Wire for Message<M> {
             let mut from = Reader::new(body);
             let (whom, joins) = (from.text()?, from.u8()? == 1);
             return from.end().map(|()| Self::Seat { whom, joins });
+        }
+        if form == Form::Binary && name == AT {
+            let mut from = Reader::new(body);
+            let level = from.text()?.parse().map_err(WireError::Malformed)?;
+            let request = word(&mut from)?;
+            return from.end().map(|()| Self::At(level, request));
+        }
+        if form == Form::Binary && versions::NAMES.contains(&name) {
+            let mut from = Reader::new(body);
+            let (number, step) = (from.u64()?, Exchange::decode(name, &mut from)?);
+            return from.end().map(|()| Self::Exchange { number, step });
         }
         M::decode(name, form, body).map(Self::Client)
     }

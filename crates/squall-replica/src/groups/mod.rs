@@ -2,14 +2,20 @@
 //! number.
 //!
 //! Every request is about a slot, and every slot belongs to a [group](Layout). A client can ask any
-//! member, which hands on what it does not keep.
+//! member, which hands on what it does not keep. The [`Level`] of a request says whether the leader
+//! of its group serves it, or the copies without one.
 
 mod gather;
 mod layout;
+mod level;
 mod message;
+mod mistake;
 mod moves;
+mod pending;
 mod places;
+mod quorums;
 mod relay;
+mod versions;
 
 use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
@@ -26,11 +32,17 @@ use squall_raft::Term;
 
 use self::gather::Gathering;
 pub use self::layout::{Layout, SLOTS};
+pub use self::level::{Level, Levels};
 pub use self::message::{Carried, Message, News};
+pub use self::mistake::Mistake;
+use self::pending::Pending;
 pub use self::places::{Move, Places};
+use self::quorums::Quorums;
 use self::relay::Relayed;
+pub use self::versions::{Access, Exchange, Place, Version, Versioned};
 use crate::message::Message as Word;
 use crate::node::{Options, Replicated};
+use crate::record::Forward;
 use crate::service::{Ask, Service};
 
 /// Members tell each other so often what they know.
@@ -79,6 +91,27 @@ pub trait Spread: Service {
     /// The answer that something was done.
     fn done() -> Self::Message;
 
+    /// The keys that a request names.
+    fn keys(request: &Self::Message) -> Vec<&[u8]>;
+
+    /// How many keys a state has.
+    fn keys_count(state: &Self::State) -> usize;
+
+    /// What a request does, if it can be done without a leader.
+    fn access(request: &Self::Message) -> Option<Access<'_>>;
+
+    /// The answer to such a request, whose key had this value.
+    fn accessed(request: &Self::Message, found: Option<Vec<u8>>) -> Self::Message;
+
+    /// What a key has in a state.
+    fn versioned(state: &Self::State, key: &[u8]) -> Versioned;
+
+    /// Its version alone, without a copy of the value.
+    fn version(state: &Self::State, key: &[u8]) -> Version;
+
+    /// The request that gives a key this, unless it has the same version or a newer one.
+    fn merge(key: &[u8], new: Versioned) -> Self::Message;
+
     /// Whether clients may call the member of this name so.
     fn is_called(name: &str, so: &str) -> bool {
         name == so
@@ -119,7 +152,11 @@ pub struct Groups<S: Spread> {
     others: BTreeMap<ActorId, Other>,
     gathering: BTreeMap<u64, Gathering<S::Message>>,
     relayed: BTreeMap<u64, Relayed>,
-    /// Numbers of both.
+    levels: Levels,
+    quorums: Quorums<S::Message>,
+    pending: Pending,
+    mistake: Option<Mistake>,
+    /// Numbers of the requests that this member makes or serves itself.
     asked: u64,
     /// See [`Options::shuffle`]: so often members leave and come back, and when this one did.
     stir: Option<Duration>,
@@ -146,6 +183,10 @@ impl<S: Spread> Groups<S> {
             others: BTreeMap::new(),
             gathering: BTreeMap::new(),
             relayed: BTreeMap::new(),
+            levels: Levels::new(),
+            quorums: Quorums::new(),
+            pending: Pending::new(),
+            mistake: None,
             asked: 0,
             stir: None,
             stirred: Instant(0),
@@ -160,6 +201,22 @@ impl<S: Spread> Groups<S> {
         self
     }
 
+    /// The same with these levels for requests that name none.
+    #[must_use]
+    pub fn with_levels(self, levels: Levels) -> Self {
+        Self { levels, ..self }
+    }
+
+    /// The same with a mistake, to see what clients make of it.
+    #[must_use]
+    pub fn making(self, mistake: Option<Mistake>) -> Self {
+        Self { mistake, ..self }
+    }
+
+    fn makes(&self, mistake: Mistake) -> bool {
+        self.mistake == Some(mistake)
+    }
+
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let me = ctx.me();
         self.asked = FIRST_ASKED | u64::from(ctx.incarnation()) << 32;
@@ -167,24 +224,49 @@ impl<S: Spread> Groups<S> {
         self.stir = self.options.shuffle.take();
         let name = |&member: &ActorId| (member, ctx.name(member).unwrap_or_default().to_owned());
         self.names = ctx.members().iter().map(name).collect();
-        if let Err(why) = self.open_places(ctx) {
+        if let Err(why) = self.open_places(ctx).and_then(|()| self.open_pending(ctx)) {
             return ctx.halt(why);
         }
         self.settle(ctx);
         self.tell(ctx);
     }
 
+    /// The level of a request that names none. Keys without a leader decide if there are any: no
+    /// leader knows their last writes.
+    fn level_of(&self, request: &S::Message) -> Level {
+        if self.levels.is_empty() {
+            return Level::Leader;
+        }
+        let levels: Vec<Level> = S::keys(request).iter().map(|key| self.levels.of(key)).collect();
+        let leaderless = levels.iter().find(|level| matches!(level, Level::Quorums { .. }));
+        let common = levels.first().filter(|first| levels.iter().all(|level| level == *first));
+        leaderless.or(common).copied().unwrap_or_default()
+    }
+
     /// A client asks.
-    fn ask(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message) {
+    fn ask(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message, level: Level) {
         let slot = match S::slot(&request) {
             Ok(Some(slot)) => slot,
             Ok(None) => return self.ask_all(ctx, from, request),
             Err(refusal) => return ctx.refuse(from, refusal.code, refusal.text),
         };
         let group = self.layout.group(slot);
+        let word = match level {
+            Level::Quorums { read, write } if !S::keys(&request).is_empty() => {
+                return self.ask_quorums(ctx, (from, request), group, (read, write));
+            }
+            Level::Stale if matches!(S::ask(&request), Ok(Ask::Read(_))) => Word::Anyway(request),
+            Level::Async if S::answer_in_advance(&request).is_some() => {
+                Word::Proxy(Forward { is_async: true, ..Self::signed(ctx, from, request) })
+            }
+            _ => Word::Client(request),
+        };
         if let Some(kept) = self.own(group) {
-            return ctx.ask_inner(kept, from, Word::Client(request));
+            return ctx.ask_inner(kept, from, word);
         }
+        let Word::Client(request) = word else {
+            return self.relay_word(ctx, from, group, (&word, level == Level::Async));
+        };
         // Nobody would tell another member that a client who waits has left.
         if matches!(S::ask(&request), Ok(Ask::Wait { .. } | Ask::Follow { .. })) {
             let text = self.elsewhere(slot).unwrap_or_else(|| UNKNOWN_PLACE.to_owned());
@@ -192,18 +274,6 @@ impl<S: Spread> Groups<S> {
         }
         let request = Self::signed(ctx, from, request);
         self.relay(ctx, from, group, request);
-    }
-
-    /// A client asks who takes an old answer.
-    fn ask_anyway(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, question: S::Message) {
-        let Ok(Some(slot)) = S::slot(&question) else {
-            return self.ask(ctx, from, question);
-        };
-        let (group, question) = (self.layout.group(slot), Word::Anyway(question));
-        if let Some(kept) = self.own(group) {
-            return ctx.ask_inner(kept, from, question);
-        }
-        self.relay_word(ctx, from, group, (&question, false));
     }
 
     /// Tells the others what this member knows.
@@ -329,9 +399,18 @@ impl<S: Spread> Node for Groups<S> {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body: Message::Client(request) } => self.ask(ctx, from, request),
+            Input::Message { from, body: Message::Client(request) } => {
+                let level = self.level_of(&request);
+                self.ask(ctx, from, request, level);
+            }
             Input::Message { from, body: Message::Anyway(question) } => {
-                self.ask_anyway(ctx, from, question);
+                self.ask(ctx, from, question, Level::Stale);
+            }
+            Input::Message { from, body: Message::At(level, request) } => {
+                self.ask(ctx, from, request, level);
+            }
+            Input::Message { from, body: Message::Exchange { number, step } } => {
+                self.exchange(ctx, from.actor, number, step);
             }
             Input::Message { from, body: Message::Within { group, word } } => {
                 // The answer to a request that was handed on. Its group may still be here, or be
@@ -363,6 +442,9 @@ impl<S: Spread> Node for Groups<S> {
                 self.let_go(ctx);
                 self.tell(ctx);
                 self.say_again(ctx, None);
+                self.hurry_quorums(ctx);
+                self.tend_pending(ctx);
+                self.gather(ctx);
             }
             Input::Synced(_) => self.kept.values_mut().for_each(|group| ctx.sync_inner(group)),
             Input::PeerGone { peer, hint } => {
@@ -372,7 +454,10 @@ impl<S: Spread> Node for Groups<S> {
             Input::Stop => self.kept.values_mut().for_each(|group| ctx.stop_inner(group)),
             Input::Reply { .. } | Input::Quorum { .. } | Input::Disk(_) => {}
         }
-        self.gather(ctx);
+        self.count_own(ctx);
+        if !self.gathering.is_empty() {
+            self.gather(ctx);
+        }
     }
 
     fn view(&self, out: &mut View) {
@@ -384,6 +469,12 @@ impl<S: Spread> Node for Groups<S> {
         if !self.address.is_empty() {
             out.set("groups", u64::from(self.layout.groups));
             out.set("groups_led", led as u64);
+            out.set("pending", self.pending.len() as u64);
+            let count = |group: u16| self.state_of(group, false).map_or(0, S::keys_count);
+            let counts: Vec<_> = (0..self.layout.groups).map(count).collect();
+            out.set("keys", counts.iter().sum::<usize>() as u64);
+            let counts: Vec<_> = counts.iter().map(|count| format!("{count}")).collect();
+            out.set("keys_by_group", counts.join(" "));
             let recovering = self.kept.values().filter(|kept| kept.node().is_recovering()).count();
             let knows_nothing = self.options.recovers && self.kept.is_empty();
             if recovering > 0 || knows_nothing {
@@ -425,6 +516,10 @@ where
             others: self.others.clone(),
             gathering: self.gathering.clone(),
             relayed: self.relayed.clone(),
+            levels: self.levels.clone(),
+            quorums: self.quorums.clone(),
+            pending: self.pending.clone(),
+            mistake: self.mistake,
             asked: self.asked,
             stir: self.stir,
             stirred: self.stirred,

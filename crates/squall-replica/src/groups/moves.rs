@@ -85,6 +85,8 @@ impl<S: Spread> Groups<S> {
         *opened += 1;
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).founded_by(founders);
+        // Clients of a cluster listen at all members, and must hear everything once.
+        let node = node.announcing_as_leader();
         let mut node = Nested::new(node, group, identity);
         ctx.start_inner(&mut node);
         self.kept.insert(group, node);

@@ -50,7 +50,7 @@ impl<S: Spread> Groups<S> {
     ) -> Forward<S::Message> {
         let client = name_of_client(ctx, from.actor);
         let id = RequestId { owner: Owner { client, first: 0 }, number: from.msg_id };
-        Forward { id, seat: None, request }
+        Forward { id, seat: None, is_async: false, request }
     }
 
     /// Hands a request to the members that keep its group.
@@ -133,9 +133,11 @@ impl<S: Spread> Groups<S> {
         let relayed = word.in_reply_to.and_then(|number| self.relayed.remove(&number));
         let Some(it) = relayed else { return };
         let answer = read::<S::Message>(&word.name, word.form, &word.body);
-        // Who has refused it may not know of another member that was asked as well.
+        // Who has refused it may not know of another copy: one that was said to another member, or
+        // that the network has made.
+        let is_only_copy = it.times < 2 && self.options.is_once;
         let is_sure = |refusal: &Refusal| {
-            !it.changes || it.times < 2 || refusal.is_of_the_state() || !refusal.is_definite()
+            !it.changes || is_only_copy || refusal.is_of_the_state() || !refusal.is_definite()
         };
         let answer = answer.map_err(|refusal| match is_sure(&refusal) {
             true => refusal,

@@ -7,6 +7,7 @@ mod keeping;
 mod reads;
 mod space;
 mod waits;
+mod writes;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -29,6 +30,7 @@ use self::keeping::Keeping;
 use self::reads::Reading;
 use self::waits::Waits;
 pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
+use self::writes::Writing;
 use crate::message::{Message, Wish};
 use crate::record::{Departure, Event, Forward, Record, RequestId, Turn};
 use crate::service::{Ask, Service};
@@ -115,6 +117,8 @@ pub struct Replicated<S: Service> {
     initial: fn() -> S::State,
     /// Who takes part at the beginning. `None`: all members.
     founders: Option<Members>,
+    /// Whether it announces also while it does not lead.
+    announces_always: bool,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
 }
@@ -129,6 +133,8 @@ struct Group<S: Service> {
     raft: Raft,
     state: Sessions<S::State>,
     applied: Index,
+    /// Up to here a former life may have applied entries.
+    replay_end: Index,
     writes: BTreeMap<Index, Writing>,
     /// The last command of each client that has one under way, by a number for its name: what it
     /// asks next must see that.
@@ -165,19 +171,11 @@ struct Group<S: Service> {
     shuffled: Instant,
 }
 
-/// A command whose entry is under way, and who has asked.
-#[derive(Clone, Copy, Debug)]
-struct Writing {
-    placed: EntryId,
-    from: Sender,
-    since: Instant,
-}
-
 impl<S: Service> Replicated<S> {
     /// The node.
     #[must_use]
     pub const fn new(options: Options) -> Self {
-        Self { options, initial: S::initial, founders: None, group: None }
+        Self { options, initial: S::initial, founders: None, announces_always: true, group: None }
     }
 
     /// The same with another state at the beginning: to see what becomes of one that leaves out a
@@ -194,6 +192,26 @@ impl<S: Service> Replicated<S> {
     pub fn founded_by(mut self, founders: Members) -> Self {
         self.founders = Some(founders);
         self
+    }
+
+    /// The same, where only the leader makes the [announcements](State::announcement) of the state.
+    #[must_use]
+    pub const fn announcing_as_leader(mut self) -> Self {
+        self.announces_always = false;
+        self
+    }
+
+    /// The state as this member has it, which may be old. `None` while it has none to show.
+    #[must_use]
+    pub fn state(&self) -> Option<&S::State> {
+        let group = self.group.as_ref()?;
+        (!group.raft.is_recovering() && !group.keeping.is_reading()).then_some(&group.state.state)
+    }
+
+    /// Whether its state is at least as new as it was in any former life.
+    #[must_use]
+    pub fn has_replayed(&self) -> bool {
+        self.group.as_ref().is_some_and(|group| group.applied >= group.replay_end)
     }
 
     /// Who takes part, and which entry has said so; `None` while that changes, or is not known.
@@ -215,6 +233,26 @@ impl<S: Service> Replicated<S> {
         Some((raft.status().term, raft.leader()?))
     }
 
+    /// Does what an input has made possible, and announces what that has changed.
+    fn end_step(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let Some(group) = &mut self.group else { return };
+        if let Some(every) = self.options.shuffle {
+            group.shuffle(ctx, every);
+        }
+        let is_replaying = group.applied < group.replay_end;
+        group.go_on(ctx, &self.options);
+        if is_replaying {
+            // A new leader may have removed entries that were never committed.
+            group.replay_end = group.replay_end.min(group.raft.status().last.index);
+        }
+        if let Some(news) = group.state.state.announcement()
+            && !is_replaying
+            && (self.announces_always || group.raft.is_leader())
+        {
+            ctx.announce(&Message::Client(S::answer(news)));
+        }
+    }
+
     /// Takes part from now on: everything on the disk is durable.
     fn open(&mut self, ctx: &mut Ctx<'_, Self>) {
         let all = || Members::voting(ctx.members());
@@ -229,6 +267,7 @@ impl<S: Service> Replicated<S> {
             raft.recover(ctx);
         }
         let mut group = Group {
+            replay_end: raft.status().last.index,
             raft,
             state: Sessions::new((self.initial)(), self.options.raft.without),
             applied: Index::ZERO,
@@ -337,10 +376,7 @@ impl<S: Service> Node for Replicated<S> {
             Input::PeerGone { peer, hint } => group.member_gone(ctx, peer, hint, &self.options),
             Input::Start | Input::Quorum { .. } | Input::Disk(_) | Input::Stop => {}
         }
-        if let Some(every) = self.options.shuffle {
-            group.shuffle(ctx, every);
-        }
-        group.go_on(ctx, &self.options);
+        self.end_step(ctx);
     }
 
     fn view(&self, out: &mut View) {
@@ -368,7 +404,7 @@ impl<S: Service> Group<S> {
         let first = if is_known { self.clients.meet(from) } else { 0 };
         let seat = is_known.then(|| self.clients.seat(ctx.me(), Turn::Once));
         let id = RequestId { owner: Owner { client, first }, number: from.msg_id };
-        Forward { id, seat, request }
+        Forward { id, seat, is_async: false, request }
     }
 
     /// The connection to another member has broken.
@@ -421,7 +457,6 @@ impl<S: Service> Group<S> {
             Err(refusal) => return self.answer(ctx, from, Err(refusal)),
         };
         let forward = asked.forward;
-        let client = hash_text(&forward.id.owner.client);
         if S::State::KNOWS_OWNERS && patience.is_some() {
             self.clients.changes(from.actor);
         }
@@ -434,14 +469,7 @@ impl<S: Service> Group<S> {
         }
         let placed = self.raft.propose(ctx, &record);
         let refusal = match placed {
-            Ok(placed) => {
-                self.full_since = None;
-                let writing = Writing { placed, from, since: ctx.now() };
-                let before = self.writes.insert(placed.index, writing);
-                self.latest.insert(client, placed.index);
-                // That was asked when this member last led.
-                return before.into_iter().for_each(|it| self.has_lost_its_place(ctx, it.from));
-            }
+            Ok(placed) => return self.note_write(ctx, (from, &forward), placed),
             Err(Denied::NotLeader(_)) => match (self.leader(ctx.me()), patience) {
                 (Some(leader), Some(patience)) if leader != ctx.me() => {
                     let left = since + patience;
@@ -577,28 +605,6 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Tells the clients of commands that have waited for so long that the outcome is unknown. What
-    /// they read next need not see such a command. Gives the place of the last one.
-    fn give_up_writes(
-        &mut self,
-        ctx: &mut Ctx<'_, Replicated<S>>,
-        patience: Duration,
-        reason: &str,
-    ) -> Option<Index> {
-        let now = ctx.now();
-        let is_over = |since: Instant| now.since(since) >= patience;
-        let mut last = None;
-        while let Some(oldest) = self.writes.first_entry().filter(|it| is_over(it.get().since)) {
-            let (index, Writing { from, .. }) = oldest.remove_entry();
-            self.answer(ctx, from, Err(unknown(reason)));
-            last = Some(index);
-        }
-        if let Some(last) = last {
-            self.latest.retain(|_, at| *at > last);
-        }
-        last
-    }
-
     /// Applies what is committed, in order, and tells those who wait for it. After many entries, as
     /// a restart leaves them, others have their turn first.
     fn apply(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
@@ -615,6 +621,7 @@ impl<S: Service> Group<S> {
             self.applied = entry.id.index;
             self.keeping.fresh_bytes += entry.data.len() as u64;
         }
+        self.raft.applied(self.applied);
         if self.applied < self.raft.commit() {
             ctx.arm(Duration::ZERO, Alarm::Piece);
         }
@@ -662,12 +669,6 @@ impl<S: Service> Group<S> {
         Ok(())
     }
 
-    fn has_lost_its_place(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, from: Sender) {
-        ctx.reached("replica: a request has lost its place to another one");
-        let text = "another leader has replaced this request";
-        self.answer(ctx, from, Err(Refusal { code: code::ABORT, text: text.into() }));
-    }
-
     /// The state answers. What it says is committed: it need not wait for this node's disk.
     fn reply(
         &mut self,
@@ -697,7 +698,7 @@ where
 {
     fn clone(&self) -> Self {
         let (options, founders) = (self.options.clone(), self.founders.clone());
-        Self { options, initial: self.initial, founders, group: self.group.clone() }
+        Self { options, founders, group: self.group.clone(), ..*self }
     }
 }
 
@@ -710,6 +711,7 @@ where
             raft: self.raft.clone(),
             state: self.state.clone(),
             applied: self.applied,
+            replay_end: self.replay_end,
             writes: self.writes.clone(),
             latest: self.latest.clone(),
             reads: self.reads.clone(),

@@ -25,8 +25,13 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const OPEN_BYTES_MAX: usize = 32 << 20;
 /// Shorter ones do not.
 const LONG_BYTES: usize = 4 << 10;
+/// Most requests fit into so many bytes, and most answers into so many more than the node has said.
+const USUAL_BYTES: usize = 256;
+const FRAMING_BYTES: usize = 16;
 /// So many steps with one client, at most, come before the next one.
 const STEPS_MAX: usize = 256;
+/// Maximum bytes of announcements that a client has not read; beyond it, its connection is closed.
+const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
 /// Somebody who has connected.
 pub(super) struct Guest<C> {
@@ -423,7 +428,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     fn ask(&mut self, client: &mut Client<D::Client>, request: &N::Message) {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(USUAL_BYTES);
         request.encode(&mut body);
         self.open_bytes += body.len();
         let id = client.ask(body.len());
@@ -460,7 +465,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let Role::Client(client) = &mut guest.role else { return };
         let Some(id) = message.in_reply_to.filter(|&id| client.awaits(id)) else { return };
         let answer = read_answer(message);
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(message.body.len() + FRAMING_BYTES);
         if let Some(next) = self.door.answer(&mut client.state, id, answer, &mut bytes) {
             let id = client.ask_instead(id);
             self.door.asked(&mut client.state, id);
@@ -475,6 +480,32 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.open_bytes += client.asking();
         client.tell(&mut guest.connection);
         self.told.insert(token);
+    }
+
+    /// Tells the clients that listen what the node has announced.
+    pub(super) fn announce(&mut self, message: &Outgoing) {
+        let Ok(news) = read_answer(message) else { return };
+        let mut slow = Vec::new();
+        for (token, guest) in &mut self.guests {
+            let Role::Client(client) = &mut guest.role else { continue };
+            let mut bytes = Vec::new();
+            self.door.announce(&client.state, &news, &mut bytes);
+            if bytes.is_empty() || client.stage != Stage::Talks {
+                continue;
+            }
+            client.say(bytes);
+            client.tell(&mut guest.connection);
+            self.told.insert(*token);
+            if client.unheard(&guest.connection) > ANNOUNCED_BYTES_MAX {
+                slow.push(*token);
+            }
+        }
+        for token in slow {
+            self.remark("a client that does not read what it has subscribed to is let go".into());
+            if let Some(guest) = self.guests.remove(&token) {
+                self.leave(guest);
+            }
+        }
     }
 
     /// Lets a client wait with a long request.

@@ -544,6 +544,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 _ => {}
             }
         }
+        // A client that was let go meanwhile has caused a step of its own.
+        effects.append(&mut self.fx.list);
         (self.fx.list, self.fx.reads) = (effects, squall_node::Reads::default());
     }
 
@@ -566,7 +568,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let fate = (said == Some(false)).then_some("cut");
             recorder.sent(At { now, stamp }, to, message, fate);
         }
-        if said.is_none() && !self.answer_caller(message) {
+        if message.to.index() == self.options.me {
+            self.announce(message);
+        } else if said.is_none() && !self.answer_caller(message) {
             self.answer(message);
         }
     }

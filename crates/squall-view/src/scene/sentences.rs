@@ -275,6 +275,9 @@ fn deed(f: &str, value: &Value, has_key: bool) -> String {
         ("peek", Some([key, value])) => {
             format!("saw {} = {}, which may be old,", key_name(key), short(value))
         }
+        ("poke", Some([key, value])) => {
+            format!("wrote {} = {}, which others may lack,", key_name(key), short(value))
+        }
         ("write", Some([key, value])) => format!("wrote {} = {}", key_name(key), short(value)),
         ("cas", Some([key, change])) => match change.as_list() {
             Some([from, to]) => {
@@ -368,7 +371,9 @@ fn step(step: &Value) -> String {
 /// What a client has asked for, and does not know whether it was done.
 fn request(f: &str, value: &Value) -> String {
     match (f, value.as_list()) {
-        ("write", Some([key, value])) => format!("write {} = {}", key_name(key), short(value)),
+        ("write" | "poke", Some([key, value])) => {
+            format!("write {} = {}", key_name(key), short(value))
+        }
         ("cas", Some([key, change])) => match change.as_list() {
             Some([from, to]) => {
                 format!("change {} from {} to {}", key_name(key), short(from), short(to))
@@ -382,7 +387,7 @@ fn request(f: &str, value: &Value) -> String {
 }
 
 /// A key: names speak for themselves, numbers do not.
-fn key_name(key: &Value) -> String {
+pub(super) fn key_name(key: &Value) -> String {
     match key.as_text() {
         Some(_) => short(key),
         None => format!("key {}", short(key)),

@@ -3,7 +3,7 @@
 
 use squall_history::Value;
 
-use super::sentences::short;
+use super::sentences::{key_name, short};
 
 /// What a client did, after its name: `took job 4`. `None`: no words are known for it.
 pub(super) fn deed(f: &str, value: &Value) -> Option<String> {
@@ -28,6 +28,8 @@ pub(super) fn deed(f: &str, value: &Value) -> Option<String> {
             (Some(leader), term) => format!("heard that {leader} leads in term {term}"),
             (None, term) => format!("heard that nobody leads in term {term}"),
         },
+        "delete" => format!("deleted {}", key_name(value.as_pair()?.0)),
+        "place" => format!("heard that {} is on {}", field("key")?, field("server")?),
         "alive" => format!("said that {} is there", field("user")?),
         "online" => match value.as_list()? {
             [] => "saw nobody".to_owned(),

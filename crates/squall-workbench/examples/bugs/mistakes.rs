@@ -5,7 +5,7 @@ use std::path::Path;
 
 use squall_workbench::Settings;
 use squall_workbench::nodes::{Embedded, NODES, Rule};
-use squall_world::faults;
+use squall_world::{Shape, faults};
 
 /// What Raft has to bear.
 const FAULTS: [&str; 8] = ["partition", "kill", "pause", "disk", "drop", "dup", "delay", "reorder"];
@@ -86,6 +86,8 @@ fn usual(node: &'static Embedded, rule: &Rule) -> Settings {
         let number = || pair[1].parse::<u64>().unwrap_or_else(|_| panic!("{pair:?}"));
         match pair[0] {
             "--nemesis" => settings.faults = faults::find_all(pair[1]).unwrap_or_default(),
+            "--node-count" => settings.nodes = (1..=number()).map(|n| format!("n{n}")).collect(),
+            "--latency-dist" if pair[1] == "exponential" => settings.dist = Shape::Exponential,
             "--rate" => settings.rate_millionths = number() * 1_000_000,
             "--latency" => settings.latency_ms = number(),
             "--time-limit" => settings.time_limit_ms = number() * 1_000,

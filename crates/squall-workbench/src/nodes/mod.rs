@@ -18,12 +18,14 @@ pub mod kv;
 pub mod lin_kv;
 pub mod local_txn;
 pub mod lock;
+mod placement;
 pub mod presence;
 pub mod queue;
 pub mod raft;
 pub mod raft_txn;
 mod rules;
 pub mod seq_counter;
+mod single;
 mod store;
 pub mod tso;
 pub mod txn;
@@ -33,6 +35,7 @@ use std::sync::Arc;
 
 use squall_node::task::{Async, AsyncNode};
 use squall_node::{ActorId, Node, Roster, Rules, WireError};
+use squall_replica::groups::Level;
 use squall_world::{Factory, Host, InProcess, Plan};
 
 pub use self::rules::{Rule, all as rules};
@@ -276,6 +279,72 @@ pub static NODES: &[Embedded] = &[
         host: |seat| tasks(seat, abd_async::Abd::new),
         serve: |args| serve_tasks(args, abd_async::Abd::new),
     },
+    Embedded {
+        workload: "store",
+        name: "leader",
+        help: "the store that `squall run store` runs: a leader and a majority serve each key",
+        rules: store::OF_LEADER,
+        ..STORE
+    },
+    Embedded {
+        workload: "store",
+        name: "stale",
+        help: "the same, but any node answers reads from its own copy",
+        model: Some("durable"),
+        host: |seat| store::host(seat, Level::Stale),
+        serve: |args| store::serve(args, Level::Stale),
+        ..STORE
+    },
+    Embedded {
+        workload: "store",
+        name: "async",
+        help: "the same, but the leader acknowledges writes before others have them",
+        model: Some("eventual"),
+        host: |seat| store::host(seat, Level::Async),
+        serve: |args| store::serve(args, Level::Async),
+        ..STORE
+    },
+    Embedded {
+        workload: "store",
+        name: "r2w2",
+        help: "the same without a leader: two of three copies are read, and two are written",
+        rules: store::OF_R2W2,
+        host: |seat| store::host(seat, store::R2W2),
+        serve: |args| store::serve(args, store::R2W2),
+        ..STORE
+    },
+    Embedded {
+        workload: "store",
+        name: "r1w1",
+        help: "the same with one copy each: both sides of a partition answer",
+        model: Some("durable"),
+        rules: store::OF_R1W1,
+        host: |seat| store::host(seat, store::R1W1),
+        serve: |args| store::serve(args, store::R1W1),
+        ..STORE
+    },
+    Embedded {
+        workload: "store",
+        name: "single",
+        help: "the first node has all keys, with a write-ahead log",
+        functions: None,
+        model: None,
+        promises: &[],
+        rules: single::RULES,
+        host: |seat| plain(seat, single::Single::new),
+        serve: |args| serve(args, single::Single::new),
+    },
+    Embedded {
+        workload: "placement",
+        name: "ring",
+        help: "a ring of hashes, with 128 points for each server",
+        functions: None,
+        model: None,
+        promises: &[],
+        rules: placement::RULES,
+        host: |seat| plain(seat, placement::Ring::new),
+        serve: |args| serve(args, placement::Ring::new),
+    },
 ];
 
 const CHAT: Embedded = Embedded {
@@ -313,8 +382,8 @@ const RAFT: Embedded = Embedded {
 const STORE: Embedded = Embedded {
     name: "store",
     help: "keys spread over several groups of `raft`, as `squall run store` has them",
-    host: store::host,
-    serve: |args| serve(args, store::new),
+    host: |seat| store::host(seat, Level::Leader),
+    serve: |args| store::serve(args, Level::Leader),
     ..RAFT
 };
 
@@ -338,7 +407,7 @@ pub struct Embedded {
     pub help: &'static str,
     /// The functions of the workload that it has; `None`: all. Only these are then called.
     pub functions: Option<&'static [&'static str]>,
-    /// How well its transactions are isolated, where that is less than a workload asks for.
+    /// How consistent it is, where that is less than its workload asks for.
     pub model: Option<&'static str>,
     /// Names of messages by which a node promises another one something. Kills wait for them.
     pub promises: &'static [&'static str],
@@ -362,7 +431,8 @@ pub enum ServeError {
 }
 
 /// Embedded nodes that recognise a request which a client repeats, by its client and its `msg_id`.
-const RECOGNISE_REPETITIONS: &[&str] = &["raft", "raft-txn", "queue", "chat", "store"];
+const RECOGNISE_REPETITIONS: &[&str] =
+    &["raft", "raft-txn", "queue", "chat", "store", "leader", "stale", "async"];
 
 /// Whether the nodes of a plan recognise a request that a client repeats. Who asks for `--retries`
 /// with other nodes than ours says so.

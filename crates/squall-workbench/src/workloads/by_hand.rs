@@ -22,6 +22,8 @@ pub(crate) fn functions(workload: &str) -> Functions {
         "lin-kv" => {
             &[("read", &["key"]), ("write", &["key", "value"]), ("cas", &["key", "from", "to"])]
         }
+        "store" => &[("read", &["key"]), ("write", &["key", "value"]), ("delete", &["key"])],
+        "placement" => &[("place", &["key", "number"])],
         "broadcast" => &[("broadcast", &["number"]), ("read", &[])],
         "g-set" => &[("add", &["number"]), ("read", &[])],
         "g-counter" | "pn-counter" => &[("add", &["number"]), ("read", &[])],
@@ -81,8 +83,8 @@ pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Reques
             let steps = json!([[kind, key, rest.first()]]);
             Request { f: "txn", value: steps.to_string(), fields: field("txn", &steps) }
         }
-        ("lin-kv", [key]) => whole(json!([key, null]), field("key", key)),
-        ("lin-kv", [key, value]) => {
+        ("lin-kv" | "store", [key]) => whole(json!([key, null]), field("key", key)),
+        ("lin-kv" | "store", [key, value]) => {
             whole(json!([key, value]), [field("key", key), field("value", value)].join(","))
         }
         ("lin-kv", [key, from, to]) => whole(
@@ -102,6 +104,10 @@ pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Reques
         ("chat", [room, said]) => super::chat::say(&text(room), "you", &json!(text(said)), ""),
         ("clocks", []) => super::clocks::diary(),
         ("clocks", [to, letter]) => super::clocks::post(&text(to), letter.as_u64().unwrap_or(0)),
+        ("placement", [key, servers]) => {
+            let servers = servers.as_u64().and_then(|count| usize::try_from(count).ok());
+            super::placement::place(&text(key), servers.unwrap_or(usize::MAX))
+        }
         ("election", []) => super::election::leader(),
         ("presence", []) => super::presence::online(),
         ("presence", [user]) => super::presence::alive(&text(user)),

@@ -14,8 +14,10 @@ mod g_set;
 mod kafka;
 mod lin_kv;
 mod lock;
+mod placement;
 mod presence;
 mod queue;
+mod store;
 mod transactions;
 mod unique_ids;
 
@@ -40,9 +42,11 @@ pub static WORKLOADS: &[&Workload] = &[
     &kafka::KAFKA,
     &lin_kv::LIN_KV,
     &lock::LOCK,
+    &placement::PLACEMENT,
     &counters::PN_COUNTER,
     &presence::PRESENCE,
     &queue::QUEUE,
+    &store::STORE,
     &transactions::LIST_APPEND,
     &transactions::RW_REGISTER,
     &unique_ids::UNIQUE_IDS,
@@ -79,6 +83,15 @@ pub struct Workload {
     pub promise: &'static str,
     /// What clients ask and nodes answer, in short: the help for an answer that is wrong.
     pub rpcs: &'static str,
+}
+
+impl Workload {
+    /// Whether `--consistency-models` names one of the promises of a store, and no models of
+    /// transactions.
+    #[must_use]
+    pub fn is_store(&self) -> bool {
+        self.name == store::STORE.name
+    }
 }
 
 /// What a run is judged by.

@@ -29,7 +29,7 @@ fn what_was_under_way_is_not_held_against_a_node() {
             assert!(broken.is_none(), "{} after {stop_ms} ms: {broken:#?}", node.name);
             assert_eq!(judged.word, Word::Unknown, "{} after {stop_ms} ms", node.name);
             // Nor by who knows no more than the history, if the node promises what is usual.
-            let checker = checkers::guess(&judged.history).filter(|_| node.name != "local-txn");
+            let checker = checkers::guess(&judged.history).filter(|_| node.model.is_none());
             let Some(checker) = checker else { continue };
             let alone = (checker.check)(&judged.history, &Reading::usual());
             let verdict = alone.verdict;

@@ -1,6 +1,6 @@
 //! What clients ask of a store: the values of keys.
 
-use std::io::ErrorKind;
+use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -29,12 +29,61 @@ pub(super) enum KeyRequest {
     },
 }
 
+/// A read or write of a store that one copy is enough for: it is answered during a partition, too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Anyway(KeyRequest);
+
+impl Anyway {
+    /// `peek` and `poke` with their arguments, and the requests of any store.
+    pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
+        match (f, KeyRequest::new(f, args)?) {
+            ("peek" | "poke", request) => Ok(Box::new(Self(request))),
+            (_, request) => Ok(Box::new(request)),
+        }
+    }
+}
+
+impl Request for Anyway {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> Known {
+        let connected = Client::connect(at, patience).and_then(|mut client| {
+            client.ask(&[b"SQ.LEVEL", b"r1w1"])?;
+            Ok(client)
+        });
+        let request = match &self.0 {
+            KeyRequest::Peek { key } => &KeyRequest::Get { key: key.clone() },
+            request => request,
+        };
+        match connected {
+            Ok(client) => request.ask_on(at, &mut Some(client), patience),
+            Err(error) => unreached(&error),
+        }
+    }
+
+    fn event(&self, found: Option<&str>) -> (&'static str, Value) {
+        let (f, value) = self.0.event(found);
+        (if f == "write" { "poke" } else { f }, value)
+    }
+}
+
+/// Nothing was sent that could change a key.
+fn unreached(error: &Error) -> Known {
+    Known::Refused(match error.kind() {
+        ErrorKind::ConnectionRefused => "it does not run".to_owned(),
+        ErrorKind::WouldBlock | ErrorKind::TimedOut => "no answer".to_owned(),
+        _ => error.to_string(),
+    })
+}
+
 impl KeyRequest {
     /// `set` and `get` with their arguments.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
+        Ok(Box::new(Self::new(f, args)?))
+    }
+
+    fn new(f: &str, args: &[String]) -> Result<Self, String> {
         match (f, args) {
-            ("get", [key]) => Ok(Box::new(Self::Get { key: key.clone() })),
-            ("peek", [key]) => Ok(Box::new(Self::Peek { key: key.clone() })),
+            ("get", [key]) => Ok(Self::Get { key: key.clone() }),
+            ("peek", [key]) => Ok(Self::Peek { key: key.clone() }),
             ("peek", _) => Err("say which key, and where: peek x at n1".to_owned()),
             ("get", _) => Err("say which key, and where: get x at n1".to_owned()),
             // Whoever writes there makes the load find values that it has not written.
@@ -42,9 +91,9 @@ impl KeyRequest {
                 Err(format!("{key} belongs to the load: choose another key"))
             }
             (_, [key, value @ ..]) if !value.is_empty() => {
-                Ok(Box::new(Self::Set { key: key.clone(), value: value.join(" ") }))
+                Ok(Self::Set { key: key.clone(), value: value.join(" ") })
             }
-            _ => Err("say which key, its value, and where: set x 7 at n3".to_owned()),
+            _ => Err(format!("say which key, its value, and where: {f} x 7 at n3")),
         }
     }
 
@@ -58,10 +107,7 @@ impl KeyRequest {
         let open = connection.take().map_or_else(|| Client::connect(at, patience), Ok);
         let mut client = match open {
             Ok(client) => client,
-            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                return Known::Refused("it does not run".to_owned());
-            }
-            Err(error) => return Known::Refused(error.to_string()),
+            Err(error) => return unreached(&error),
         };
         let answer = match self {
             Self::Get { key } => client.ask(&[b"GET", key.as_bytes()]),

@@ -56,7 +56,7 @@ use crate::out::{plain, say};
 
 pub(crate) use self::crew::Worker;
 pub(crate) use self::process::Launch;
-pub(crate) use self::talk::{HTTP, KEYS, ROOMS, TASKS, Talk};
+pub(crate) use self::talk::{HTTP, KEYS, LEVELS, ROOMS, TASKS, Talk};
 pub(crate) use self::watch::Watch;
 
 /// A page is told the answer to a request if it comes within this time. Later ones are among the

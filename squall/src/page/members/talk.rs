@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use super::ask::Request;
 use super::cluster::Cluster;
 use super::jobs;
-use super::keys::KeyRequest;
+use super::keys::{Anyway, KeyRequest};
 use super::load::{Begin, registers, rooms, tasks};
 use super::rooms::RoomRequest;
 use super::tasks::TaskRequest;
@@ -42,6 +42,18 @@ pub(crate) const KEYS: Talk = Talk {
     follow: None,
     things: "writes",
     example: "set x 7 at n3, load 12",
+};
+
+/// The same where a write, too, can do without a majority.
+pub(crate) const LEVELS: Talk = Talk {
+    functions: &[
+        ("set", &["key", "value"]),
+        ("get", &["key"]),
+        ("poke", &["key", "value"]),
+        ("peek", &["key"]),
+    ],
+    parse: Anyway::parse,
+    ..KEYS
 };
 
 /// Clients of any system with HTTP routes: `curl`, not this page.

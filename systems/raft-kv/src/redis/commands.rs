@@ -6,7 +6,7 @@ use super::{expiry, table};
 use crate::message::Word;
 use crate::script::{self, Deed};
 use crate::store::{collection_changes, integer};
-use crate::words::{Change, Expiry, Kind, Only, Question};
+use crate::words::{Change, Classes, Expiry, Kind, Only, Question};
 
 /// What a request asks of the node, or why it cannot.
 pub(super) type Asked = Result<Word, String>;
@@ -17,8 +17,26 @@ pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
         .or_else(|| plain(name, args))
         .or_else(|| change(name, args))
         .or_else(|| expiry::asked(name, args))
-        .or_else(|| collection(name, args));
+        .or_else(|| collection(name, args))
+        .or_else(|| setting(name, args));
     asked.or_else(|| table::knows(name).then(|| Err(wrong_arity(name))))
+}
+
+/// `CONFIG GET` and `CONFIG SET` of the one setting that is part of the state.
+fn setting(name: &str, args: &[&[u8]]) -> Option<Asked> {
+    let is = |word: &[u8], meant: &str| word.eq_ignore_ascii_case(meant.as_bytes());
+    let ("config", [verb, setting, rest @ ..]) = (name, args) else { return None };
+    let classes = match rest {
+        _ if !is(setting, Classes::SETTING) => return None,
+        [] if is(verb, "get") => Ok(None),
+        [letters] if is(verb, "set") => Classes::parse(letters).map(Some).ok_or_else(|| {
+            "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - \
+             Invalid event class character. Use 'Ag$lshzxeKEtd'."
+                .to_owned()
+        }),
+        _ => return None,
+    };
+    Some(classes.map(|classes| Word::Change(Change::Announce(classes))))
 }
 
 /// Commands on lists, hashes, sets and sorted sets go to the state as they are.

@@ -3,6 +3,7 @@
 mod commands;
 mod expiry;
 mod replies;
+mod subscriptions;
 mod table;
 mod transaction;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 use squall_node::{Field, Refusal, View, code};
 use squall_replica::Message;
+use squall_replica::groups::Level;
 use squall_tcp::{Door, Step, Takes};
 use squall_wire::resp::{Partial, Reply, read_request, write_reply};
 
@@ -19,6 +21,7 @@ use crate::script;
 use crate::slots::slot;
 use crate::words::Reply as Told;
 use commands::{NO_SCRIPTS, wrong_arity};
+use subscriptions::Subscriptions;
 pub use table::keys_of;
 use transaction::{Heard, Session};
 
@@ -72,6 +75,10 @@ impl Door for Guarded {
         Redis.takes(client)
     }
 
+    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+        Redis.announce(client, news, out);
+    }
+
     fn full(&self) -> Vec<u8> {
         Redis.full()
     }
@@ -95,6 +102,9 @@ pub struct Dialect {
     named: String,
     /// It takes old answers rather than none.
     takes_old: bool,
+    /// How its requests are served, if it has chosen that.
+    level: Option<Level>,
+    subscriptions: Subscriptions,
     /// It has said a password.
     is_known: bool,
     transaction: Session,
@@ -172,6 +182,12 @@ impl Door for Redis {
         if client.transaction.waits() { Takes::Later } else { Takes::Next }
     }
 
+    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+        if let Message::Client(Word::Values(messages)) = news {
+            client.subscriptions.tell(messages, client.is_third, out);
+        }
+    }
+
     fn full(&self) -> Vec<u8> {
         let mut out = Vec::new();
         write_reply(&mut out, Reply::Error("ERR max number of clients reached"), false);
@@ -208,6 +224,10 @@ impl Door for Redis {
     }
 }
 
+const ONE_SETTING: &str = "ERR CONFIG SET knows one setting: notify-keyspace-events";
+/// What a member with one group says to whoever chooses a level.
+pub(crate) const NO_LEVELS: &str = "only `squall run store` has levels";
+
 /// What whoever has said no password can say. The last two are no commands.
 const WITHOUT_PASSWORD: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "host:"];
 
@@ -235,6 +255,38 @@ impl Dialect {
         self.is_third
     }
 
+    /// Whether it has subscribed to anything.
+    #[must_use]
+    pub fn listens(&self) -> bool {
+        self.subscriptions.count() > 0
+    }
+
+    /// The level that it has chosen, which only the door of a cluster knows.
+    #[must_use]
+    pub const fn level(&self) -> Option<Level> {
+        self.level
+    }
+
+    /// `SQ.LEVEL [level]`: chooses one, or tells which was chosen.
+    fn choose_level<M>(&mut self, used: usize, name: Option<&str>) -> Step<M> {
+        let level = match name {
+            _ if !self.is_in_cluster => Err(NO_LEVELS.to_owned()),
+            None => {
+                let name = self.level.map_or_else(|| "default".to_owned(), |it| it.to_string());
+                return self.say(used, Reply::Bulk(name.as_bytes()));
+            }
+            Some("default") => Ok(None),
+            Some(name) => name.parse().map(Some),
+        };
+        match level {
+            Ok(level) => {
+                self.level = level;
+                self.say(used, Reply::Simple("OK"))
+            }
+            Err(why) => self.say(used, Reply::Error(&format!("ERR {why}"))),
+        }
+    }
+
     /// The keys that it is about to watch.
     #[must_use]
     pub fn watching(&self) -> &[Vec<u8>] {
@@ -246,12 +298,28 @@ impl Dialect {
     }
 
     /// What somebody asks about the cluster.
-    fn cluster<M>(&mut self, used: usize, what: &str, is_alone: bool) -> Step<M> {
-        let looks = match what {
+    fn cluster<M>(&mut self, used: usize, what: &str, args: &[&[u8]]) -> Step<M> {
+        let text = |arg: &[u8]| String::from_utf8_lossy(arg).into_owned();
+        match (what, args) {
             _ if !self.is_in_cluster => {
-                let text = "ERR This instance has cluster support disabled";
-                return self.say(used, Reply::Error(text));
+                self.say(used, Reply::Error("ERR This instance has cluster support disabled"))
             }
+            ("keyslot", [key]) => self.say(used, Reply::Integer(slot(key).into())),
+            ("forget", [node]) => {
+                (self.looks, self.named) = (Looks::Forget, text(node));
+                Step::Look { used }
+            }
+            ("meet", [host, port, ..]) => {
+                (self.looks, self.named) = (Looks::Meet, format!("{}:{}", text(host), text(port)));
+                Step::Look { used }
+            }
+            _ => self.look(used, what, args.is_empty()),
+        }
+    }
+
+    /// The questions about the cluster that have no arguments.
+    fn look<M>(&mut self, used: usize, what: &str, is_alone: bool) -> Step<M> {
+        let looks = match what {
             "info" => Looks::Cluster,
             "slots" => Looks::Slots,
             "shards" => Looks::Shards,
@@ -283,7 +351,7 @@ impl Dialect {
         let Some((name, args)) = parts.split_first() else {
             return Step::Say { used, bytes: Vec::new() };
         };
-        let name = String::from_utf8_lossy(name).to_lowercase();
+        let name = String::from_utf8_lossy(name).to_ascii_lowercase();
         if knows.is_some() && !self.is_known && !WITHOUT_PASSWORD.contains(&&*name) {
             return self.say(used, Reply::Error("NOAUTH Authentication required."));
         }
@@ -292,6 +360,9 @@ impl Dialect {
             Some(Heard::Error(text)) => return self.say(used, Reply::Error(&text)),
             Some(Heard::Ask(word)) => return Step::Ask { used, request: Message::Client(word) },
             None => {}
+        }
+        if let Some(bytes) = self.subscriptions.hear(&name, args, self.is_third) {
+            return Step::Say { used, bytes };
         }
         match commands::asked(&name, args) {
             Some(Ok(word)) => {
@@ -316,6 +387,21 @@ impl Dialect {
         Step::Say { used, bytes }
     }
 
+    /// `CONFIG GET` of how data is kept, which `redis-benchmark` asks. Other settings do not exist.
+    fn fixed_setting<M>(&self, used: usize, name: &str) -> Step<M> {
+        let value = match name {
+            "save" => "",
+            "appendonly" => "yes",
+            "appendfsync" => "always",
+            _ => return self.say(used, Reply::Map(0)),
+        };
+        let mut bytes = Vec::new();
+        for reply in [Reply::Map(1), Reply::Bulk(name.as_bytes()), Reply::Bulk(value.as_bytes())] {
+            write_reply(&mut bytes, reply, self.is_third);
+        }
+        Step::Say { used, bytes }
+    }
+
     /// What clients say before they come to the point, or for no reason.
     fn greet<M>(
         &mut self,
@@ -333,23 +419,12 @@ impl Dialect {
                 self.looks = Looks::Info;
                 Step::Look { used }
             }
-            ("cluster", [_, key]) if first == "keyslot" && self.is_in_cluster => {
-                self.say(used, Reply::Integer(slot(key).into()))
-            }
-            ("cluster", [_, node]) if first == "forget" && self.is_in_cluster => {
-                (self.looks, self.named) = (Looks::Forget, String::from_utf8_lossy(node).into());
-                Step::Look { used }
-            }
-            ("cluster", [_, host, port, ..]) if first == "meet" && self.is_in_cluster => {
-                let [host, port] = [host, port].map(|it| String::from_utf8_lossy(it));
-                (self.looks, self.named) = (Looks::Meet, format!("{host}:{port}"));
-                Step::Look { used }
-            }
-            ("cluster", [_, rest @ ..]) => self.cluster(used, &first, rest.is_empty()),
+            ("cluster", [_, rest @ ..]) => self.cluster(used, &first, rest),
             ("readonly" | "readwrite", []) => {
                 self.takes_old = name == "readonly";
                 self.say(used, Reply::Simple("OK"))
             }
+            ("sq.level", [] | [_]) => self.choose_level(used, word(0).as_deref()),
             ("asking", []) if self.is_in_cluster => self.say(used, Reply::Simple("OK")),
             ("hello", _) => self.hello((used, knows), args),
             ("auth", [_, ..]) => match authenticated(args, knows) {
@@ -360,10 +435,10 @@ impl Dialect {
                 Err(text) => self.say(used, Reply::Error(text)),
             },
             ("reset", []) => {
-                *self = Self::default();
+                *self = Self { is_in_cluster: self.is_in_cluster, ..Self::default() };
                 self.say(used, Reply::Simple("RESET"))
             }
-            ("ping" | "echo" | "auth" | "reset", _) => {
+            ("ping" | "echo" | "auth" | "reset" | "sq.level", _) => {
                 self.say(used, Reply::Error(&wrong_arity(name)))
             }
             ("script", [_, script]) if first == "load" => {
@@ -381,7 +456,10 @@ impl Dialect {
             }
             ("client", _) if first == "getname" => self.say(used, Reply::Null),
             ("command", _) => Step::Say { used, bytes: table::list(args, self.is_third) },
-            ("config", _) if first == "get" => self.say(used, Reply::Map(0)),
+            ("config", _) if first == "get" => {
+                self.fixed_setting(used, &word(1).unwrap_or_default())
+            }
+            ("config", _) if first == "set" => self.say(used, Reply::Error(ONE_SETTING)),
             ("select", [b"0"]) => self.say(used, Reply::Simple("OK")),
             ("select", _) => self.say(used, Reply::Error("ERR DB index is out of range")),
             // The beginning of HTTP: a web page makes somebody's browser speak.

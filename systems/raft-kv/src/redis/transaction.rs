@@ -100,9 +100,11 @@ impl Session {
     /// will be done. Other mistakes are answered in their place, and the rest has its effect.
     fn queue(&mut self, name: &str, args: &[&[u8]]) -> Heard {
         let word = match commands::asked(name, args) {
-            Some(Ok(Word::Ask(Question::Keys(_) | Question::Scan { .. }))) | None => {
-                Err(format!("ERR '{name}' is not supported in a transaction"))
-            }
+            Some(Ok(
+                Word::Ask(Question::Keys(_) | Question::Scan { .. })
+                | Word::Change(Change::Announce(_)),
+            ))
+            | None => Err(format!("ERR '{name}' is not supported in a transaction")),
             Some(Err(text)) if text != wrong_arity(name) => match text.strip_prefix("ERR ") {
                 Some(why) => Ok(Word::Refuse(why.to_owned())),
                 None => Err(text),

@@ -1,16 +1,25 @@
 //! What commands do. One that is refused has changed nothing.
 
 use squall_node::{Refusal, code, hash_bytes};
+use squall_replica::groups::Versioned;
 
 use super::deadlines::Deadline;
 use super::float::{self, Wrong};
 use super::questions::ANSWER_BYTES_MAX;
 use super::{Store, VALUE_BYTES_MAX, no_request, refused};
 use crate::message::Word;
-use crate::words::{Change, Expiry, Reply, Transaction, When};
+use crate::words::{Change, Classes, Expiry, Reply, Transaction, When};
 
 impl Store {
     pub(super) fn obey(&mut self, command: &Word) -> Result<Word, Refusal> {
+        let answer = self.carry_out(command);
+        if self.events.has_changes() {
+            self.name_events(command);
+        }
+        answer
+    }
+
+    fn carry_out(&mut self, command: &Word) -> Result<Word, Refusal> {
         Ok(match command {
             Word::Set { key, value, only_if } => {
                 let is_meant = self.is_as_meant(key, *only_if);
@@ -81,8 +90,12 @@ impl Store {
             }
             Change::GetEx { key, expiry } => {
                 let value = self.text(key)?.map(<[u8]>::to_vec);
-                if value.is_some() && *expiry != Expiry::Unchanged {
-                    self.watches.changed(key);
+                let stays = match expiry {
+                    Expiry::Never => self.deadlines.of(key).is_none(),
+                    expiry => *expiry == Expiry::Unchanged,
+                };
+                if value.is_some() && !stays {
+                    self.changed(key);
                     self.deadlines.change(key, *expiry);
                 }
                 Ok(Word::Value(value))
@@ -95,17 +108,7 @@ impl Store {
                 self.watches.all_changed();
                 Ok(Word::Done(true))
             }
-            Change::Expire { key, expiry, when } => {
-                let before = self.deadlines.of(key);
-                let is_meant = self.value(key).is_some()
-                    && is_then(*when, before, self.deadlines.after(key, *expiry))
-                    && (before.is_some() || *expiry != Expiry::Never);
-                if is_meant {
-                    self.watches.changed(key);
-                    self.deadlines.change(key, *expiry);
-                }
-                Ok(Word::Changed(u64::from(is_meant)))
-            }
+            Change::Expire { key, expiry, when } => Ok(self.expire(key, *expiry, *when)),
             Change::Extend { .. } => self.extend(change),
             Change::Ttl { key, in_ms } => Ok(Word::Number(self.left(key, *in_ms))),
             Change::Call(words) => {
@@ -116,7 +119,41 @@ impl Store {
                 self.watches.are_on = true;
                 Ok(Word::Watched(self.watches.now))
             }
+            Change::Merge { key, new } => Ok(Word::Done(self.merge(key, new))),
+            Change::Announce(Some(classes)) => {
+                self.events.classes = *classes;
+                Ok(Word::Done(true))
+            }
+            Change::Announce(None) => {
+                let setting = (Classes::SETTING.into(), self.events.classes.letters());
+                Ok(Word::Reply(Reply::Pairs(vec![setting])))
+            }
         }
+    }
+
+    fn expire(&mut self, key: &[u8], expiry: Expiry, when: When) -> Word {
+        let before = self.deadlines.of(key);
+        let is_meant = self.value(key).is_some()
+            && is_then(when, before, self.deadlines.after(key, expiry))
+            && (before.is_some() || expiry != Expiry::Never);
+        if is_meant {
+            self.changed(key);
+            self.deadlines.change(key, expiry);
+        }
+        Word::Changed(u64::from(is_meant))
+    }
+
+    /// Whether it was the newest write of the key.
+    fn merge(&mut self, key: &[u8], new: &Versioned) -> bool {
+        if new.version <= self.version(key) {
+            return false;
+        }
+        self.versions.insert(key.into(), new.version);
+        match &new.value {
+            Some(value) => self.set(key, value, Expiry::Never),
+            None => drop(self.remove(key)),
+        }
+        true
     }
 
     /// What [`Change::Extend`] asks for.
@@ -130,7 +167,7 @@ impl Store {
             let left = deadline.map_or(0, |it| it.due_ms.saturating_sub(self.deadlines.now_ms));
             let more = if *adds { left } else { 0 };
             let [ms, unix_ms] = [ms, unix_ms].map(|time| time.saturating_add(more));
-            self.watches.changed(key);
+            self.changed(key);
             self.deadlines.change(key, Expiry::After { ms, unix_ms });
         }
         Ok(Word::Changed(u64::from(is_meant)))

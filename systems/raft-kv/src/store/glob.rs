@@ -2,7 +2,7 @@
 //! stands for itself.
 
 /// Whether a text matches. Takes as many steps as the two lengths multiplied, at most.
-pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
+pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut at, mut seen) = (0, 0);
     // Where the last star ends, and how much of the text it has left.
     let mut star = None;

@@ -5,6 +5,7 @@
 mod pair;
 
 mod deadlines;
+mod events;
 mod watches;
 
 mod changes;
@@ -15,18 +16,26 @@ mod questions;
 
 mod snapshot;
 
+use std::sync::Arc;
+
 use squall_node::{Refusal, WireError, code, hash_bytes, mix};
+use squall_replica::groups::{Version, Versioned};
 use squall_replica::{Applied, Source, State, Table};
 
 use crate::message::Word;
-use crate::words::{Expiry, Kind, Question};
+use crate::words::{Expiry, Question};
 pub(crate) use changes::integer;
 #[cfg(feature = "doors")]
 pub(crate) use collections::changes as collection_changes;
 pub(crate) use collections::waits;
 use collections::{Collections, wrong_type};
 use deadlines::Deadlines;
+use events::Events;
+#[cfg(feature = "doors")]
+pub(crate) use glob::matches;
 use pair::Pair;
+#[cfg(feature = "doors")]
+pub(crate) use questions::PATTERN_BYTES_MAX;
 use watches::Watches;
 
 /// A value has no more bytes.
@@ -39,8 +48,11 @@ pub struct Store {
     collections: Collections,
     deadlines: Deadlines,
     watches: Watches,
-    /// Keys of collections that the last entry has changed, as numbers.
-    touched: Vec<u64>,
+    /// The versions of the keys that were ever written without a leader, removed ones included.
+    versions: Table<Arc<[u8]>, Version>,
+    events: Events,
+    /// Keys of collections that have changed since this was asked last, as numbers.
+    pub(crate) touched: Vec<u64>,
 }
 
 pub(crate) fn no_request() -> Refusal {
@@ -53,12 +65,30 @@ fn refused(text: &str) -> Refusal {
 }
 
 impl Store {
+    /// How many keys there are, with those whose time has just passed.
+    #[must_use]
+    pub const fn keys_count(&self) -> usize {
+        self.pairs.len()
+    }
+
+    /// The text of a key, with the version of its last write without a leader.
+    #[must_use]
+    pub fn versioned(&self, key: &[u8]) -> Versioned {
+        let value = self.text(key).unwrap_or_default().map(<[u8]>::to_vec);
+        Versioned { version: self.version(key), value }
+    }
+
+    /// That version alone.
+    #[must_use]
+    pub fn version(&self, key: &[u8]) -> Version {
+        self.versions.get(key).map_or_else(Version::default, |(_, version)| *version)
+    }
+
     /// An entry takes effect.
     fn hear(&mut self, at: Applied) {
         self.deadlines.hear(at.time_ms);
         self.watches.now = at.index.0;
         self.collections.sweep();
-        self.touched.clear();
     }
 
     /// The value of a key.
@@ -66,34 +96,54 @@ impl Store {
         if self.deadlines.has_passed(key) {
             return None;
         }
-        self.pairs.get(&Pair::new(key, &[])).map(|(pair, ())| pair.parts().1)
+        let (pair, ()) = self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))?;
+        Some(pair.parts().1)
     }
 
     /// The value of a key that holds a text, or nothing.
     fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
-        match self.kind(key) {
-            None | Some(Kind::Text) => Ok(self.value(key)),
-            Some(_) => Err(wrong_type()),
+        match self.value(key) {
+            Some(_) if self.collections.has(key) => Err(wrong_type()),
+            value => Ok(value),
         }
     }
 
     fn set(&mut self, key: &[u8], value: &[u8], expiry: Expiry) {
+        if self.deadlines.has_passed(key) {
+            self.events.add(b'x', "expired", key);
+        }
         self.collections.drop_head(key);
-        self.watches.changed(key);
+        self.changed(key);
         self.deadlines.change(key, expiry);
-        self.pairs.insert(Pair::new(key, value), ());
+        self.pairs.insert_hashed(Pair::new(key, value), ());
     }
 
     /// Whether there was such a key.
     fn remove(&mut self, key: &[u8]) -> bool {
         let was_there = !self.deadlines.has_passed(key);
+        if !self.discard(key) {
+            return false;
+        }
+        if was_there {
+            self.changed(key);
+        } else {
+            self.watches.changed(key);
+            self.events.add(b'x', "expired", key);
+        }
+        was_there
+    }
+
+    /// Removes a key, and tells nobody. Whether it took any space.
+    fn discard(&mut self, key: &[u8]) -> bool {
         self.deadlines.change(key, Expiry::Never);
         self.collections.drop_head(key);
-        let is_gone = self.pairs.remove(&Pair::new(key, &[])).is_some();
-        if is_gone {
-            self.watches.changed(key);
-        }
-        is_gone && was_there
+        self.pairs.remove(&Pair::new(key, &[])).is_some()
+    }
+
+    /// Tells those who watch a key, or listen to its events.
+    fn changed(&mut self, key: &[u8]) {
+        self.watches.changed(key);
+        self.events.changed(key);
     }
 }
 
@@ -105,6 +155,8 @@ impl PartialEq for Store {
             && self.collections == other.collections
             && self.deadlines.iter().eq(other.deadlines.iter())
             && self.watches.last == other.watches.last
+            && self.versions == other.versions
+            && self.events.classes == other.events.classes
     }
 }
 
@@ -130,6 +182,10 @@ impl State for Store {
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
         topics.append(&mut self.touched);
+    }
+
+    fn announcement(&mut self) -> Option<Word> {
+        self.events.take()
     }
 
     fn tick(&mut self, at: Applied) {
@@ -180,7 +236,10 @@ impl State for Store {
             mix(hash_bytes(key)) ^ hash_bytes(value)
         };
         let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
-        let pairs = self.collections.digest(pairs);
+        let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
+            mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)
+        };
+        let pairs = self.versions.iter().fold(self.collections.digest(pairs), version);
         self.deadlines
             .iter()
             .fold(pairs, |sum, (key, deadline)| mix(sum ^ mix(hash_bytes(key)) ^ deadline.due_ms))

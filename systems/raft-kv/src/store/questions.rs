@@ -16,7 +16,7 @@ const SCANNED_MAX: u64 = 10_000;
 /// And it ends when its answer has so many bytes.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 /// A pattern has no more bytes: each key may take as many steps for each of its own.
-const PATTERN_BYTES_MAX: usize = 1 << 10;
+pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
 /// A cursor has so many bits of a key's number, as some clients keep it in a float.
 const CURSOR_BITS: u32 = 53;
 

@@ -5,10 +5,12 @@
 use squall_node::WireError;
 use squall_node::binary::{put_bytes, put_u64};
 use squall_replica::Source;
+use squall_replica::groups::Version;
 
 use super::Store;
 use super::deadlines::Deadline;
 use super::pair::Pair;
+use crate::words::Classes;
 
 /// In place of the number of pairs: deadlines come first.
 const WITH_DEADLINES: u64 = u64::MAX;
@@ -16,6 +18,8 @@ const WITH_DEADLINES: u64 = u64::MAX;
 const WITH_WATCHES: u64 = u64::MAX - 1;
 /// The same: the parts of collections come first, and the keys that hold these.
 const WITH_COLLECTIONS: u64 = u64::MAX - 2;
+/// The same, before all others: which events are announced, and the versions of keys.
+const WITH_VERSIONS: u64 = u64::MAX - 3;
 /// Set in cursors that mean a deadline.
 const DEADLINES: u64 = 1 << 63;
 /// The same for a part of a collection, and for a key that holds one.
@@ -23,9 +27,33 @@ const PARTS: u64 = 1 << 62;
 const HEADS: u64 = 1 << 61;
 /// The cursor of what follows collections.
 const BEHIND: u64 = 1 << 60;
+/// Set in cursors that mean a version.
+const VERSIONS: u64 = 1 << 59;
 
 /// Hands out one entry of a view, and says where to go on.
 pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+    let mut out = Vec::new();
+    if cursor == 0 && (!view.versions.is_empty() || view.events.classes != Classes::default()) {
+        let begin = [WITH_VERSIONS, view.events.classes.0.into(), view.versions.len() as u64];
+        begin.into_iter().for_each(|number| put_u64(&mut out, number));
+        sink(&out);
+        return Some(VERSIONS);
+    }
+    if cursor & VERSIONS == 0 {
+        return write_keys(view, cursor, sink);
+    }
+    let Some(((key, version), next)) = view.versions.at(cursor & !VERSIONS) else {
+        return write_keys(view, 0, sink);
+    };
+    put_bytes(&mut out, key);
+    put_u64(&mut out, version.time_us);
+    put_u64(&mut out, version.tie);
+    sink(&out);
+    Some(next | VERSIONS)
+}
+
+/// The same for all that follows the versions.
+fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
     if cursor == 0 && view.watches.are_on {
         put_u64(&mut out, WITH_WATCHES);
@@ -97,8 +125,18 @@ pub(super) fn read(
         let left = state.collections.read_head(cursor & !HEADS, from)?;
         return Ok(Some(left.map_or(BEHIND, |left| left | HEADS)));
     }
+    if cursor & VERSIONS != 0 && cursor != VERSIONS {
+        let (key, version) = (from.bytes()?, Version { time_us: from.u64()?, tie: from.u64()? });
+        state.versions.insert(key.into(), version);
+        return Ok(Some(cursor - 1));
+    }
+    let cursor = cursor & !VERSIONS;
     if cursor == 0 || cursor == DEADLINES || cursor == BEHIND {
         let mut count = from.u64()?;
+        if cursor == 0 && count == WITH_VERSIONS {
+            state.events.classes = Classes(u16::try_from(from.u64()?).unwrap_or(0));
+            return Ok(Some(from.u64()? | VERSIONS));
+        }
         if cursor == 0 && count == WITH_WATCHES {
             state.watches.are_on = true;
             for _ in 0..from.u64()? {

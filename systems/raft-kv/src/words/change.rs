@@ -2,8 +2,9 @@
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
+use squall_replica::groups::Versioned;
 
-use super::{all, bytes, put_all, put_signed, signed, unknown};
+use super::{Classes, all, bytes, put_all, put_signed, signed, unknown};
 
 /// A change of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +116,15 @@ pub enum Change {
     },
     /// Changes a list, a hash, a set or a sorted set: a command of Redis with its arguments.
     Call(Vec<Vec<u8>>),
+    /// What was written without a leader. It has an effect if its version is the newest of its key.
+    Merge {
+        /// The key.
+        key: Vec<u8>,
+        /// What it gets.
+        new: Versioned,
+    },
+    /// Says which events of keys are announced from now on. `None`: only asks for that.
+    Announce(Option<Classes>),
 }
 
 /// When a key expires.
@@ -188,6 +198,11 @@ fn flag(only_if: Option<bool>) -> u8 {
     only_if.map_or(0, |must_be| 1 + u8::from(must_be))
 }
 
+fn put_pair(out: &mut Vec<u8>, tag: u8, parts: [&[u8]; 2]) {
+    out.push(tag);
+    parts.into_iter().for_each(|part| put_bytes(out, part));
+}
+
 impl Change {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let mut begin = |tag: u8, key: &[u8]| {
@@ -209,14 +224,8 @@ impl Change {
                 begin(2, key);
                 put_signed(out, *by);
             }
-            Self::IncrByFloat { key, by } => {
-                begin(12, key);
-                put_bytes(out, by);
-            }
-            Self::Append { key, tail } => {
-                begin(3, key);
-                put_bytes(out, tail);
-            }
+            Self::IncrByFloat { key, by } => put_pair(out, 12, [key, by]),
+            Self::Append { key, tail } => put_pair(out, 3, [key, tail]),
             Self::SetRange { key, offset, part } => {
                 begin(4, key);
                 put_u64(out, *offset);
@@ -253,6 +262,15 @@ impl Change {
             Self::Call(parts) => {
                 out.push(13);
                 put_all(out, parts.iter());
+            }
+            Self::Merge { key, new } => {
+                begin(15, key);
+                new.encode(out);
+            }
+            Self::Announce(None) => out.push(16),
+            Self::Announce(Some(Classes(bits))) => {
+                out.push(17);
+                out.extend(bits.to_le_bytes());
             }
         }
     }
@@ -292,6 +310,9 @@ impl Change {
                 adds: from.u8()? == 1,
                 only_volatile: from.u8()? == 1,
             },
+            15 => Self::Merge { key: bytes(from)?, new: Versioned::decode(from)? },
+            16 => Self::Announce(None),
+            17 => Self::Announce(Some(Classes(u16::from_le_bytes([from.u8()?, from.u8()?])))),
             _ => return Err(unknown()),
         })
     }

@@ -2,11 +2,13 @@
 //! Redis. A member that does not know one stops at it, so none changes its meaning.
 
 mod change;
+mod classes;
 mod question;
 mod reply;
 mod transaction;
 
 pub use change::{Change, Expiry, When};
+pub use classes::Classes;
 pub use question::{Only, Question};
 pub use reply::{Kind, Reply, Score};
 pub use transaction::{Results, Transaction};

@@ -56,6 +56,15 @@ impl Connection {
         requests.iter().map(|request| self.answer(&name_of(request))).collect()
     }
 
+    /// What a subscriber hears, up to the first message with this word.
+    pub(crate) fn messages_until(&mut self, word: &str) -> String {
+        let mut heard = String::new();
+        while !heard.contains(word) {
+            heard += &self.answer("message").escape_ascii().to_string();
+        }
+        heard
+    }
+
     pub(crate) fn answer(&mut self, name: &str) -> Vec<u8> {
         let mut answer = Vec::new();
         self.0.read_until(b'\n', &mut answer).expect("it answers");
@@ -66,7 +75,7 @@ impl Connection {
                 answer.resize(start + usize::try_from(number).unwrap() + 2, 0);
                 self.0.read_exact(&mut answer[start..]).expect("a whole answer");
             }
-            kind @ (b'*' | b'~' | b'%') => {
+            kind @ (b'*' | b'~' | b'%' | b'>') => {
                 let count = if kind == b'%' { 2 * number } else { number };
                 let mut parts: Vec<_> = (0..count).map(|_| self.answer(name)).collect();
                 if WITHOUT_ORDER.contains(&name) {

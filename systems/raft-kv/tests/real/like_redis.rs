@@ -3,6 +3,7 @@
 //! Keys are listed in any order, and times are masked.
 
 use std::env;
+use std::net::SocketAddr;
 use std::time::SystemTime;
 
 use squall_node::{Random, draw_key};
@@ -81,6 +82,40 @@ fn transactions_are_those_of_redis() {
         given_up += usize::from(answer.ends_with(b"*-1\r\n"));
     }
     assert!((10..200).contains(&given_up), "{given_up}");
+}
+
+/// One client gives commands, and another one hears what happens to keys.
+#[test]
+fn events_of_keys_are_those_of_redis() {
+    let Some(peer) = RedisServer::start() else { return };
+    let mut group = Group::new("events", &["n1", "n2"]);
+    (0..2).for_each(|at| group.go(at));
+    group.ask(0, &["SET", "all", "there"]);
+    let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
+    for sequence in 0..count.unwrap_or(SEQUENCES) / 3 {
+        let mut random = Random::new(draw_key(sequence, 0x6576_656e, 0, 0));
+        // These choose a member by chance.
+        let is_certain = |request: &Request| name_of(request) != "spop";
+        let requests = (0..REQUESTS).map(|_| draw(&mut random)).filter(is_certain);
+        let requests: Vec<_> = requests.flat_map(|it| [it, words("SET mark 1")]).collect();
+        let classes = pick(&mut random, &["KA", "EA", "E$l", "K$gz", "K$hs"]);
+        let version = if sequence % 2 == 0 { "2" } else { "3" };
+        let heard = |[asked, listened]: [SocketAddr; 2]| {
+            let mut giving = Connection::open(asked);
+            let classes = format!("CONFIG SET notify-keyspace-events {classes}");
+            giving.ask(&["FLUSHALL", &classes].map(words));
+            let mut hearing = Connection::speaking(listened, version);
+            // The member that listens has applied all earlier entries when it answers a read.
+            hearing.ask(&["GET a", "PSUBSCRIBE __key*"].map(words));
+            giving.ask(&requests);
+            (0..requests.len() / 2).map(|_| hearing.messages_until("mark")).collect::<Vec<_>>()
+        };
+        let [theirs, ours] = [[peer.address; 2], [group.clients[0], group.clients[1]]].map(heard);
+        for (at, (ours, theirs)) in ours.iter().zip(&theirs).enumerate() {
+            let request = requests[2 * at].join(&b' ');
+            assert_eq!(ours, theirs, "sequence {sequence}: {}", request.escape_ascii());
+        }
+    }
 }
 
 fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {

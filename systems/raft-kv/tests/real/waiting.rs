@@ -39,6 +39,21 @@ fn whoever_waits_gets_what_comes() {
     }
 }
 
+/// Entries that are applied together wake whoever waits for any of them.
+#[test]
+fn a_gift_among_other_writes_wakes_who_waits() {
+    let mut group = Group::new("waking", &["n1"]);
+    group.go(0);
+    group.ask(0, &["SET", "all", "there"]);
+    let [mut waiting, mut giving] = [group.clients[0]; 2].map(Connection::open);
+    for _ in 0..20 {
+        waiting.send(&[words("BLPOP list 30")]);
+        giving.ask(&[words("SET a 1")]);
+        giving.ask(&["SET a 2", "RPUSH list 7", "SET a 3", "SET a 4"].map(words));
+        assert_eq!(waiting.answer("blpop"), b"*2\r\n$4\r\nlist\r\n$1\r\n7\r\n");
+    }
+}
+
 #[test]
 fn nobody_waits_for_what_is_wrong_or_within_a_transaction() {
     let Some(peer) = RedisServer::start() else { return };

@@ -121,7 +121,7 @@ impl Store {
         if self.value(key).is_none() {
             self.set(key, &[], Expiry::Never);
         }
-        self.watches.changed(key);
+        self.changed(key);
         self.touched.push(hash_bytes(key));
         self.collections.put_head(key, head);
     }

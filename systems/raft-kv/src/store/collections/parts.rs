@@ -53,6 +53,10 @@ impl Collections {
         self.last == 0
     }
 
+    pub(in crate::store) fn has(&self, key: &[u8]) -> bool {
+        self.head(key).is_some()
+    }
+
     pub(super) fn head(&self, key: &[u8]) -> Option<Head> {
         if self.heads.is_empty() {
             return None;

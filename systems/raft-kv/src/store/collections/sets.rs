@@ -96,8 +96,10 @@ impl Store {
                 self.collections.remove(from, member);
                 from.count -= 1;
                 let mut head = self.opened(to, Kind::Set)?;
-                head.count += u64::from(self.collections.put(head, member, &[]));
-                self.keep(to, head);
+                if self.collections.put(head, member, &[]) {
+                    head.count += 1;
+                    self.keep(to, head);
+                }
                 self.keep(key, from);
                 flag(true)
             }

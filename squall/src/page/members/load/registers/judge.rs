@@ -14,7 +14,7 @@ use squall_history::{Event, History, Kind, Value};
 use crate::page::of_results;
 
 /// What the load promises, in the words of the workload `lin-kv`.
-const PROMISE: &str = "every key behaves as one register: linearizable";
+const PROMISE: &str = "the keys of the load behave as one copy: linearizable";
 /// Maximum events of a key that are judged together, and unknown writes that are remembered. Beyond
 /// it, the key is not judged any more, and the verdict is unknown.
 const EVENTS_MAX: usize = 10_000;

@@ -1,0 +1,302 @@
+//! Reads and writes without a leader, at the member that the client asks (Attiya, Bar-Noy, Dolev
+//! 1995, with quorums of any size).
+//!
+//! Both begin with a query of R copies. A write then sends a version above all that it has seen,
+//! and waits for W copies. A read returns the newest answer. If R and W overlap, it first makes
+//! sure that W copies have that: otherwise a later read could find an older one.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::vec::Vec;
+
+use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, code};
+
+use super::versions::{Access, Exchange, Place, Version, Versioned};
+use super::{Groups, Message, Mistake, Spread};
+
+/// Maximum time of a request, from its arrival.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Copies that have not answered for so long are asked again.
+const AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// Maximum requests at one member; beyond it, new ones are refused.
+const OPEN_MAX: usize = 100_000;
+/// The number of what is sent without waiting for an answer.
+const NOBODY_WAITS: u64 = 0;
+
+/// The requests without a leader that this member serves.
+///
+/// - Each request is in one row: that of its client and key. Only the first of a row is under way,
+///   so that they take effect in the client's order.
+#[derive(Clone, Debug)]
+pub(super) struct Quorums<M> {
+    open: BTreeMap<u64, Operation<M>>,
+    rows: BTreeMap<(ActorId, Place), VecDeque<u64>>,
+    /// Answers of this member's own copies, each with the write that must be durable before.
+    own: VecDeque<(Position, u64, Exchange)>,
+}
+
+#[derive(Clone, Debug)]
+struct Operation<M> {
+    from: Sender,
+    request: M,
+    place: Place,
+    /// R and W, and whether they overlap.
+    read: usize,
+    write: usize,
+    is_strict: bool,
+    since: Instant,
+    sent: Instant,
+    phase: Phase,
+    /// The newest answer to the query.
+    newest: Versioned,
+    /// Who has answered in this phase, and with which version.
+    answered: BTreeMap<ActorId, Version>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Phase {
+    /// An earlier request of its row is under way.
+    Waits,
+    Queries,
+    Stores(Versioned),
+}
+
+impl<M> Quorums<M> {
+    pub(super) const fn new() -> Self {
+        Self { open: BTreeMap::new(), rows: BTreeMap::new(), own: VecDeque::new() }
+    }
+}
+
+impl<S: Spread> Groups<S> {
+    /// A client wants R and W copies of a key in this group to be asked.
+    pub(super) fn ask_quorums(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        (from, request): (Sender, S::Message),
+        group: u16,
+        (read, write): (u8, u8),
+    ) {
+        let Some(Access::Read(key) | Access::Write(key, _)) = S::access(&request) else {
+            let text = format!(
+                "at the level r{read}w{write}, one key at a time can be read, written or removed, \
+                 without conditions or a time to live"
+            );
+            return ctx.refuse(from, code::PRECONDITION_FAILED, text);
+        };
+        let copies = self.copies_of(group).len();
+        if copies == 0 || self.quorums.open.len() >= OPEN_MAX {
+            return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "too much waits: try again");
+        }
+        let [read, write] = [read, write].map(|count| usize::from(count).min(copies));
+        let place = Place { group, key: key.to_vec() };
+        self.asked += 1;
+        let row = self.quorums.rows.entry((from.actor, place.clone())).or_default();
+        row.push_back(self.asked);
+        let is_first = row.len() == 1;
+        let operation = Operation {
+            from,
+            request,
+            place,
+            read: if self.makes(Mistake::OneRead) { 1 } else { read },
+            write: if self.makes(Mistake::OneWrite) { 1 } else { write },
+            is_strict: read + write > copies,
+            since: ctx.now(),
+            sent: ctx.now(),
+            phase: if is_first { Phase::Queries } else { Phase::Waits },
+            newest: Versioned::default(),
+            answered: BTreeMap::new(),
+        };
+        self.quorums.open.insert(self.asked, operation);
+        self.ask_copies(ctx, self.asked);
+    }
+
+    /// The members that have a copy of the keys of a group.
+    fn copies_of(&self, group: u16) -> Vec<ActorId> {
+        self.places.members(group).map(|members| members.voters.clone()).unwrap_or_default()
+    }
+
+    /// Sends the step of a request's phase to the copies that have not answered it.
+    fn ask_copies(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
+        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
+        operation.sent = ctx.now();
+        let (place, is_strict) = (operation.place.clone(), operation.is_strict);
+        let group = place.group;
+        let step = match &operation.phase {
+            Phase::Waits => return,
+            Phase::Queries => Exchange::Query { place, is_strict },
+            Phase::Stores(new) => Exchange::Keep(place, new.clone()),
+        };
+        let mut silent = self.copies_of(group);
+        silent.retain(|member| !self.quorums.open[&number].answered.contains_key(member));
+        self.tell_copies(ctx, &silent, number, step);
+    }
+
+    fn tell_copies(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        copies: &[ActorId],
+        number: u64,
+        step: Exchange,
+    ) {
+        let (me, message) = (self.me, Message::Exchange { number, step });
+        copies.iter().filter(|&&it| it != me).for_each(|&it| ctx.send_early(it, &message));
+        if let Message::Exchange { step, .. } = message
+            && copies.contains(&me)
+        {
+            self.exchange(ctx, me, number, step);
+        }
+    }
+
+    /// A member asks this one as a copy, or a copy answers. No answer leaves before what it tells
+    /// is durable.
+    pub(super) fn exchange(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: ActorId,
+        number: u64,
+        step: Exchange,
+    ) {
+        let answer = match step {
+            Exchange::Query { place, is_strict } => {
+                self.find(&place, is_strict).map(Exchange::Found)
+            }
+            Exchange::Keep(place, new) => self.keep(ctx, place, new).then_some(Exchange::Kept),
+            answer => return self.count_answer(ctx, from, number, answer),
+        };
+        match answer.filter(|_| number != NOBODY_WAITS) {
+            Some(step) if from == self.me => {
+                self.quorums.own.push_back((ctx.position(), number, step));
+                ctx.tell_when_durable();
+            }
+            Some(step) => ctx.send(from, &Message::Exchange { number, step }),
+            None => {}
+        }
+    }
+
+    /// Counts the answers of this member's own copies, as far as they are durable.
+    pub(super) fn count_own(&mut self, ctx: &mut Ctx<'_, Self>) {
+        while self.quorums.own.front().is_some_and(|(written, ..)| *written <= ctx.durable())
+            && let Some((_, number, answer)) = self.quorums.own.pop_front()
+        {
+            self.count_answer(ctx, self.me, number, answer);
+        }
+    }
+
+    fn count_answer(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: ActorId,
+        number: u64,
+        answer: Exchange,
+    ) {
+        let takes_first = self.makes(Mistake::FirstAnswer);
+        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
+        match (&operation.phase, answer) {
+            (Phase::Queries, Exchange::Found(found)) => {
+                let is_first = operation.answered.is_empty();
+                operation.answered.insert(from, found.version);
+                if is_first || (found.version > operation.newest.version && !takes_first) {
+                    operation.newest = found;
+                }
+                if operation.answered.len() >= operation.read {
+                    self.end_query(ctx, number);
+                }
+            }
+            (Phase::Stores(new), Exchange::Kept) => {
+                operation.answered.insert(from, new.version);
+                if operation.answered.len() >= operation.write {
+                    self.end_operation(ctx, number, None);
+                }
+            }
+            // It is late.
+            _ => {}
+        }
+    }
+
+    /// Enough copies have told their versions.
+    fn end_query(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
+        let (is_by_clock, writes_back) =
+            (self.makes(Mistake::ClockOnly), !self.makes(Mistake::NoWriteBack));
+        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
+        let seen = operation.newest.version;
+        if let Some(Access::Write(_, value)) = S::access(&operation.request) {
+            let above = if is_by_clock { 0 } else { seen.time_us.saturating_add(1) };
+            let (time_us, tie) = (above.max(ctx.wall() / 1_000), ctx.random().next_u64());
+            let (version, value) = (Version { time_us, tie }, value.map(<[u8]>::to_vec));
+            operation.phase = Phase::Stores(Versioned { version, value });
+            operation.answered.clear();
+            return self.ask_copies(ctx, number);
+        }
+        let behind = operation.answered.iter().filter(|(_, version)| **version < seen);
+        let behind: Vec<ActorId> = behind.map(|(member, _)| *member).collect();
+        operation.answered.retain(|_, version| *version >= seen);
+        let is_safe = operation.answered.len() >= operation.write || seen == Version::default();
+        if operation.is_strict && writes_back && !is_safe {
+            ctx.reached("groups: a read writes back what it has found");
+            operation.phase = Phase::Stores(operation.newest.clone());
+            return self.ask_copies(ctx, number);
+        }
+        if !behind.is_empty() && writes_back {
+            ctx.reached("groups: a read repairs a copy");
+            let repair = Exchange::Keep(operation.place.clone(), operation.newest.clone());
+            self.tell_copies(ctx, &behind, NOBODY_WAITS, repair);
+        }
+        self.end_operation(ctx, number, None);
+    }
+
+    /// Answers a client, and begins the next request of its row.
+    fn end_operation(&mut self, ctx: &mut Ctx<'_, Self>, number: u64, refusal: Option<Refusal>) {
+        let Some(ended) = self.quorums.open.remove(&number) else { return };
+        match refusal {
+            Some(refusal) => ctx.refuse_after(Position(0), ended.from, &refusal),
+            None => {
+                let answer = S::accessed(&ended.request, ended.newest.value);
+                ctx.reply_after(Position(0), ended.from, &Message::Client(answer));
+            }
+        }
+        let name = (ended.from.actor, ended.place);
+        let Some(row) = self.quorums.rows.get_mut(&name) else { return };
+        // The oldest request ends first, also if its time is over.
+        row.pop_front();
+        let Some(&next) = row.front() else { return drop(self.quorums.rows.remove(&name)) };
+        if let Some(operation) = self.quorums.open.get_mut(&next) {
+            (operation.phase, operation.since) = (Phase::Queries, ctx.now());
+        }
+        self.ask_copies(ctx, next);
+    }
+
+    /// Asks silent copies again, and gives up requests whose time is over.
+    pub(super) fn hurry_quorums(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let now = ctx.now();
+        let is_due = |(_, it): &(&u64, &Operation<S::Message>)| {
+            it.phase != Phase::Waits && now.since(it.sent) >= AGAIN_AFTER
+        };
+        let due: Vec<u64> = self.quorums.open.iter().filter(is_due).map(|(n, _)| *n).collect();
+        for number in due {
+            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= PATIENCE) {
+                Some(operation) => self.end_operation(ctx, number, Some(self.missed(operation))),
+                None => self.ask_copies(ctx, number),
+            }
+        }
+    }
+
+    /// Why a request has failed. Copies that have a write may pass it on, however few they are.
+    fn missed(&self, operation: &Operation<S::Message>) -> Refusal {
+        let is_storing = matches!(operation.phase, Phase::Stores(_));
+        let is_write = matches!(S::access(&operation.request), Some(Access::Write(..)));
+        let is_unknown = is_storing && is_write && !self.makes(Mistake::FalseRefusal);
+        let (what, needed) =
+            if is_storing { ("write", operation.write) } else { ("read", operation.read) };
+        let count = operation.answered.len();
+        let full = match is_storing && self.pending.is_full() {
+            true => "; this member holds too many writes that no leader has taken",
+            false => "",
+        };
+        Refusal {
+            code: if is_unknown { code::TIMEOUT } else { code::TEMPORARILY_UNAVAILABLE },
+            text: format!(
+                "the {what} quorum was not reached: {count} of {needed} copies answered{full}"
+            ),
+        }
+    }
+}

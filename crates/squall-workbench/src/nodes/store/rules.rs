@@ -1,0 +1,78 @@
+//! The rules of the store that can be switched off, by its level.
+
+use squall_replica::groups::{Level, Mistake};
+
+use crate::nodes::Rule;
+
+const CUTS: &str = "--node-count 3 --rate 50 --nemesis partition";
+const SLOW: &str =
+    "--node-count 3 --rate 300 --time-limit 3 --latency 20 --latency-dist exponential";
+const LOSSY: &str = "--node-count 3 --rate 100 --latency 20 --nemesis drop,partition";
+
+/// Declares the rules of a level, and the mistake that is made without each.
+macro_rules! rules {
+    ($rules:ident, $mistakes:ident;
+     $($name:literal $mistake:ident $anomaly:literal $flags:expr, without $without:literal;)*) => {
+        pub(in crate::nodes) const $rules: &[Rule] =
+            &[$(Rule { name: $name, without: $without, anomaly: $anomaly, flags: $flags },)*];
+        const $mistakes: &[(&str, Mistake)] = &[$(($name, Mistake::$mistake),)*];
+    };
+}
+
+/// Without these, a store that promises linearizability serves a weaker level.
+pub(in crate::nodes) const OF_LEADER: &[Rule] = &[
+    Rule {
+        name: "wait-for-copies",
+        without: "the leader acknowledges a write that only it has",
+        anomaly: "stale-read",
+        flags: CUTS,
+    },
+    Rule {
+        name: "ask-the-leader",
+        without: "any node answers a read from its own copy",
+        anomaly: "stale-read",
+        flags: CUTS,
+    },
+];
+
+rules! {
+    OF_R2W2, MISTAKES_OF_R2W2;
+    "newest" FirstAnswer "stale-read" CUTS,
+        without "a read returns the first answer of its quorum";
+    "read-quorum" OneRead "stale-read" CUTS,
+        without "a read asks one copy";
+    "write-quorum" OneWrite "stale-read" SLOW,
+        without "a write is acknowledged when one copy has it";
+    "write-back" NoWriteBack "not-linearizable" SLOW,
+        without "a read returns a value that only one copy has";
+    "ask-first" ClockOnly "stale-read" "--node-count 3 --rate 50 --nemesis clock-skew",
+        without "a write takes its version from the clock alone";
+    "unknown" FalseRefusal "aborted-read" LOSSY,
+        without "a write that too few copies have acknowledged is reported as not done";
+    "tombstones" NoTombstones "stale-read" CUTS,
+        without "a copy forgets that a key was deleted";
+    "newer-only" LastArrival "stale-read" SLOW,
+        without "a copy keeps the write that comes last, whatever its version";
+}
+
+rules! {
+    OF_R1W1, MISTAKES_OF_R1W1;
+    "disk" NoDisk "forgotten-write" "--node-count 3 --rate 50 --nemesis partition,kill",
+        without "a copy acknowledges a write that it has only in memory";
+    "hand-over" NoHandOver "diverged" CUTS,
+        without "copies never tell each other what they have missed";
+    "hand-over-deletes" NoRemovals "diverged" CUTS,
+        without "copies tell each other values, but no deletes";
+    "keep-version" NewVersion "forgotten-write" CUTS,
+        without "an old write gets a new version when it is passed on";
+}
+
+/// The level that is served without a rule of this one, and the mistake that is made.
+pub(super) fn changed(rule: &str, level: Level) -> (Level, Option<Mistake>) {
+    let mut mistakes = MISTAKES_OF_R2W2.iter().chain(MISTAKES_OF_R1W1);
+    match rule {
+        "wait-for-copies" => (Level::Async, None),
+        "ask-the-leader" => (Level::Stale, None),
+        _ => (level, mistakes.find(|(name, _)| *name == rule).map(|(_, mistake)| *mistake)),
+    }
+}

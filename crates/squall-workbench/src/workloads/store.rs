@@ -1,0 +1,123 @@
+//! `store`: keys that are read, written and deleted, as consistently as `--consistency` says.
+//!
+//! A few keys are in use at a time, and they change all the time: so every fault leaves keys behind
+//! whose last write it has met. In the end each key is read at several nodes.
+
+use squall_check::Outcome;
+use squall_check::checkers::Reading;
+use squall_check::store::Promise;
+use squall_node::{Duration, Random};
+use squall_world::Plan;
+
+use super::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field};
+use crate::body::Body;
+
+/// Keys with a chosen consistency.
+pub(super) static STORE: Workload = Workload {
+    name: "store",
+    help: "keys are as consistent as chosen: linearizable, fresh, durable or eventual",
+    functions: &[
+        Function { name: "read", is_idempotent: true },
+        Function { name: "write", is_idempotent: false },
+        Function { name: "delete", is_idempotent: false },
+    ],
+    has_final: true,
+    shows_progress: true,
+    keeps_client: false,
+    concurrency_per_node: 2,
+    timeout_ms: Some(|latency_ms| (10 * latency_ms).max(1_500)),
+    machine: |plan| Box::new(Keys::new(plan)),
+    check,
+    figures: &[],
+    options: &["consistency_models"],
+    promise: "every key is as consistent as promised",
+    rpcs: "read {\"key\":K} -> read_ok {\"value\":V}, with null if the key has no value; write \
+           {\"key\":K,\"value\":V} -> write_ok; delete {\"key\":K} -> delete_ok",
+};
+
+/// Keys in use at a time, and operations after which the oldest of them gives way to a new one.
+const KEYS_IN_USE: u64 = 2;
+const SLOTS_PER_KEY: u64 = 16;
+/// So many workers read each key in the end. Neighbours ask different nodes.
+const FINAL_READERS: u64 = 5;
+
+fn check(seen: &Evidence<'_>) -> Outcome {
+    let named = seen.plan.text_knob("consistency_models").and_then(Promise::named);
+    let promise = named.unwrap_or(Promise::Linearizable);
+    let reading = Reading { is_keyed: Some(true), ..Reading::usual() };
+    let mut outcome = seen.judged_as(promise.checker(), &reading);
+    add_note(&mut outcome, format!("judged as {}: {}", promise.name(), promise.text()));
+    outcome
+}
+
+#[derive(Clone)]
+struct Keys {
+    /// One more than the greatest key so far.
+    keys: u64,
+    /// By worker: the keys below this one were read in the final phase, or left to others.
+    read_upto: Vec<u64>,
+}
+
+fn of_key(f: &'static str, key: u64) -> Request {
+    Request { f, value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
+}
+
+impl Keys {
+    fn new(plan: &Plan) -> Self {
+        let workers = plan.knobs.get("concurrency").and_then(serde_json::Value::as_u64);
+        let workers = workers.and_then(|count| usize::try_from(count).ok());
+        Self { keys: 0, read_upto: vec![0; workers.unwrap_or(2 * plan.nodes.len())] }
+    }
+
+    fn final_read(&mut self, worker: usize) -> Option<Request> {
+        let workers = self.read_upto.len() as u64;
+        let upto = self.read_upto.get_mut(worker)?;
+        let key = (*upto..self.keys).find(|key| (key + worker as u64) % workers < FINAL_READERS)?;
+        *upto = key + 1;
+        Some(of_key("read", key))
+    }
+}
+
+impl Machine for Keys {
+    fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+        let key = at.slot / SLOTS_PER_KEY + random.below(KEYS_IN_USE);
+        self.keys = self.keys.max(key + 1);
+        let value = at.slot + 1;
+        let request = match random.below(8) {
+            0 => of_key("delete", key),
+            1..4 => {
+                let fields = format!("\"key\":{key},\"value\":{value}");
+                Request { f: "write", value: format!("[{key},{value}]"), fields }
+            }
+            _ => of_key("read", key),
+        };
+        (!at.is_down).then_some(request)
+    }
+
+    fn last(&mut self, at: Turn) -> Option<Request> {
+        self.final_read(at.worker).or_else(|| Some(of_key("read", 0)))
+    }
+
+    fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
+        self.final_read(at.worker).map(|request| (Duration::ZERO, request))
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        if request.f != "read" {
+            return reply.only(&[]).map(|()| request.value.clone());
+        }
+        // JavaScript leaves out what is undefined.
+        let value = field(reply, "value").map_or("null", |value| value.get());
+        reply.only(&["value"])?;
+        let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
+        Ok(format!("[{key},{value}]"))
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        f == "read"
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

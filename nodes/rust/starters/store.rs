@@ -1,0 +1,42 @@
+//! ABOUT
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use squall_node::{Ctx, Input, Never, Node, code};
+use squall_stdio::{Json, Options, ServeError, serve};
+
+#[derive(Default)]
+struct Store {
+    values: BTreeMap<String, Value>,
+}
+
+impl Node for Store {
+    type Message = Json;
+    type Timer = Never;
+    type Pending = Never;
+
+    fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
+        let Input::Message { from, body } = input else { return };
+        let key = body["key"].to_string();
+        match body.kind() {
+            "read" => {
+                let value = self.values.get(&key);
+                ctx.reply(from, &Json(json!({ "type": "read_ok", "value": value })));
+            }
+            "write" => {
+                self.values.insert(key, body["value"].clone());
+                ctx.reply(from, &Json(json!({ "type": "write_ok" })));
+            }
+            "delete" => {
+                self.values.remove(&key);
+                ctx.reply(from, &Json(json!({ "type": "delete_ok" })));
+            }
+            _ => ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
+        }
+    }
+}
+
+fn main() -> Result<(), ServeError> {
+    serve(Store::default, &Options::from_environment()?)
+}

@@ -1,0 +1,146 @@
+//! What has happened to keys, for clients that subscribe: the keyspace notifications of Redis.
+
+use super::Store;
+use crate::message::Word;
+use crate::words::{Change, Classes, Expiry};
+
+/// - `classes` is part of the state. The rest is empty between entries, once it was announced.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Events {
+    pub(super) classes: Classes,
+    /// Keys that the command has changed so far, in its order.
+    changed: Vec<Vec<u8>>,
+    /// Channels, each followed by its message.
+    messages: Vec<Option<Vec<u8>>>,
+}
+
+impl Events {
+    pub(super) fn changed(&mut self, key: &[u8]) {
+        if self.classes.are_heard() {
+            self.changed.push(key.to_vec());
+        }
+    }
+
+    /// `class`: its letter among the [`Classes`].
+    pub(super) fn add(&mut self, class: u8, event: &str, key: &[u8]) {
+        if !self.classes.has(class) {
+            return;
+        }
+        let event = event.as_bytes();
+        if self.classes.has(b'K') {
+            self.messages.extend([[b"__keyspace@0__:", key].concat(), event.to_vec()].map(Some));
+        }
+        if self.classes.has(b'E') {
+            self.messages.extend([[b"__keyevent@0__:", event].concat(), key.to_vec()].map(Some));
+        }
+    }
+
+    pub(super) fn take(&mut self) -> Option<Word> {
+        (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
+    }
+
+    /// Whether the command has changed a key that somebody may hear of.
+    pub(super) const fn has_changes(&self) -> bool {
+        !self.changed.is_empty()
+    }
+}
+
+impl Store {
+    /// Says what a command has done to the keys that it has changed.
+    pub(super) fn name_events(&mut self, command: &Word) {
+        let mut keys = std::mem::take(&mut self.events.changed);
+        // Each pair of an `MSET` is an event, also of the same key.
+        if !matches!(command, Word::Change(Change::MSet { .. })) {
+            keys.dedup();
+        }
+        match command {
+            Word::Change(Change::Call(words)) => self.name_call(words, &keys),
+            Word::Change(Change::Rename { key, to, .. }) => {
+                self.events.add(b'g', "rename_from", key);
+                self.events.add(b'g', "rename_to", to);
+            }
+            _ => keys.iter().for_each(|key| self.name_text(command, key)),
+        }
+        self.events.changed.clear();
+    }
+
+    fn name_text(&mut self, command: &Word, key: &[u8]) {
+        let (written, expiry) = match command {
+            Word::Change(Change::Set { expiry, .. }) => {
+                (Some("set"), Some(*expiry).filter(|it| *it != Expiry::Never))
+            }
+            Word::Change(Change::GetEx { expiry, .. } | Change::Expire { expiry, .. }) => {
+                (None, Some(*expiry))
+            }
+            Word::Change(Change::Extend { ms, unix_ms, .. }) => {
+                (None, Some(Expiry::After { ms: *ms, unix_ms: *unix_ms }))
+            }
+            Word::Change(Change::IncrBy { .. }) => (Some("incrby"), None),
+            Word::Change(Change::IncrByFloat { .. }) => (Some("incrbyfloat"), None),
+            Word::Change(Change::Append { .. }) => (Some("append"), None),
+            Word::Change(Change::SetRange { .. }) => (Some("setrange"), None),
+            _ => (self.value(key).map(|_| "set"), None),
+        };
+        written.into_iter().for_each(|event| self.events.add(b'$', event, key));
+        match expiry {
+            _ if written.is_none() && self.value(key).is_none() => {
+                // A time in the past removes a key. It must not expire as well.
+                self.discard(key);
+                self.events.add(b'g', "del", key);
+            }
+            Some(Expiry::After { .. }) => self.events.add(b'g', "expire", key),
+            Some(Expiry::Never) => self.events.add(b'g', "persist", key),
+            Some(Expiry::Unchanged) | None => {}
+        }
+    }
+
+    /// The same for a command on collections.
+    fn name_call(&mut self, words: &[Vec<u8>], keys: &[Vec<u8>]) {
+        let name = String::from_utf8_lossy(&words[0]).to_lowercase();
+        let name = name.strip_prefix('b').unwrap_or(&name);
+        let side = |at: usize| words[at].eq_ignore_ascii_case(b"left");
+        let [pop, push] = match name {
+            "lmove" => [side(3), side(4)],
+            _ => [false, true],
+        };
+        let events = match name {
+            "lmove" | "rpoplpush" => vec![
+                (if push { "lpush" } else { "rpush" }, &words[2]),
+                (if pop { "lpop" } else { "rpop" }, &words[1]),
+            ],
+            "zadd" if increments(&words[2..]) => vec![("zincr", &words[1])],
+            // The other set does not change if it has the member.
+            "smove" if keys.len() == 1 => vec![("srem", &words[1])],
+            "smove" => vec![("srem", &words[1]), ("sadd", &words[2])],
+            _ => keys.iter().map(|key| (event_of(name), key)).collect(),
+        };
+        let class = if name.starts_with('r') { b'l' } else { name.as_bytes()[0] };
+        for (event, key) in events {
+            let is_gone = self.value(key).is_none();
+            if !(is_gone && event.ends_with("store")) {
+                self.events.add(class, event, key);
+            }
+            if is_gone {
+                self.events.add(b'g', "del", key);
+            }
+        }
+    }
+}
+
+/// What Redis calls the event of a command on a collection.
+fn event_of(command: &str) -> &str {
+    match command {
+        "hmset" | "hsetnx" => "hset",
+        "lpushx" => "lpush",
+        "rpushx" => "rpush",
+        "zincrby" => "zincr",
+        same => same,
+    }
+}
+
+/// Whether `INCR` is among the options of a `ZADD`, which end at the first score.
+fn increments(words: &[Vec<u8>]) -> bool {
+    let is = |word: &[u8], option: &str| word.eq_ignore_ascii_case(option.as_bytes());
+    let is_other = |word: &&Vec<u8>| ["nx", "xx", "gt", "lt", "ch"].iter().any(|it| is(word, it));
+    words.iter().find(|word| !is_other(word)).is_some_and(|word| is(word, "incr"))
+}
