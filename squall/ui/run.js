@@ -339,7 +339,7 @@ export class Run {
   readRequest([, , process, node, f, value, index]) {
     this.told = this.start;
     const hasKey =
-      Array.isArray(value) && value.length === 2 && ['read', 'peek', 'write', 'cas'].includes(f);
+      Array.isArray(value) && value.length === 2 && /^(read|peek|write|poke|delete|cas)$/.test(f);
     const [number, from] = [this.ops.length, this.start];
     const asked = { number, hasKey, process, node, f, value, index, from };
     this.ops.push({ ...asked, to: Infinity, result: 'open', end: -1, event: null });

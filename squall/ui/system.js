@@ -48,16 +48,21 @@ const valueOf = ({ f, value }) => (f === 'cas' ? value?.[1]?.[1] : value?.[1]);
 function showKeys(count) {
   /** @type {Map<string, { writes: Operation[], seen: Map<number, Operation> }>} */
   const keys = new Map();
+  // Keys asked by hand come first.
+  const mine = new Set();
   for (const op of answers(count)) {
     const key = keyOf(op);
-    if (!keys.has(key) && keys.size === KEYS_MAX) continue;
+    if (op.process < 0) mine.add(key);
+    else if (!keys.has(key) && keys.size >= KEYS_MAX) continue;
     /** @type {{ writes: Operation[], seen: Map<number, Operation> }} */
     const known = keys.get(key) ?? { writes: [], seen: new Map() };
     keys.set(key, known);
     if (!['read', 'peek'].includes(op.f)) known.writes.push(op);
     if (!known.seen.has(op.node)) known.seen.set(op.node, op);
   }
-  const order = [...keys].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }));
+  const order = [...keys].sort(
+    ([a], [b]) => +mine.has(b) - +mine.has(a) || a.localeCompare(b, 'en', { numeric: true }),
+  );
   const rows = order.map(([key, { writes, seen }]) => [
     html('th', { scope: 'row', title: key }, cutName(key, 8)),
     html('td', writes.length ? cut(short(valueOf(writes[0])), 12) : '–'),
@@ -279,27 +284,19 @@ const COUNTERS = { acknowledged: 'ok', refused: 'refused', unknown: 'unknown', l
 // The form to ask a node.
 
 const form = $('#ask');
-const NEEDS_VALUE = [
-  'write',
-  'set',
-  'append',
-  'add',
-  'broadcast',
-  'echo',
-  'send',
-  'enqueue',
-  'say',
-];
+const NEEDS_VALUE = 'write set append add broadcast echo send enqueue say'.split(' ');
 /** Systems in which requests name a key. */
 const HAS_KEYS = /kv|txn|kafka|^store$/;
-/** Requests with more than a key and a value are typed. */
-const TYPED = ['cas'];
+/** What the switch makes of a request. */
+const ANYWAY = /** @type {Record<string, string>} */ ({ set: 'poke', get: 'peek' });
 
 /** Makes the fields that this system's requests need. */
 export function buildForm() {
-  // Tasks are added by a button of their own.
+  // Tasks are added by a button of their own, and `cas` is typed.
   const known = isRealQueue() ? [] : (page.about.functions ?? []);
-  const functions = known.filter((name) => !TYPED.includes(name));
+  const hasSwitch = known.includes('poke');
+  const functions = hasSwitch ? Object.keys(ANYWAY) : known.filter((name) => name !== 'cas');
+  form.anyway.parentElement.hidden = !hasSwitch;
   form.hidden = !mayAct || !functions.length;
   $('#load label').hidden = !mayAct || !can('load');
   const hasRooms = functions.includes('say');
@@ -327,7 +324,7 @@ export function buildForm() {
 
 /** What the form says, as words. @param {string} f */
 export function wordsOf(f) {
-  const parts = [f];
+  const parts = [form.anyway.value ? ANYWAY[f] : f];
   if (!form.key.disabled) parts.push(form.key.value);
   if (NEEDS_VALUE.includes(f)) parts.push(form.value.value);
   return [...parts, 'at', form.member.value].join(' ');

@@ -102,7 +102,8 @@ export function requestText({ f, value, result, hasKey }, keyMost = Infinity) {
   const isOpen = result === 'open';
   if (hasKey && Array.isArray(value)) {
     const [key, found] = value;
-    if (['read', 'peek'].includes(f) && result !== 'ok') return `${f} ${keyText(key, keyMost)}`;
+    if (f === 'delete' || (['read', 'peek'].includes(f) && result !== 'ok'))
+      return `${f} ${keyText(key, keyMost)}`;
     if (f === 'cas' && Array.isArray(found))
       return `cas ${keyText(key, keyMost)} ${found.map(short).join(' → ')}`;
     return `${f} ${keyText(key, keyMost)} = ${found === null ? 'nothing' : short(found)}`;

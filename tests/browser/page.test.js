@@ -526,9 +526,34 @@ test('a member that joins a store gets its share of the keys', { skip }, async (
   await shares(...[1, 2, 3].map((n) => `n${n}keeps 12, leads 4`), 'n4down');
   await say(page, 'start n4');
   await shares(...[1, 2, 3, 4].map((n) => `n${n}keeps 9, leads 3`));
-  assert.equal(await page.textContent('#system h2'), 'Where the 12 groups of keys are');
+  assert.equal(await page.textContent('#system h2'), '12 groups of keys; a dot is a key');
+  // The load has 16 keys, and each is at three members.
+  await page.waitForFunction(
+    () => document.querySelectorAll('#groups i:not(.none) u').length === 48,
+  );
   assert.deepEqual(page.troubles, []);
   await shot(page, 'store');
+});
+
+test('a member that is cut off refuses, or answers with an old value', { skip }, async (t) => {
+  const page = await open(t, await serve(t, 'run', 'store', '--port', '0', '--data', 'switch'));
+  const ask = async (verb, member, told) => {
+    await page.selectOption('#ask [name=member]', member);
+    await page.click(`#verbs [value=${verb}]`);
+    await page.locator('#ask output', { hasText: told }).waitFor();
+  };
+  await page.locator('#groups li', { hasText: 'n3keeps 12, leads 4' }).waitFor();
+  await page.selectOption('#ask [name=anyway]', 'answer anyway');
+  await ask('set', 'n3', 'wrote x = 7');
+  await say(page, 'isolate n3');
+  await page.fill('#ask [name=value]', '8');
+  await ask('set', 'n1', 'wrote x = 8');
+  await ask('get', 'n3', 'saw x = 7');
+  await page.locator('#values td.old', { hasText: '7 old' }).waitFor();
+  await shot(page, 'anyway');
+  await page.selectOption('#ask [name=anyway]', 'refuse');
+  await ask('get', 'n3', /refused|could not/);
+  assert.deepEqual(page.troubles, []);
 });
 
 test('tasks of a worker that was killed get done by others', { skip }, async (t) => {
