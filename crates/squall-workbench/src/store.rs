@@ -151,7 +151,11 @@ impl Kept {
         write(&self.path, name, text)
     }
 
-    fn link(&self) -> Result<(), StoreError> {
+    /// Makes this run the `latest` one.
+    ///
+    /// # Errors
+    /// If a link cannot be set.
+    pub fn link(&self) -> Result<(), StoreError> {
         let name = self.path.file_name().unwrap_or_default();
         let of_workload = Path::new(&self.workload).join(name);
         for (link, target) in [

@@ -161,9 +161,9 @@ impl Sweep<'_> {
     }
 
     /// Runs the worst seeds again, with everything written down. The first of them also leaves what
-    /// was needed to break it.
+    /// was needed to break it, and is `latest` in the end.
     fn keep(&self, store: &Store) -> Result<(Vec<String>, Option<Smallest>), Failure> {
-        let (mut folders, mut smallest) = (Vec::new(), None);
+        let (mut folders, mut smallest, mut worst) = (Vec::new(), None, None);
         for (seed, ..) in self.bad.iter().take(KEPT_MAX) {
             if stop::is_asked() {
                 break;
@@ -176,7 +176,9 @@ impl Sweep<'_> {
                 smallest = Some(Smallest::find(&plan, &judged, &kept.path, Effort::BRIEF)?);
             }
             folders.push(kept.path.display().to_string());
+            worst.get_or_insert(kept);
         }
+        worst.iter().try_for_each(Kept::link)?;
         Ok((folders, smallest))
     }
 

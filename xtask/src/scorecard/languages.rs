@@ -100,7 +100,7 @@ const LANGUAGES: &[Language] = &[
     },
 ];
 
-const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-limit 5 --recovery 2";
+const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-limit 5";
 /// Seeds of each language that run twice: a thousand in all.
 const DOUBLED: usize = 200;
 
@@ -123,7 +123,9 @@ static SHOWN: Mutex<Vec<Shown>> = Mutex::new(Vec::new());
 pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
     let all = shown()?;
     let each = listed(&all, |it| format!("{} of {DOUBLED}", it.differing));
-    let note = format!("`squall {LOAD} --nemesis partition,kill --seeds 0..{DOUBLED}`: {each}");
+    let note = format!(
+        "`squall {LOAD} --recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}`: {each}"
+    );
     Ok(Figure { value: number(all.iter().map(|it| it.differing).sum()), note })
 }
 
@@ -161,7 +163,7 @@ fn measure(language: &Language) -> Result<Shown, Error> {
     let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
     let again = Program::new(&squall).args(["replay", "latest"]).in_folder(&folder).run()?;
     let is_repeated = again.code == Some(1) && again.stdout.contains("the same run");
-    let doubled = format!("--nemesis partition,kill --seeds 0..{DOUBLED}");
+    let doubled = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
     let [(_, first), (_, second)] = [sweep(&doubled)?, sweep(&doubled)?];
     let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
     let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
