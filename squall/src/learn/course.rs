@@ -48,6 +48,7 @@ pub(super) const PARTS: &[Part] = &[
     Part { title: "Messages", numbers: 0..=5 },
     Part { title: "Many nodes, one truth", numbers: 6..=10 },
     Part { title: "Work", numbers: 11..=13 },
+    Part { title: "A store", numbers: 14..=17 },
     Part { title: "Chat", numbers: 19..=20 },
     Part { title: "Agreement", numbers: 22..=26 },
 ];
@@ -104,6 +105,10 @@ static COURSE: &[Lesson] = &[
     in_both!("11-work-queue"),
     in_both!("12-poison-jobs"),
     in_both!("13-the-log"),
+    in_both!("14-a-store-that-survives"),
+    in_both!("15-one-leader"),
+    in_both!("16-how-stale"),
+    in_both!("17-where-keys-live"),
     in_both!("19-rooms-in-order"),
     in_both!("20-who-is-online"),
     in_both!("22-election"),

@@ -81,10 +81,11 @@ const PATHS: &[Path] = &[
     },
     Path {
         name: "systems",
-        about: "Queue, chat and agreement, in sessions of ninety minutes.",
+        about: "Queue, store, chat and agreement, in sessions of ninety minutes.",
         steps: &[
             step("Before", &[0, 1, 2]),
             step("Sessions 1 and 2: a queue", &[11, 12]),
+            step("Sessions 3 to 5: a store", &[14, 15, 16, 17]),
             step("Sessions 6 and 7: a chat", &[19, 20]),
             step("Sessions 8 to 10: agreement", &[22, 23, 24, 25]),
         ],

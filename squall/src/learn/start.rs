@@ -9,6 +9,7 @@ use crate::cli::{StartArgs, unknown};
 use crate::exit::Failure;
 use crate::new;
 use crate::out::{paragraph, say, shell_word};
+use crate::test::node_without_typescript;
 
 /// Writes the folder, and says how to go on.
 pub(super) fn run(args: &StartArgs) -> Result<u8, Failure> {
@@ -39,6 +40,14 @@ pub(super) fn run(args: &StartArgs) -> Result<u8, Failure> {
         "\n  cd {shown}\n  squall learn check     judge it as it is\n  \
          squall learn watch     judge it each time you save\n"
     ));
+    if program.language == "typescript"
+        && let Some(version) = node_without_typescript()
+    {
+        let old = format!("Node {version} cannot run TypeScript, as 22.18 and newer do.");
+        text.push_str(&format!(
+            "\n{old}\nFirst run npm install in that folder: it gets a compiler.\n"
+        ));
+    }
     if args.language.is_none() {
         let others: Vec<_> = lesson.programs.iter().map(|it| it.language).collect();
         let others: Vec<_> = others.into_iter().filter(|it| *it != program.language).collect();

@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""Writes each change to a log before it answers, and reads the log when it starts."""
+
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Optional
+
+from squall import Message, Node
+
+LOG = Path(os.environ.get("SQUALL_DATA", ".")) / "log"  # this folder survives a kill
+
+node = Node()
+values: dict[int, int] = {}
+
+
+def power_failure() -> None:
+    """For the third star: leaves half a line, as a power failure does. Do not change this."""
+    with LOG.open("a") as file:
+        file.write("[7, 1" if "--torn" in sys.argv else "")
+
+
+def apply(key: int, value: Optional[int]) -> None:
+    """Changes the memory. None deletes the key."""
+    if value is None:
+        values.pop(key, None)
+    else:
+        values[key] = value
+
+
+def change(key: int, value: Optional[int]) -> None:
+    """First the log, then the memory."""
+    with LOG.open("a") as file:
+        file.write(json.dumps([key, value]) + "\n")
+        # A real store calls os.fsync here. A simulated kill loses nothing that the system has.
+    apply(key, value)
+
+
+def recover() -> None:
+    """Does again what the log says. A line without its end was never acknowledged."""
+    *lines, torn = LOG.read_text().split("\n")
+    for line in lines:
+        apply(*json.loads(line))
+    os.truncate(LOG, LOG.stat().st_size - len(torn))
+
+
+@node.on("read")
+def read(msg: Message) -> None:
+    node.reply(msg, {"type": "read_ok", "value": values.get(msg["key"])})
+
+
+@node.on("write")
+def write(msg: Message) -> None:
+    change(msg["key"], msg["value"])
+    node.reply(msg, {"type": "write_ok"})
+
+
+@node.on("delete")
+def delete(msg: Message) -> None:
+    change(msg["key"], None)
+    node.reply(msg, {"type": "delete_ok"})
+
+
+power_failure()
+recover()
+node.run()

@@ -1,0 +1,59 @@
+#!/usr/bin/env node
+// Writes each change to a log before it answers, and reads the log when it starts.
+
+import { appendFileSync, readFileSync, truncateSync } from "node:fs";
+import { Node } from "./squall.js";
+
+const LOG = `${process.env.SQUALL_DATA ?? "."}/log`; // this folder survives a kill
+
+const node = new Node();
+const values = new Map<number, number>();
+
+/** For the third star: leaves half a line, as a power failure does. Do not change this. */
+function powerFailure(): void {
+  appendFileSync(LOG, process.argv.includes("--torn") ? "[7, 1" : "");
+}
+
+/** Changes the memory. `null` deletes the key. */
+function apply(key: number, value: number | null): void {
+  if (value === null) {
+    values.delete(key);
+  } else {
+    values.set(key, value);
+  }
+}
+
+/** First the log, then the memory. */
+function change(key: number, value: number | null): void {
+  // A real store calls fsync after this. A simulated kill loses nothing that the system has.
+  appendFileSync(LOG, `${JSON.stringify([key, value])}\n`);
+  apply(key, value);
+}
+
+/** Does again what the log says. A line without its end was never acknowledged. */
+function recover(): void {
+  const text = readFileSync(LOG, "utf8");
+  for (const line of text.split("\n").slice(0, -1)) {
+    const [key, value] = JSON.parse(line);
+    apply(key, value);
+  }
+  truncateSync(LOG, text.lastIndexOf("\n") + 1);
+}
+
+node.on("read", (msg) => {
+  node.reply(msg, { type: "read_ok", value: values.get(msg.get("key")) ?? null });
+});
+
+node.on("write", (msg) => {
+  change(msg.get("key"), msg.get("value"));
+  node.reply(msg, { type: "write_ok" });
+});
+
+node.on("delete", (msg) => {
+  change(msg.get("key"), null);
+  node.reply(msg, { type: "delete_ok" });
+});
+
+powerFailure();
+recover();
+node.run();

@@ -1,0 +1,49 @@
+#!/usr/bin/env python3
+"""Keeps keys in memory. A kill takes all of them."""
+
+import os
+import sys
+from pathlib import Path
+from typing import Optional
+
+from squall import Message, Node
+
+LOG = Path(os.environ.get("SQUALL_DATA", ".")) / "log"  # this folder survives a kill
+
+node = Node()
+values: dict[int, int] = {}
+
+
+def power_failure() -> None:
+    """For the third star: leaves half a line, as a power failure does. Do not change this."""
+    with LOG.open("a") as file:
+        file.write("[7, 1" if "--torn" in sys.argv else "")
+
+
+def apply(key: int, value: Optional[int]) -> None:
+    """Changes the memory. None deletes the key."""
+    if value is None:
+        values.pop(key, None)
+    else:
+        values[key] = value
+
+
+@node.on("read")
+def read(msg: Message) -> None:
+    node.reply(msg, {"type": "read_ok", "value": values.get(msg["key"])})
+
+
+@node.on("write")
+def write(msg: Message) -> None:
+    apply(msg["key"], msg["value"])
+    node.reply(msg, {"type": "write_ok"})
+
+
+@node.on("delete")
+def delete(msg: Message) -> None:
+    apply(msg["key"], None)
+    node.reply(msg, {"type": "delete_ok"})
+
+
+power_failure()
+node.run()
