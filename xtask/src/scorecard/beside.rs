@@ -8,12 +8,12 @@ use super::Effort;
 use crate::Error;
 use crate::measure::{Program, example, load, squall};
 
-/// An example that gets the path of the binary and a number of seconds.
+/// An example that gets the path of the binary and one argument more.
 pub(super) struct Beside {
     package: &'static str,
     example: &'static str,
     /// For a quick measurement, and for a full one.
-    seconds: [&'static str; 2],
+    arguments: [&'static str; 2],
     /// What it has said, and beside which load.
     said: Mutex<Option<(Value, String)>>,
 }
@@ -22,9 +22,9 @@ impl Beside {
     pub(super) const fn new(
         package: &'static str,
         example: &'static str,
-        seconds: [&'static str; 2],
+        arguments: [&'static str; 2],
     ) -> Self {
-        Self { package, example, seconds, said: Mutex::new(None) }
+        Self { package, example, arguments, said: Mutex::new(None) }
     }
 
     /// What the example says, and beside which load.
@@ -34,9 +34,9 @@ impl Beside {
         if let Some(said) = &*said {
             return Ok(said.clone());
         }
-        let seconds = self.seconds[usize::from(effort != Effort::Quick)];
+        let argument = self.arguments[usize::from(effort != Effort::Quick)];
         let program = Program::new(example(self.package, self.example)?);
-        let ran = program.args([squall()?.as_os_str(), seconds.as_ref()]).run_well()?;
+        let ran = program.args([squall()?.as_os_str(), argument.as_ref()]).run_well()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         Ok(said.insert((value, load())).clone())
     }

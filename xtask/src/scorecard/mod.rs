@@ -23,6 +23,7 @@ mod report;
 mod rows;
 mod seeds;
 mod simulators;
+mod store;
 #[cfg(test)]
 mod tests;
 mod transactions;

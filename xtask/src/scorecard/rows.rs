@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     Effort, Error, Figure, Row, Target, broadcast, build, chat, checkers, engine, first, languages,
-    logs, members, peers, processes, queue, release, seeds, simulators, transactions, turns,
+    logs, members, peers, processes, queue, release, seeds, simulators, store, transactions, turns,
     workbench,
 };
 
@@ -698,7 +698,41 @@ pub const ROWS: &[Row] = &[
         Target::at_most(5.0, "s"),
         chat::resume,
     ),
+    row(
+        "store",
+        "SET on one member, for each of Redis with AOF always",
+        AS_FAST,
+        store::speed::<0>,
+    ),
+    row("store", "GET on one member, for each of Redis", AS_FAST, store::speed::<1>),
+    row("store", "SET with -P 16", AS_FAST, store::speed::<2>),
+    row("store", "GET with -P 16", AS_FAST, store::speed::<3>),
+    row("store", "writes on three members, for each of Redis with WAIT 1", AS_FAST, store::three),
+    row("store", "from kill -9 to the next write", Target::less(1_000.0, "ms"), store::fail_over),
+    row("store", "acknowledged writes lost by these kills", Target::exactly(0.0, ""), store::lost),
+    row("store", "1 M keys: memory, for that of Redis", AS_SMALL, store::memory::<0>),
+    row(
+        "store",
+        "1 M keys: SET with -P 16, for each of Redis",
+        Target::shown("x"),
+        store::set::<0>,
+    ),
+    row("store", "1 M keys: restart, for that of Redis", Target::shown("x"), store::restart::<0>),
+    row("store", "1 M keys: backup under load, and restore", Target::shown("s"), store::copy::<0>),
+    row("store", "10 M keys: memory, for that of Redis", AS_SMALL, store::memory::<1>),
+    row(
+        "store",
+        "10 M keys: SET with -P 16, for each of Redis",
+        Target::shown("x"),
+        store::set::<1>,
+    ),
+    row("store", "10 M keys: restart, for that of Redis", Target::shown("x"), store::restart::<1>),
+    row("store", "10 M keys: backup under load, and restore", Target::shown("s"), store::copy::<1>),
 ];
+
+/// Beside a peer.
+const AS_FAST: Target = Target::at_least(1.0, "x");
+const AS_SMALL: Target = Target::at_most(1.2, "x");
 
 /// What measures a row.
 type Measure = fn(Effort) -> Result<Figure, Error>;

@@ -1,0 +1,132 @@
+//! What measurements beside Redis need: servers on this machine, and clients that write.
+
+use std::fs;
+use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use squall_raft_kv::client::{Answer, Client};
+
+const CLIENTS: usize = 50;
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A server that ends with its owner.
+pub(crate) struct Server {
+    pub(crate) child: Child,
+    pub(crate) address: SocketAddr,
+}
+
+impl Server {
+    pub(crate) fn start(command: &mut Command, address: SocketAddr) -> Self {
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        Self { child: child.spawn().expect("the server starts"), address }
+    }
+
+    pub(crate) fn kill(&mut self) {
+        self.child.kill().ok();
+        self.child.wait().ok();
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+/// Addresses on this machine that nobody uses.
+pub(crate) fn addresses(count: usize) -> Vec<SocketAddr> {
+    let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let held: Vec<_> = (0..count).map(|_| open()).collect();
+    held.iter().map(|it| it.local_addr().expect("it has one")).collect()
+}
+
+/// What one client hears, if anything.
+pub(crate) fn ask(address: SocketAddr, parts: &[&[u8]]) -> Option<Answer> {
+    Client::connect(address, PATIENCE).ok()?.ask(parts).ok()
+}
+
+pub(crate) fn until(mut is_so: impl FnMut() -> bool) {
+    let begin = Instant::now();
+    while !is_so() {
+        assert!(begin.elapsed() < PATIENCE, "a server does not get ready");
+        thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Redis with its append-only file, which is synced always.
+pub(crate) fn redis_command(data: &Path, address: SocketAddr) -> Command {
+    let folder = data.join(address.port().to_string());
+    fs::create_dir_all(&folder).expect("a folder");
+    let mut command = Command::new("redis-server");
+    command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--dir"]);
+    command.arg(folder).args(["--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
+    command
+}
+
+/// So many servers of Redis: all but the first are its replicas.
+pub(crate) fn redis(data: &Path, count: usize) -> Vec<Server> {
+    let addresses = addresses(count);
+    let mut servers = Vec::new();
+    for address in &addresses {
+        let mut command = redis_command(data, *address);
+        if let Some(Server { address: first, .. }) = servers.first() {
+            command.args(["--replicaof", "127.0.0.1", &first.port().to_string()]);
+        }
+        servers.push(Server::start(&mut command, *address));
+    }
+    let all = |it: &[u8]| String::from_utf8_lossy(it).matches("state=online").count() + 1 == count;
+    let info: [&[u8]; 2] = [b"INFO", b"replication"];
+    until(|| matches!(ask(addresses[0], &info), Some(Answer::Value(Some(text))) if all(&text)));
+    servers
+}
+
+/// Says what is missing.
+pub(crate) fn need_redis() -> Result<(), String> {
+    for program in ["redis-server", "redis-benchmark"] {
+        let found = Command::new(program).arg("--version").stdout(Stdio::null()).status();
+        found.map_err(|why| format!("{program}: {why}; try: apt install redis"))?;
+    }
+    Ok(())
+}
+
+/// Writes as fast as it is answered, and says how often that was.
+fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 {
+    let mut client = Client::connect(address, PATIENCE).expect("somebody is there");
+    let mut count = 0;
+    while !stop.load(Ordering::Relaxed) {
+        let key = format!("{tag}:{}", count % 1_000);
+        let answer = client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("an answer");
+        assert_eq!(answer, Answer::Text("OK".to_owned()));
+        if waits {
+            let answer = client.ask(&[b"WAIT", b"1", b"0"]).expect("an answer");
+            assert!(matches!(answer, Answer::Number(1..)), "{answer:?}");
+        }
+        count += 1;
+    }
+    count
+}
+
+/// Writes for each second. `server` says where the keys with a tag are.
+pub(crate) fn load(server: impl Fn(&str) -> SocketAddr, waits: bool, length: Duration) -> f64 {
+    let stop = AtomicBool::new(false);
+    let tags = (0..CLIENTS).map(|number| format!("{{key:{number}}}"));
+    let clients: Vec<_> = tags.map(|tag| (server(&tag), tag)).collect();
+    let count: u32 = thread::scope(|scope| {
+        let stop = &stop;
+        let client = |(at, tag): (_, String)| scope.spawn(move || write(at, &tag, waits, stop));
+        let all: Vec<_> = clients.into_iter().map(client).collect();
+        thread::sleep(length);
+        stop.store(true, Ordering::Relaxed);
+        all.into_iter().map(|it| it.join().expect("no client fails")).sum()
+    });
+    f64::from(count) / length.as_secs_f64()
+}
+
+pub(crate) fn median(mut all: Vec<f64>) -> f64 {
+    all.sort_by(f64::total_cmp);
+    all[all.len() / 2]
+}

@@ -1,0 +1,110 @@
+//! Members of the store, or of a Redis cluster.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use squall_raft_kv::client::Answer;
+
+use crate::servers::{Server, addresses, ask, redis_command, until};
+
+/// Servers, and what starts each of them again.
+pub(crate) struct Cluster {
+    pub(crate) servers: Vec<Server>,
+    commands: Vec<Command>,
+    /// How many of them lead keys, and how many stand by, once all is settled.
+    roles: [usize; 2],
+}
+
+impl Cluster {
+    fn start(mut commands: Vec<Command>, clients: &[SocketAddr], roles: [usize; 2]) -> Self {
+        let start = |(command, address): (_, &SocketAddr)| Server::start(command, *address);
+        Self { servers: commands.iter_mut().zip(clients).map(start).collect(), commands, roles }
+    }
+
+    /// So many members, each of which leads its share.
+    pub(crate) fn store(squall: &Path, data: &Path, count: usize) -> Self {
+        let all = addresses(2 * count);
+        let (peers, clients) = all.split_at(count);
+        let peers: Vec<_> =
+            peers.iter().enumerate().map(|(at, it)| format!("n{at}={it}")).collect();
+        let member = |at: usize| {
+            let mut command = Command::new(squall);
+            command.args([
+                "run",
+                "store",
+                "--me",
+                &format!("n{at}"),
+                "--members",
+                &peers.join(","),
+            ]);
+            command.args(["--listen", &clients[at].to_string(), "--data"]).arg(data);
+            command
+        };
+        let cluster = Self::start((0..count).map(member).collect(), clients, [count, 0]);
+        cluster.settle();
+        cluster
+    }
+
+    /// Three servers of Redis with a replica each.
+    pub(crate) fn redis(data: &Path) -> Self {
+        let all = addresses(12);
+        let (buses, clients) = all.split_at(6);
+        let server = |at: usize| {
+            let mut command = redis_command(data, clients[at]);
+            command.args(["--cluster-enabled", "yes", "--cluster-node-timeout", "2000"]);
+            command.args(["--cluster-port", &buses[at].port().to_string()]);
+            command.args(["--repl-diskless-sync-delay", "0"]);
+            command
+        };
+        let cluster = Self::start((0..6).map(server).collect(), clients, [3, 3]);
+        until(|| clients.iter().all(|it| ask(*it, &[b"PING"]).is_some()));
+        let mut create = Command::new("redis-cli");
+        create.args(["--cluster", "create"]).args(clients.iter().map(ToString::to_string));
+        create.args(["--cluster-replicas", "1", "--cluster-yes"]).stdout(Stdio::null());
+        assert!(create.status().expect("it is installed").success());
+        cluster.settle();
+        cluster
+    }
+
+    /// Starts a server again that was killed.
+    pub(crate) fn revive(&mut self, at: usize) {
+        self.servers[at] = Server::start(&mut self.commands[at], self.servers[at].address);
+    }
+
+    /// Waits until all servers agree that every slot is served, and all replicas follow.
+    pub(crate) fn settle(&self) {
+        let is_settled = |server: &Server| {
+            let nodes = text(server.address, &[b"CLUSTER", b"NODES"]);
+            let roles = [" connected ", "slave"].map(|it| nodes.matches(it).count());
+            roles == self.roles
+                && !nodes.contains("fail")
+                && text(server.address, &[b"CLUSTER", b"INFO"]).contains("cluster_state:ok")
+                && !text(server.address, &[b"INFO"]).contains("master_link_status:down")
+        };
+        until(|| self.servers.iter().all(is_settled));
+    }
+}
+
+/// An answer that is a text; else an empty one.
+fn text(address: SocketAddr, parts: &[&[u8]]) -> String {
+    match ask(address, parts) {
+        Some(Answer::Value(Some(text))) => String::from_utf8_lossy(&text).into_owned(),
+        _ => String::new(),
+    }
+}
+
+/// Who leads a key, as far as this server knows.
+pub(crate) fn owner(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
+    let Answer::Number(slot) = ask(asked, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])? else {
+        return None;
+    };
+    let has_slot = |range: &str| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        first.parse().is_ok_and(|it: i64| it <= slot)
+            && last.parse().is_ok_and(|it: i64| slot <= it)
+    };
+    let nodes = text(asked, &[b"CLUSTER", b"NODES"]);
+    let line = nodes.lines().find(|line| line.split(' ').skip(8).any(has_slot))?;
+    line.split([' ', '@']).nth(1)?.parse().ok()
+}

@@ -1,0 +1,60 @@
+//! The leader of some keys is killed while a client writes them.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::Instant;
+
+use serde_json::{Value, json};
+use squall_raft_kv::client::{Answer, Client};
+
+use crate::cluster::{Cluster, owner};
+use crate::servers::{PATIENCE, ask, median, until};
+
+const KILLS: usize = 5;
+/// Writes that are acknowledged before a kill.
+const WRITES: usize = 1_000;
+
+pub(crate) fn measure(squall: &Path, data: &Path) -> Value {
+    let kills = |mut cluster: Cluster| {
+        let (ms, lost): (_, Vec<_>) = (0..KILLS).map(|round| kill(&mut cluster, round)).unzip();
+        json!({ "ms": median(ms), "lost": lost.iter().sum::<usize>() })
+    };
+    json!({ "ours": kills(Cluster::store(squall, data, 3)), "redis": kills(Cluster::redis(data)) })
+}
+
+/// Milliseconds from the kill to the next write, and the acknowledged writes that are gone.
+fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
+    let key = |number: usize| format!("{{round {round}}}{number}");
+    let ok = Some(Answer::Text("OK".to_owned()));
+    let leader = owner(cluster.servers[0].address, &key(0)).expect("the cluster is settled");
+    let at = cluster.servers.iter().position(|it| it.address == leader).expect("one of them");
+    let other = cluster.servers[(at + 1) % cluster.servers.len()].address;
+    let count = AtomicUsize::new(0);
+    let killed = thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut client = Client::connect(leader, PATIENCE).expect("it runs");
+            let next = || key(count.load(Ordering::Relaxed));
+            while client.ask(&[b"SET", next().as_bytes(), b"1"]).ok() == ok {
+                count.fetch_add(1, Ordering::Relaxed);
+            }
+        });
+        until(|| count.load(Ordering::Relaxed) > WRITES);
+        cluster.servers[at].kill();
+        Instant::now()
+    });
+    let (last, mut heir) = (key(usize::MAX), None);
+    until(|| {
+        heir = owner(other, &last);
+        heir.and_then(|heir| ask(heir, &[b"SET", last.as_bytes(), b"1"])) == ok
+    });
+    let ms = killed.elapsed().as_secs_f64() * 1e3;
+    let mut client = Client::connect(heir.expect("it has answered"), PATIENCE).expect("it runs");
+    let is_lost = |number: &usize| {
+        client.ask(&[b"GET", key(*number).as_bytes()]).expect("an answer") == Answer::Value(None)
+    };
+    let lost = (0..count.into_inner()).filter(is_lost).count();
+    cluster.revive(at);
+    cluster.settle();
+    (ms, lost)
+}

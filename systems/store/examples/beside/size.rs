@@ -1,0 +1,127 @@
+//! One member with many keys: its memory, its speed, its restart, and a copy of it.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Instant;
+
+use serde_json::Value;
+use squall_raft_kv::client::{Answer, Client};
+
+use crate::cluster::Cluster;
+use crate::servers::{PATIENCE, Server, ask, redis, redis_command, until};
+use crate::{benchmark, compared};
+
+/// Connections that write or read all keys, each its part.
+const CONNECTIONS: usize = 8;
+/// Requests that each has under way.
+const PIPELINE: usize = 500;
+
+/// As `redis-benchmark` names keys.
+fn key(number: usize) -> Vec<u8> {
+    format!("key:{number:012}").into_bytes()
+}
+
+/// The request about a key, and its answer. Each value is the key's number, in 100 digits.
+fn exchange(number: usize, writes: bool) -> [String; 2] {
+    let (key, value) =
+        (format!("$16\r\nkey:{number:012}\r\n"), format!("$100\r\n{number:0100}\r\n"));
+    match writes {
+        true => [format!("*3\r\n$3\r\nSET\r\n{key}{value}"), "+OK\r\n".to_owned()],
+        false => [format!("*2\r\n$3\r\nGET\r\n{key}"), value],
+    }
+}
+
+/// Writes all keys, or checks that all are as they were written.
+fn pass(address: SocketAddr, keys: usize, writes: bool) {
+    let part = |first: usize| {
+        let mut stream = TcpStream::connect(address).expect("it runs");
+        stream.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        for from in (first * PIPELINE..keys).step_by(CONNECTIONS * PIPELINE) {
+            let (mut requests, mut expected) = (Vec::new(), Vec::new());
+            for number in from..keys.min(from + PIPELINE) {
+                let [request, answer] = exchange(number, writes);
+                requests.extend(request.bytes());
+                expected.extend(answer.bytes());
+            }
+            stream.write_all(&requests).expect("it listens");
+            let mut answers = vec![0; expected.len()];
+            stream.read_exact(&mut answers).expect("it answers");
+            assert!(answers == expected, "from key {from}: {}", answers.escape_ascii());
+        }
+    };
+    thread::scope(|scope| {
+        (0..CONNECTIONS).for_each(|first| drop(scope.spawn(move || part(first))));
+    });
+}
+
+/// Resident memory in bytes.
+fn memory(server: &Server) -> f64 {
+    let status = fs::read_to_string(format!("/proc/{}/status", server.child.id()));
+    let line = status.ok().and_then(|it| Some(it.split_once("VmRSS:")?.1.to_owned()));
+    let kilobytes = line.and_then(|rest| rest.split_whitespace().next()?.parse::<f64>().ok());
+    kilobytes.unwrap_or(f64::NAN) * 1_024.0
+}
+
+fn seconds(deed: impl FnOnce()) -> f64 {
+    let begin = Instant::now();
+    deed();
+    begin.elapsed().as_secs_f64()
+}
+
+pub(crate) fn measure(squall: &Path, data: &Path, keys: u32) -> Value {
+    let count = keys as usize;
+    let (mut ours, mut theirs) = (Cluster::store(squall, &data.join("old"), 1), redis(data, 1));
+    let both = [ours.servers[0].address, theirs[0].address];
+    both.iter().for_each(|address| pass(*address, count, true));
+    let memory =
+        compared(1, || [&ours.servers[0], &theirs[0]].map(|it| memory(it) / f64::from(keys)));
+    let (backup, restore) = copy(squall, data, both[0], count);
+    let set = compared(3, || both.map(|it| benchmark(it, "set", 16, count)));
+    let answers =
+        |at| until(|| matches!(ask(at, &[b"GET", &key(0)]), Some(Answer::Value(Some(_)))));
+    [&mut ours.servers[0], &mut theirs[0]].into_iter().for_each(Server::kill);
+    let restart = compared(1, || {
+        let member = seconds(|| {
+            ours.revive(0);
+            answers(both[0]);
+        });
+        let redis = seconds(|| {
+            theirs[0] = Server::start(&mut redis_command(data, both[1]), both[1]);
+            answers(both[1]);
+        });
+        [member * 1e3, redis * 1e3]
+    });
+    serde_json::json!({
+        "memory": memory, "set": set, "restart": restart, "backup": backup, "restore": restore,
+    })
+}
+
+/// Seconds of a backup while a client writes, and of its restore into a new member.
+fn copy(squall: &Path, data: &Path, from: SocketAddr, keys: usize) -> (f64, f64) {
+    let run = |verb: &str, at: SocketAddr| {
+        let mut command = Command::new(squall);
+        command.arg(verb).arg(data.join("keys.resp")).args(["--at", &at.to_string()]);
+        seconds(|| assert!(command.stdout(Stdio::null()).status().expect("it runs").success()))
+    };
+    let is_done = AtomicBool::new(false);
+    let backup = thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut client = Client::connect(from, PATIENCE).expect("it runs");
+            for number in (0..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+                client.ask(&[b"SET", &key(keys + number), b"new"]).expect("an answer");
+            }
+        });
+        let backup = run("backup", from);
+        is_done.store(true, Ordering::Relaxed);
+        backup
+    });
+    let new = Cluster::store(squall, &data.join("new"), 1);
+    let restore = run("restore", new.servers[0].address);
+    pass(new.servers[0].address, keys, false);
+    (backup, restore)
+}
