@@ -58,7 +58,8 @@ fn each_level_of_the_store_keeps_its_promise_and_breaks_the_next_stronger_one() 
         let faults = "partition,kill,pause,disk,drop,dup,delay --latency 10";
         shell.run(&format!("{test} {faults} --node-count 5 {moves}")).assert_code(0);
         if let Some(promise) = stronger {
-            let more = format!("{test} {faults} --node-count 3 --consistency {promise}");
+            let cuts = "--node-count 3 --rate 50 --nemesis partition --seeds 0..4";
+            let more = format!("test -w store --impl {level} {cuts} --consistency {promise}");
             shell.run(&more).assert_code(1);
         }
     }

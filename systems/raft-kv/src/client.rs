@@ -65,11 +65,12 @@ impl Client {
         &mut self,
         requests: impl Iterator<Item = &'r [&'r [u8]]>,
     ) -> io::Result<Vec<Answer>> {
-        let mut count = 0;
+        let (mut bytes, mut count) = (Vec::new(), 0);
         for parts in requests {
-            self.send(parts)?;
+            write_request(&mut bytes, parts)?;
             count += 1;
         }
+        self.reader.get_mut().write_all(&bytes)?;
         (0..count).map(|_| self.answer()).collect()
     }
 

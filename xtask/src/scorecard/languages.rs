@@ -2,8 +2,7 @@
 //! value to the other nodes once, after a random delay. It has no retries.
 
 use std::fs;
-use std::path::Path;
-use std::sync::Mutex;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
@@ -104,70 +103,67 @@ const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-lim
 /// Seeds of each language that run twice: a thousand in all.
 const DOUBLED: usize = 200;
 
-/// What one language has shown.
-#[derive(Clone, Copy)]
-struct Shown {
-    name: &'static str,
-    /// Seeds whose hash was another one in the second process.
-    differing: usize,
-    /// Seconds of a sweep of 50 seeds, and how many of these were broken.
-    sweep_seconds: f64,
-    broken: usize,
-    /// Whether `replay` of the kept run had the same hash.
-    is_repeated: bool,
-}
-
-static SHOWN: Mutex<Vec<Shown>> = Mutex::new(Vec::new());
-
 /// Runs whose hashes differ between two processes.
 pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
-    let all = shown()?;
-    let each = listed(&all, |it| format!("{} of {DOUBLED}", it.differing));
-    let note = format!(
-        "`squall {LOAD} --recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}`: {each}"
-    );
-    Ok(Figure { value: number(all.iter().map(|it| it.differing).sum()), note })
+    let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
+    let (mut all, mut notes) = (0, Vec::new());
+    for language in LANGUAGES {
+        let node = Written::new(language)?;
+        let [(_, first), (_, second)] = [node.sweep(&flags)?, node.sweep(&flags)?];
+        let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
+        let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
+        all += differing;
+        notes.push(format!("{} {differing} of {DOUBLED}", language.name));
+    }
+    Ok(Figure {
+        value: number(all),
+        note: format!("`squall {LOAD} {flags}`: {}", notes.join(", ")),
+    })
 }
 
 /// Seconds of the slowest language for 50 seeds; infinite if one of them shows no broken run again.
 pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
-    let all = shown()?;
-    let seconds = |it: &Shown| if it.is_repeated { it.sweep_seconds } else { f64::INFINITY };
-    let each = listed(&all, |it| format!("{} broken in {:.1} s", it.broken, it.sweep_seconds));
-    let note = format!("`squall {LOAD} --nemesis partition --seeds 0..50`: {each}; {}", load());
-    Ok(Figure { value: all.iter().map(seconds).fold(0.0, f64::max), note })
-}
-
-fn listed(all: &[Shown], text: impl Fn(&Shown) -> String) -> String {
-    all.iter().map(|it| format!("{} {}", it.name, text(it))).collect::<Vec<_>>().join(", ")
-}
-
-fn shown() -> Result<Vec<Shown>, Error> {
-    let mut shown = SHOWN.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
-    if shown.is_empty() {
-        *shown = LANGUAGES.iter().map(measure).collect::<Result<_, _>>()?;
+    const FLAGS: &str = "--nemesis partition --seeds 0..50";
+    let (mut slowest, mut notes) = (0.0_f64, Vec::new());
+    for language in LANGUAGES {
+        let node = Written::new(language)?;
+        let (seconds, seeds) = node.sweep(FLAGS)?;
+        let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
+        let again = node.run("replay latest")?;
+        let is_repeated = again.code == Some(1) && again.stdout.contains("the same run");
+        slowest = slowest.max(if is_repeated { seconds } else { f64::INFINITY });
+        notes.push(format!("{} {broken} broken in {seconds:.1} s", language.name));
     }
-    Ok(shown.clone())
+    let note = format!("`squall {LOAD} {FLAGS}`: {}; {}", notes.join(", "), load());
+    Ok(Figure { value: slowest, note })
 }
 
-fn measure(language: &Language) -> Result<Shown, Error> {
-    let (squall, scratch) = (squall()?, Scratch::new("languages")?);
-    let folder = scratch.path().join("node");
-    write(language, &squall, &folder)?;
-    let sweep = |flags: &str| {
-        let line = format!("{LOAD} --clock virtual --bin {} {flags}", language.program);
-        let ran = Program::new(&squall).args(line.split(' ')).in_folder(&folder).run()?;
-        Ok::<_, Error>((ran.wall.as_secs_f64(), seeds_of(&ran, &folder)?))
-    };
-    let (sweep_seconds, seeds) = sweep("--nemesis partition --seeds 0..50")?;
-    let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
-    let again = Program::new(&squall).args(["replay", "latest"]).in_folder(&folder).run()?;
-    let is_repeated = again.code == Some(1) && again.stdout.contains("the same run");
-    let doubled = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
-    let [(_, first), (_, second)] = [sweep(&doubled)?, sweep(&doubled)?];
-    let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
-    let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
-    Ok(Shown { name: language.name, differing, sweep_seconds, broken, is_repeated })
+/// The program of a language, in a folder of its own.
+struct Written {
+    program: &'static str,
+    scratch: Scratch,
+}
+
+impl Written {
+    fn new(language: &Language) -> Result<Self, Error> {
+        let written = Self { program: language.program, scratch: Scratch::new("languages")? };
+        write(language, &squall()?, &written.folder())?;
+        Ok(written)
+    }
+
+    fn folder(&self) -> PathBuf {
+        self.scratch.path().join("node")
+    }
+
+    fn run(&self, line: &str) -> Result<Ran, Error> {
+        Program::new(squall()?).args(line.split(' ')).in_folder(&self.folder()).run()
+    }
+
+    /// Its seconds, and a line for each seed.
+    fn sweep(&self, flags: &str) -> Result<(f64, Vec<Value>), Error> {
+        let ran = self.run(&format!("{LOAD} --clock virtual --bin {} {flags}", self.program))?;
+        Ok((ran.wall.as_secs_f64(), seeds_of(&ran, &self.folder())?))
+    }
 }
 
 /// Writes the program, and builds it.

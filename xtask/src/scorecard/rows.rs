@@ -334,7 +334,7 @@ pub const ROWS: &[Row] = &[
     row("turns", "echo in Go", Target::shown("/s"), turns::echo_go),
     row("turns", "echo in Rust", Target::shown("/s"), turns::echo_rust),
     row(
-        "languages",
+        "doubled",
         "runs that differ in two OS processes, of 1,000 in five languages",
         Target::exactly(0.0, ""),
         languages::differing,

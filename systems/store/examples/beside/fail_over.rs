@@ -34,6 +34,9 @@ fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
     let killed = thread::scope(|scope| {
         scope.spawn(|| {
             let mut client = Client::connect(leader, PATIENCE).expect("it runs");
+            // A replica of Redis that has just come back gets writes only a moment later.
+            client.ask(&[b"SET", key(0).as_bytes(), b"1"]).expect("an answer");
+            client.ask(&[b"WAIT", b"1", b"0"]).expect("an answer, or a refusal");
             let next = || key(count.load(Ordering::Relaxed));
             while client.ask(&[b"SET", next().as_bytes(), b"1"]).ok() == ok {
                 count.fetch_add(1, Ordering::Relaxed);
