@@ -306,6 +306,11 @@ impl Cluster {
     fn tell_shares(&mut self) {
         let Some(shares) = self.shares() else { return };
         let now = (shares, self.copies());
+        // A newcomer may be started before the beginning has been said.
+        let running = self.members.iter().filter(|member| member.process.is_some()).count();
+        if self.copies.is_empty() && now.1.values().filter(|count| **count > 0).count() == running {
+            self.copies = now.1.clone();
+        }
         let (last, since) = &mut self.shared;
         if *last != now {
             (*last, *since) = (now, Some(Instant::now()));
