@@ -46,6 +46,14 @@ impl Program {
     pub fn new(program: impl AsRef<OsStr>) -> Self {
         let name = program.as_ref().to_string_lossy().into_owned();
         let mut command = Command::new(program);
+        // `cargo xtask` sets these for this program. Build scripts of others watch them, so a build
+        // that inherits them compiles half of the workspace again.
+        for (name, _) in std::env::vars_os() {
+            let is_ours = |prefix| name.to_string_lossy().starts_with(prefix);
+            if ["CARGO_PKG_", "CARGO_MANIFEST_"].into_iter().any(is_ours) {
+                command.env_remove(&name);
+            }
+        }
         command.current_dir(root()).stdin(Stdio::null());
         Self { command, name }
     }
