@@ -36,6 +36,9 @@ pub(crate) struct Log {
     recent_bytes: usize,
     sizes: VecDeque<(Index, u64)>,
     members: Vec<(Index, Members)>,
+    /// The disk was too full for [`Log::replace`], and still has the entries from before. There are
+    /// none here then, and a later life finds that those do not fit the snapshot.
+    is_unreplaced: bool,
 }
 
 impl Log {
@@ -98,11 +101,19 @@ impl Log {
             recent_bytes: 0,
             sizes: VecDeque::new(),
             members: [(snapshot.last.index, snapshot.members.clone())].into(),
+            is_unreplaced: false,
         }
     }
 
-    /// Makes the disk forget everything up to the base, and all that stood behind it.
-    pub(crate) fn replace(&self, disk: &mut Files<'_>) -> Result<(), DiskError> {
+    /// Makes the disk forget everything up to the base, and all that stood behind it. A full disk
+    /// does so before the next entry.
+    pub(crate) fn replace(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
+        let outcome = self.clear(disk);
+        self.is_unreplaced = outcome == Err(DiskError::Full);
+        if self.is_unreplaced { Ok(()) } else { outcome }
+    }
+
+    fn clear(&self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         let Bounds { first, next } = disk.bounds(FILE)?;
         if first < next {
             disk.truncate_from(FILE, first)?;
@@ -185,6 +196,10 @@ impl Log {
     /// Appends an entry behind the last one.
     pub(crate) fn append(&mut self, mut disk: Files<'_>, entry: Entry) -> Result<(), DiskError> {
         debug_assert_eq!(entry.id.index, self.last.index.next(), "no gaps");
+        if self.is_unreplaced {
+            self.clear(&mut disk)?;
+            self.is_unreplaced = false;
+        }
         let Entry { id, kind, data } = &entry;
         let index = disk.append(FILE, id.term.0, kind.number(), data)?;
         assert!(index == id.index.0, "the disk and the member count alike: {index} {id:?}");
@@ -211,8 +226,7 @@ impl Log {
             self.recent_bytes += size_of(&entry);
             self.recent.push_back(entry);
             while self.recent_bytes > RECENT_BYTES_MAX && self.recent.len() > 1 {
-                let old = self.recent.pop_front().expect("more than one");
-                self.recent_bytes -= size_of(&old);
+                self.release_oldest();
             }
         }
         Ok(())
@@ -221,9 +235,12 @@ impl Log {
     /// Lets go of the copies in memory up to this entry.
     pub(crate) fn release(&mut self, upto: Index) {
         while self.recent.front().is_some_and(|entry| entry.id.index <= upto) {
-            let old = self.recent.pop_front().expect("there is one");
-            self.recent_bytes -= size_of(&old);
+            self.release_oldest();
         }
+    }
+
+    fn release_oldest(&mut self) {
+        self.recent_bytes -= self.recent.pop_front().map_or(0, |old| size_of(&old));
     }
 
     /// Removes the entries from `index` on, which is behind the base.
