@@ -69,6 +69,8 @@ pub struct FileDevice {
     syncs: u64,
     /// Which sync fails, for tests.
     fails_at: Option<u64>,
+    /// See [`FileDevice::only_writing`].
+    only_writes: bool,
 }
 
 /// A file. What it seems to hold are its bytes on the disk, over them those that are being written,
@@ -105,6 +107,7 @@ impl FileDevice {
             has_spare: false,
             syncs: 0,
             fails_at: None,
+            only_writes: false,
         };
         device.restore_names()?;
         journal::replay(directory)
@@ -112,6 +115,14 @@ impl FileDevice {
         device.inherited = !device.names()?.is_empty();
         device.spare();
         Ok(device)
+    }
+
+    /// Lets a sync write without waiting for the disk. The bytes then outlast the process, but not
+    /// a loss of power: for nodes whose faults are simulated.
+    #[must_use]
+    pub const fn only_writing(mut self) -> Self {
+        self.only_writes = true;
+        self
     }
 
     /// Lets the sync of this number fail, the first being 1. For tests of what is said then.
@@ -238,6 +249,7 @@ impl FileDevice {
             directory: has_names.then(|| self.directory.clone()),
             path: self.directory.clone(),
             must_fail,
+            only_writes: self.only_writes,
             removed: self.removals.next(),
         }
     }

@@ -30,6 +30,7 @@ pub struct SyncJob {
     pub(crate) directory: Option<PathBuf>,
     pub(crate) path: PathBuf,
     pub(crate) must_fail: bool,
+    pub(crate) only_writes: bool,
     /// Files that go with this.
     pub(crate) removed: Vec<Arc<Removed>>,
 }
@@ -66,6 +67,9 @@ impl SyncJob {
                 return Err(io::Error::other("not all files can be synced"));
             }
             self.journaled.iter().try_for_each(write_pieces)?;
+            if self.only_writes {
+                return self.files.iter().try_for_each(write_pieces);
+            }
             sync_files(&self.files)?;
             self.directory.as_deref().map_or(Ok(()), sync_directory)
         };

@@ -59,12 +59,13 @@ pub use told_time::ToldTime;
 /// # Errors
 /// If the disk or stdout fails.
 pub fn serve<N: Node>(factory: impl Fn() -> N, options: &Options) -> Result<(), ServeError> {
-    if options.timer {
-        let time = ToldTime::new(Stdio::new());
-        let is_virtual = std::env::var_os("SQUALL_TURNS").is_some_and(|it| it == "1");
-        serve_in(&mut if is_virtual { time.saying_turns() } else { time }, factory, options)
-    } else {
-        serve_in(&mut Stdio::new(), factory, options)
+    let is_virtual = options.timer && std::env::var_os("SQUALL_TURNS").is_some_and(|it| it == "1");
+    // A kill in virtual time takes nothing that the system has.
+    let process = Process::new(factory, options, open_disk(options, !is_virtual)?);
+    match (options.timer, is_virtual) {
+        (true, true) => turn(&mut ToldTime::new(Stdio::new()).saying_turns(), process),
+        (true, false) => turn(&mut ToldTime::new(Stdio::new()), process),
+        (false, _) => turn(&mut Stdio::new(), process),
     }
 }
 
@@ -77,11 +78,15 @@ pub fn serve_in<N: Node>(
     factory: impl Fn() -> N,
     options: &Options,
 ) -> Result<(), ServeError> {
-    let disk: Box<dyn Storage> = match &options.data {
-        Some(directory) => Box::new(Store::new(FileDevice::open(directory)?)),
-        None => Box::new(Store::new(MemoryDevice::new())),
+    turn(outside, Process::new(factory, options, open_disk(options, true)?))
+}
+
+fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>, ServeError> {
+    let Some(directory) = &options.data else {
+        return Ok(Box::new(Store::new(MemoryDevice::new())));
     };
-    turn(outside, Process::new(factory, options, disk))
+    let device = FileDevice::open(directory)?;
+    Ok(Box::new(Store::new(if outlasts_power { device } else { device.only_writing() })))
 }
 
 /// Turns until the input ends: wait, hand in, sync, write.

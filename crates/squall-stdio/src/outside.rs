@@ -43,44 +43,58 @@ const TURN_BYTES_MAX: usize = 1 << 20;
 
 /// Stdin, stdout, stderr, and the clocks of the machine.
 pub struct Stdio {
-    input: Receiver<io::Result<Vec<u8>>>,
+    /// What a thread reads from stdin, from the first wait with a deadline on. The standard library
+    /// has no other way to end a wait for input.
+    input: Option<Receiver<io::Result<Vec<u8>>>>,
+    buffer: Vec<u8>,
     began: Clock,
 }
 
 impl Stdio {
-    /// Begins to read stdin, on a thread of its own: a wait for input that ends at a moment is
-    /// not to be had from the standard library otherwise.
+    /// The pipes of this process, and a clock that begins now.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "this is where the thread and the clock are")]
+    #[allow(clippy::disallowed_methods, reason = "this is where the clock is")]
     pub fn new() -> Self {
-        let (sender, input) = mpsc::sync_channel(PIECES_MAX);
-        thread::spawn(move || {
-            let mut stdin = io::stdin().lock();
-            loop {
-                let mut piece = vec![0; PIECE_BYTES];
-                let read = stdin.read(&mut piece).map(|length| {
-                    piece.truncate(length);
-                    piece
-                });
-                let is_over = !matches!(&read, Ok(piece) if !piece.is_empty());
-                if sender.send(read).is_err() || is_over {
-                    return;
-                }
-            }
-        });
-        Self { input, began: Clock::now() }
+        Self { input: None, buffer: vec![0; PIECE_BYTES], began: Clock::now() }
     }
 
     /// The first piece of a turn.
-    fn first(&self, until: Option<Instant>) -> Option<io::Result<Vec<u8>>> {
-        let Some(until) = until else { return Some(self.input.recv().unwrap_or(Ok(Vec::new()))) };
+    fn first(&mut self, until: Option<Instant>) -> Option<io::Result<Vec<u8>>> {
+        let Some(until) = until else {
+            return Some(match &self.input {
+                Some(input) => input.recv().unwrap_or(Ok(Vec::new())),
+                None => read_piece(&mut self.buffer),
+            });
+        };
         let timeout = std::time::Duration::from_nanos(until.since(self.now()).0);
-        match self.input.recv_timeout(timeout) {
+        match self.input.get_or_insert_with(read_beside).recv_timeout(timeout) {
             Ok(piece) => Some(piece),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => Some(Ok(Vec::new())),
         }
     }
+}
+
+/// Waits for the next piece of stdin, which is empty at its end.
+fn read_piece(buffer: &mut [u8]) -> io::Result<Vec<u8>> {
+    io::stdin().read(buffer).map(|length| buffer[..length].to_vec())
+}
+
+/// Starts a thread that reads stdin to its end.
+#[allow(clippy::disallowed_methods, reason = "this is where the thread is")]
+fn read_beside() -> Receiver<io::Result<Vec<u8>>> {
+    let (sender, input) = mpsc::sync_channel(PIECES_MAX);
+    thread::spawn(move || {
+        let mut buffer = vec![0; PIECE_BYTES];
+        loop {
+            let read = read_piece(&mut buffer);
+            let is_over = !matches!(&read, Ok(piece) if !piece.is_empty());
+            if sender.send(read).is_err() || is_over {
+                return;
+            }
+        }
+    });
+    input
 }
 
 impl Default for Stdio {
@@ -114,10 +128,10 @@ impl Outside for Stdio {
             if taken >= TURN_BYTES_MAX {
                 break;
             }
-            next = match self.input.try_recv() {
-                Ok(piece) => Some(piece),
-                Err(TryRecvError::Empty) => None,
-                Err(TryRecvError::Disconnected) => return Ok(false),
+            next = match self.input.as_ref().map(Receiver::try_recv) {
+                Some(Ok(piece)) => Some(piece),
+                Some(Err(TryRecvError::Empty)) | None => None,
+                Some(Err(TryRecvError::Disconnected)) => return Ok(false),
             };
         }
         Ok(true)

@@ -23,7 +23,7 @@ pub struct ToldTime<O> {
     /// Whole lines, and the beginning of the next one.
     bytes: Vec<u8>,
     /// What was told first, and last, in ms.
-    told_ms: (u64, u64),
+    told_ms: Option<(u64, u64)>,
     /// By then the service says something, in answer to this request.
     wake: Option<(Instant, u64)>,
     requests: u64,
@@ -52,8 +52,8 @@ impl<O: Outside> ToldTime<O> {
     /// Another time in this outside.
     #[must_use]
     pub fn new(outside: O) -> Self {
-        let (bytes, told_ms) = (Vec::new(), (0, 0));
-        Self { outside, me: None, bytes, told_ms, wake: None, requests: 0, turns: None }
+        let bytes = Vec::new();
+        Self { outside, me: None, bytes, told_ms: None, wake: None, requests: 0, turns: None }
     }
 
     /// Says when each turn is over, so that time can be virtual.
@@ -89,8 +89,7 @@ impl<O: Outside> ToldTime<O> {
             return Ok(());
         };
         if let Some(now) = heard.now {
-            let first = if self.told_ms.0 == 0 { now } else { self.told_ms.0 };
-            self.told_ms = (first, now);
+            self.told_ms = Some((self.told_ms.map_or(now, |(first, _)| first), now));
         }
         if self.me.is_none() {
             self.me = Some(heard.dest.clone().into_owned());
@@ -108,7 +107,7 @@ impl<O: Outside> ToldTime<O> {
 
 impl<O: Outside> Outside for ToldTime<O> {
     fn now(&self) -> Instant {
-        let (first, last) = self.told_ms;
+        let (first, last) = self.told_ms.unwrap_or_default();
         Instant((last - first).saturating_mul(1_000_000))
     }
 

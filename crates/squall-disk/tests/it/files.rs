@@ -117,3 +117,13 @@ fn a_cell_does_not_grow_with_every_life() {
     let cell = directory.0.join("incarnation.12.cell");
     assert!(std::fs::metadata(cell).unwrap().len() <= 4 * 2 * 4096);
 }
+
+#[test]
+fn what_was_only_written_outlasts_the_process() {
+    let directory = Directory::new("only-written");
+    let mut store = Store::new(FileDevice::open(&directory.0).unwrap().only_writing());
+    store.put("vote", b"n1").unwrap();
+    sync(&mut store);
+    drop(store);
+    assert_eq!(directory.store().get("vote").unwrap().as_deref(), Some(&b"n1"[..]));
+}

@@ -224,3 +224,16 @@ fn a_harness_that_tells_the_time_is_asked_to_wake_us() {
     assert_eq!(said[2..6], [sleep(90, 1), sleep(30, 2), rang, sleep(60, 3)]);
     assert!(script.waits.iter().all(Option::is_none), "no other clock: {:?}", script.waits);
 }
+
+#[test]
+fn the_told_time_may_begin_at_zero() {
+    let told = |now: u64, src: &str, body: &str| {
+        Turn::Bytes(format!(r#"{{"src":"{src}","dest":"n2","body":{body},"now":{now}}}"#) + "\n")
+    };
+    let script = run_with_told_time(vec![
+        Turn::Bytes(format!("{INIT}\n")),
+        told(0, "c1", r#"{"type":"ring","text":"30"}"#),
+        told(30, "timer", r#"{"type":"sleep_ok","now":30,"in_reply_to":1}"#),
+    ]);
+    assert!(script.said.concat().contains("rang"), "{:?}", script.said);
+}
