@@ -181,12 +181,12 @@ impl Clients {
     }
 
     /// Somebody changes the load.
-    pub(super) fn load_changes(&mut self, nth: usize, out: &mut Outputs) {
+    pub(super) fn load_changes(&mut self, at: Moment, nth: usize, out: &mut Outputs) {
         let Some(load) = self.by_hand.loads.get(nth) else { return };
         self.gap_max_ns = load.gap_max_ns;
         if let Some((token, slot)) = self.next_slot.take() {
             self.due.remove(&token);
-            self.arm_slot(slot, out);
+            self.arm_slot(at, slot, out);
         }
     }
 }

@@ -93,6 +93,11 @@ pub(crate) struct Clients {
     gap_max_ns: u64,
     /// The slot that comes next, and the token of its timer.
     next_slot: Option<(u64, u64)>,
+    /// When that timer is due.
+    slot_due: Instant,
+    /// How late the last one came, by the machine's clock. The next gap is shorter by that, so
+    /// that the rate is the one that was asked for.
+    slot_delay: Duration,
     /// A slot that waits for a worker.
     waiting: Option<u64>,
     pending_setup: usize,
@@ -244,6 +249,8 @@ impl Clients {
             paused: BTreeMap::new(),
             gap_max_ns: plan.ops.gap_max_ns,
             next_slot: None,
+            slot_due: Instant(0),
+            slot_delay: Duration(0),
             waiting: None,
             pending_setup: 0,
         }
@@ -372,6 +379,8 @@ impl Host for Clients {
             paused: self.paused.clone(),
             gap_max_ns: self.gap_max_ns,
             next_slot: self.next_slot,
+            slot_due: self.slot_due,
+            slot_delay: self.slot_delay,
             waiting: self.waiting,
             pending_setup: self.pending_setup,
         }))

@@ -1,6 +1,6 @@
 //! How the clients lead a run from `init` to its last operation.
 
-use squall_node::{ActorId, Duration, Lineage, Moment, draw_key, quoted};
+use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, quoted};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
 use super::{
@@ -65,10 +65,10 @@ impl Clients {
         let root = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, u64::MAX, 0));
         let length = Duration::from_millis(self.plan.phases.main_ms);
         self.arm(length, Due::MainOver, root, out);
-        self.arm_slot(self.plan.ops.from, out);
+        self.arm_slot(at, self.plan.ops.from, out);
     }
 
-    pub(super) fn arm_slot(&mut self, slot: u64, out: &mut Outputs) {
+    pub(super) fn arm_slot(&mut self, at: Moment, slot: u64, out: &mut Outputs) {
         if slot >= self.plan.ops.to {
             return;
         }
@@ -76,6 +76,8 @@ impl Clients {
             self.next_slot = Some((0, slot));
         } else {
             let gap = slot_gap(self.plan.seed, slot, self.gap_max_ns);
+            let gap = Duration(gap.0.saturating_sub(std::mem::take(&mut self.slot_delay).0));
+            self.slot_due = Instant(at.now.0.saturating_add(gap.0));
             let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, slot, 0));
             self.arm(gap, Due::Slot(slot), lineage, out);
             self.next_slot = Some((self.tokens, slot));
@@ -89,11 +91,12 @@ impl Clients {
             // is free, the slot waits; there is no burst to catch up.
             Due::Slot(slot) if self.phase == Phase::Main => {
                 self.next_slot = None;
+                self.slot_delay = at.now.since(self.slot_due);
                 self.slot(at, slot, out);
             }
             Due::Slot(_) => out.stale = true,
             Due::Asked(nth) => self.asked(at, nth, out),
-            Due::Load(nth) => self.load_changes(nth, out),
+            Due::Load(nth) => self.load_changes(at, nth, out),
             Due::MainOver if self.phase != Phase::Main => out.stale = true,
             Due::MainOver => {
                 self.phase = Phase::Ending;
@@ -109,7 +112,7 @@ impl Clients {
 
     fn slot(&mut self, at: Moment, slot: u64, out: &mut Outputs) {
         if !self.plan.ops.has(slot) {
-            self.arm_slot(slot + 1, out);
+            self.arm_slot(at, slot + 1, out);
             return;
         }
         let count = self.regular_workers;
@@ -125,7 +128,7 @@ impl Clients {
         if let Some(request) = self.machine.next(turn, &mut random) {
             self.invoke(at, turn, request, out);
         }
-        self.arm_slot(slot + 1, out);
+        self.arm_slot(at, slot + 1, out);
     }
 
     /// The node that a worker asks.
