@@ -36,6 +36,7 @@ mod log;
 mod probe;
 mod refusal;
 mod room;
+mod shim;
 mod start;
 mod timer;
 mod together;

@@ -15,6 +15,7 @@ use rustix::process::Pid;
 use super::language::{Language, first_line};
 use super::mark::{Births, Mark, RUN_VARIABLE};
 use super::refusal::refused;
+use super::shim::path_past_shim;
 
 /// A node that is a program of its own.
 #[derive(Clone, Debug)]
@@ -137,6 +138,8 @@ impl ProcessSpec {
     ) -> Result<Child, Unstartable> {
         self.check()?;
         let mut command = Command::new(self.resolved());
+        let here = self.directory.as_deref().unwrap_or(Path::new("."));
+        command.envs(path_past_shim(&self.program, here).map(|path| ("PATH", path)));
         command
             .args(&self.args)
             .current_dir(self.directory.clone().unwrap_or_else(|| absolute(&self.data)))
@@ -239,7 +242,7 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
     Err(Unstartable { what, help })
 }
 
-fn in_path(name: &str) -> Option<PathBuf> {
+pub(super) fn in_path(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
         return Some(PathBuf::from(name)).filter(|path| path.exists());
     }
