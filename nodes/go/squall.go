@@ -131,8 +131,9 @@ type Node struct {
 	hasService bool
 	started    time.Time
 	told       [2]float64 // the service's time, ms: when it was first told, and last
-	wakeAt     float64    // the service will say something by then,
-	wakeID     int64      // in answer to this request
+	wasTold    bool
+	wakeAt     float64 // the service will say something by then,
+	wakeID     int64   // in answer to this request
 	saysTurns  bool
 	readCount  int64  // lines
 	ownClock   string // where the program uses the machine's clock, if it does
@@ -216,7 +217,12 @@ func (n *Node) After(seconds float64, call func()) *Timer {
 func (n *Node) Every(seconds float64, call func()) *Timer {
 	timer := n.After(seconds, nil)
 	timer.call = func() {
-		timer.due = n.Now() + seconds
+		now, late := n.Now(), 0.0
+		if seconds > 0 && !n.saysTurns {
+			// Delays must not add up, or nodes that share a processor fall into step.
+			late = math.Mod(now-timer.due, seconds)
+		}
+		timer.due = now + seconds - late
 		n.arm(timer)
 		call()
 	}
@@ -453,8 +459,8 @@ func (n *Node) post(dest string, body Body, idName string, id any) {
 // Time.
 
 func (n *Node) hear(now float64) {
-	if n.told[0] == 0 {
-		n.told[0] = now
+	if !n.wasTold {
+		n.told[0], n.wasTold = now, true
 	}
 	n.told[1] = now
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
@@ -128,9 +130,8 @@ fn a_program_that_waits_by_the_service_has_a_clock_that_can_be_wrong() {
     assert!(right.len() > 3 && right.iter().all(|ms| *ms == 100), "{right:?}");
 }
 
-/// The libraries of other languages wait by the service where it is announced.
-#[test]
-fn every_library_waits_by_the_timer_service() {
+/// Calls `test` with the program `patience` of each language that is installed.
+fn with_each_library(test: impl Fn(&Shell, &str)) {
     let nodes = repository("testscripts/nodes").canonicalize().unwrap();
     let nodes = nodes.display();
     let build = format!("cp {nodes}/patience.go main.go && go build -o node .");
@@ -146,11 +147,44 @@ fn every_library_waits_by_the_timer_service() {
         }
         shell.run("new go echo --dir go").assert_code(0);
         assert!(succeeds(build, &shell.path("go")), "{build}");
-        let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
-        run(&shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
-        let slept = trace(&shell).iter().filter(|it| it["name"] == "sleep_ok").count();
-        assert!(slept >= 10, "{program} slept {slept} times");
+        test(&shell, &program);
     }
+}
+
+/// The libraries of other languages wait by the service where it is announced.
+#[test]
+fn every_library_waits_by_the_timer_service() {
+    with_each_library(|shell, program| {
+        let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
+        run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
+        let slept = trace(shell).iter().filter(|it| it["name"] == "sleep_ok").count();
+        assert!(slept >= 10, "{program} slept {slept} times");
+    });
+}
+
+/// The program ticks each 50 ms from the time 0 on, and is woken 20 ms late.
+#[test]
+fn a_late_tick_does_not_delay_the_next_one() {
+    with_each_library(|shell, program| {
+        let mut command = Command::new(shell.path(program));
+        command.env("SQUALL_TIMER", "1").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut input = child.stdin.take().unwrap();
+        let mut tell = |src: &str, now: u64, body: Value| {
+            let line = json!({ "src": src, "dest": "n1", "now": now, "body": body });
+            writeln!(input, "{line}").unwrap();
+        };
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        let said = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+        let mut sleeps = said.map(|it| it["body"].clone()).filter(|it| it["type"] == "sleep");
+        tell("c1", 0, json!({ "type": "init", "node_id": "n1", "node_ids": ["n1"], "msg_id": 1 }));
+        let first = sleeps.next().unwrap();
+        tell("timer", 70, json!({ "type": "sleep_ok", "in_reply_to": first["msg_id"] }));
+        let ms = sleeps.next().unwrap()["ms"].as_u64().unwrap();
+        drop(input);
+        child.wait().unwrap();
+        assert!((30..=31).contains(&ms), "{program} sleeps for {ms} ms");
+    });
 }
 
 #[test]

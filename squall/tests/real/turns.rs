@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::json;
 
 use crate::running::{each, python, results, run};
-use crate::shell::{HELD, Shell};
+use crate::shell::{Ended, HELD, Shell};
 use crate::starters::{Language, installed, succeeds};
 
 /// A starter of this language, ready to run.
@@ -77,11 +77,7 @@ const OWN: &[(&str, &str)] = &[
         "time is real: n0 keeps time by itself: it has a child process",
     ),
     // Other libraries put blanks into their JSON.
-    (
-        "import json\nold = json.dumps\n\
-         json.dumps = lambda *a, separators, **k: old(*a, **k)\n",
-        "virtual time",
-    ),
+    ("import json, squall\nsquall.ENCODER = json.JSONEncoder()\n", "virtual time"),
     ("", "virtual time"),
 ];
 
@@ -208,4 +204,21 @@ fn a_corrected_program_is_judged_and_its_run_kept() {
     run(&shell, "replay latest").assert_code(0).assert_says("the program has been changed");
     assert_eq!(results(&shell)["verdict"], "held", "the new run is kept as well");
     assert_ne!(fs::canonicalize(shell.path("store/latest")).unwrap(), first);
+}
+
+#[test]
+fn the_shim_of_a_version_manager_is_asked_once() {
+    let Some(node) = python("nodes/python/echo.py") else { return };
+    let shell = Shell::new();
+    let (shim, asked) = (shell.path("shims/python3"), shell.path("asked"));
+    let path = std::env::var("PATH").unwrap();
+    fs::create_dir(shell.path("shims")).unwrap();
+    let script = format!("#!/bin/sh\necho >>{asked:?}\nPATH={path:?} exec python3 \"$@\"\n");
+    fs::write(&shim, script).unwrap();
+    fs::set_permissions(&shim, fs::Permissions::from_mode(0o755)).unwrap();
+    let line = format!("test -w echo {node} --node-count 2 --time-limit 1 --seeds 0..3");
+    let mut command = shell.command(&line);
+    command.env("PATH", format!("{}:{path}", shell.path("shims").display()));
+    Ended::of(&line, command.output().unwrap()).assert_code(0).assert_closing(HELD);
+    assert_eq!(shell.read("asked"), "\n");
 }
