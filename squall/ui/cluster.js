@@ -368,8 +368,8 @@ function showLog({ label, side }, { life, fields: { last, commit } }, first) {
       class: first + i < commit ? 'committed' : first + i < last ? 'stored' : 'none',
     });
   }
-  log.lastChild.textContent = last;
-  const width = CELLS * 8 + 3 + String(last).length * 8;
+  log.lastChild.textContent = `${last} stored`;
+  const width = CELLS * 8 + 45 + String(last).length * 8;
   set(log, { transform: `translate(${[-width, -width / 2, 0][side + 1]} 6)` });
 }
 

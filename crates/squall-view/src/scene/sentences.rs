@@ -121,7 +121,7 @@ impl Scene {
             }
             "follower" if before == "leader" => {
                 let why = match term > term_before {
-                    true => format!(": term {term} has begun without it"),
+                    true => format!(": it has heard of the newer term {term}"),
                     false => String::new(),
                 };
                 self.say(t, Tone::Role, &format!("{node} leads no longer{why}."));
