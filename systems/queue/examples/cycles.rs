@@ -177,22 +177,23 @@ fn memory(child: &Child) -> f64 {
     kilobytes.unwrap_or(f64::NAN) * 1_024.0
 }
 
-/// With a million waiting jobs: the memory for each, and the rate of cycles as a part of that with
-/// a tenth of the jobs.
-fn crowd(servers: &Servers, length: Duration) -> (f64, f64) {
-    let before = memory(&servers.children[0]);
-    fill(servers.address, MANY / 10);
-    let few = load(servers.address, 64, length);
-    fill(servers.address, MANY - MANY / 10);
-    let many = load(servers.address, 64, length);
-    ((memory(&servers.children[0]) - before) / MANY as f64, many / few)
+/// With a million waiting jobs: the memory for each, and the rate of cycles as a part of that of a
+/// second server with a tenth of the jobs. They take turns, as the speed of a disk drifts.
+fn crowd([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
+    let before = memory(&many.children[0]);
+    fill(few.address, MANY / 10);
+    fill(many.address, MANY);
+    let pair = |_| load(many.address, 64, length) / load(few.address, 64, length);
+    let rate = median((0..PAIRS).map(pair).collect());
+    ((memory(&many.children[0]) - before) / MANY as f64, rate)
 }
 
 /// Both servers with a million jobs.
 fn crowds(squall: &Path, data: &Path, length: Duration) -> [String; 2] {
-    let ours = crowd(&members(squall, 1, &data.join("many")), length);
+    let ours = crowd(["few", "many"].map(|name| members(squall, 1, &data.join(name))), length);
     // Nobody waits until a million jobs are synced one by one.
-    let theirs = crowd(&beanstalkd(&data.join("crowd"), "1000"), length);
+    let theirs = ["their-few", "their-many"].map(|name| beanstalkd(&data.join(name), "1000"));
+    let theirs = crowd(theirs, length);
     let ratio = ours.0 / theirs.0;
     [
         format!("\"memory\":[{ratio:.3},{:.0},{:.0}]", ours.0, theirs.0),
@@ -227,7 +228,7 @@ fn main() {
         said.push(format!("\"{name}\":[{ratio:.3},{ours:.0},{theirs:.0}]"));
     }
     if is_asked("crowd") {
-        said.extend(crowds(Path::new(squall), &data, Duration::from_secs(2 * seconds)));
+        said.extend(crowds(Path::new(squall), &data, Duration::from_secs(seconds)));
     }
     println!("{{{}}}", said.join(","));
     drop(peer);

@@ -33,7 +33,8 @@ pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
 /// Cycles beside a million waiting jobs and beside a tenth of them.
 pub(super) fn crowd(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
-    let note = format!("64 clients on one member; beanstalkd {}; {load}", said["crowd"][1]);
+    let theirs = &said["crowd"][1];
+    let note = format!("64 clients on one member; beanstalkd {theirs}; median of 5 pairs; {load}");
     Ok(Figure { value: number_at(&said, "/crowd/0")?, note })
 }
 
