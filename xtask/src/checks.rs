@@ -1,9 +1,9 @@
 //! `verify` and `fix`.
 
-use std::process::Command;
 use std::time::Instant;
 
-use crate::{Error, root, tell};
+use crate::measure::command;
+use crate::{Error, tell};
 
 /// One command of a check.
 #[derive(Debug)]
@@ -126,8 +126,8 @@ fn run(steps: &[Step]) -> Result<bool, Error> {
     for Step { name, arguments, environment } in steps {
         let started = Instant::now();
         tell(&format!("{name}: cargo {}", arguments.join(" ")));
-        let mut cargo = Command::new("cargo");
-        cargo.current_dir(root()).args(*arguments).envs(environment.iter().copied());
+        let mut cargo = command("cargo");
+        cargo.args(*arguments).envs(environment.iter().copied());
         let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;
         let seconds = started.elapsed().as_secs_f64();
         if !status.success() {

@@ -1,10 +1,9 @@
 //! Raft under faults, for as long as one likes.
 
-use std::process::Command;
 use std::thread;
 
-use crate::measure::{Program, Scratch, example, squall};
-use crate::{Error, root, tell};
+use crate::measure::{Program, Scratch, command, example, squall};
+use crate::{Error, tell};
 
 /// A short and hard run: three nodes, two seconds of faults, then they heal.
 const SOAK: &str = "test -w lin-kv --impl raft --node-count 3 --rate 100 --time-limit 2 \
@@ -52,7 +51,7 @@ pub fn bugs(seconds: u64) -> Result<bool, Error> {
 
 /// Runs an example of the workbench, which says itself what it finds. Whether it is content.
 fn shown(name: &str, args: &[u64]) -> Result<bool, Error> {
-    let mut command = Command::new(example("squall-workbench", name)?);
+    let mut command = command(example("squall-workbench", name)?);
     let status = command.args(args.iter().map(u64::to_string)).status();
     Ok(status.map_err(|error| Error::Io(name.into(), error))?.success())
 }
@@ -75,8 +74,8 @@ pub fn faults(count: u64, seed: u64) -> Result<bool, Error> {
 
 /// Runs tests of real members with so many rounds.
 fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
-    let mut cargo = Command::new("cargo");
-    cargo.current_dir(root()).env("ROUNDS", count.to_string()).env("SEED", seed.to_string());
+    let mut cargo = command("cargo");
+    cargo.env("ROUNDS", count.to_string()).env("SEED", seed.to_string());
     cargo.args(["test", "--release", "--locked", "--package=squall", "--test=real"]);
     cargo.args(["--", "--nocapture", "--test-threads=1", tests]);
     let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;

@@ -41,20 +41,26 @@ pub struct Ran {
     pub stderr: String,
 }
 
+/// A command in the root of the workspace, without the variables that `cargo xtask` sets for this
+/// program. Build scripts watch them, so a build that inherits them compiles much of it again.
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let is_ours = |prefix| name.to_string_lossy().starts_with(prefix);
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"].into_iter().any(is_ours) {
+            command.env_remove(&name);
+        }
+    }
+    command.current_dir(root());
+    command
+}
+
 impl Program {
     /// A program by path or name, in the root of the workspace.
     pub fn new(program: impl AsRef<OsStr>) -> Self {
         let name = program.as_ref().to_string_lossy().into_owned();
-        let mut command = Command::new(program);
-        // `cargo xtask` sets these for this program. Build scripts of others watch them, so a build
-        // that inherits them compiles half of the workspace again.
-        for (name, _) in std::env::vars_os() {
-            let is_ours = |prefix| name.to_string_lossy().starts_with(prefix);
-            if ["CARGO_PKG_", "CARGO_MANIFEST_"].into_iter().any(is_ours) {
-                command.env_remove(&name);
-            }
-        }
-        command.current_dir(root()).stdin(Stdio::null());
+        let mut command = command(program);
+        command.stdin(Stdio::null());
         Self { command, name }
     }
 
