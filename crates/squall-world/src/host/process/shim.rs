@@ -1,52 +1,53 @@
-//! Interpreters behind a version manager such as pyenv, asdf or nodenv.
+//! Python behind a version manager such as pyenv or asdf.
 //!
-//! Its shim is a script that takes several times as long as the interpreter needs to start, and a
-//! sweep starts thousands of processes. So the shim is asked once which interpreter it stands for.
+//! Its shim is a script that takes several times as long as Python needs to start, and a sweep
+//! starts thousands of processes. So the shim is asked once which interpreter it stands for.
 
 use std::collections::BTreeMap;
-use std::env;
-use std::ffi::OsString;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
+use std::time::Duration;
 
 use super::child::lock;
 use super::language::first_line;
+use super::poller::now;
 use super::start::in_path;
 
-/// Interpreters, and the arguments with which each prints its own path.
-const QUESTIONS: &[(&str, [&str; 2])] = &[
-    ("python3", ["-c", "import sys; print(sys.executable)"]),
-    ("python", ["-c", "import sys; print(sys.executable)"]),
-    ("node", ["-p", "process.execPath"]),
-];
+/// A shim that takes longer to answer starts each node itself.
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+const LOOK: Duration = Duration::from_millis(2);
 
 /// A shim, and the working directory, by which version managers choose.
 type Question = (PathBuf, PathBuf);
 
-/// The folder of the interpreter, for each question that was asked.
 static ANSWERS: Mutex<BTreeMap<Question, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
 
-/// `PATH` with the folder of the real interpreter in front, if `script` would start with a shim.
-pub(super) fn path_past_shim(script: &Path, directory: &Path) -> Option<OsString> {
+/// The interpreter that `script` would reach through a shim in `directory`, if it begins with one.
+pub(super) fn interpreter_past_shim(script: &Path, directory: &Path) -> Option<PathBuf> {
     let line = first_line(script)?;
     let name = line.strip_prefix("#!/usr/bin/env ")?.trim();
-    let (_, args) = QUESTIONS.iter().find(|(known, _)| *known == name)?;
-    let shim = in_path(name).filter(|it| it.parent().is_some_and(|it| it.ends_with("shims")))?;
-    let shim = std::path::absolute(shim).ok()?;
-    let folder = lock(&ANSWERS)
-        .entry((shim, directory.to_owned()))
-        .or_insert_with_key(|question| ask(question, args).filter(|it| it.join(name).is_file()))
-        .clone()?;
-    let path = env::var_os("PATH")?;
-    env::join_paths(std::iter::once(folder).chain(env::split_paths(&path))).ok()
+    let shim = std::path::absolute(in_path(name)?).ok()?;
+    let is_shim = matches!(name, "python" | "python3")
+        && shim.parent()?.ends_with("shims")
+        && first_line(&shim)?.starts_with("#!");
+    if !is_shim {
+        return None;
+    }
+    lock(&ANSWERS).entry((shim, directory.to_owned())).or_insert_with_key(ask).clone()
 }
 
-/// The folder of the interpreter that a shim starts.
-fn ask((shim, directory): &Question, args: &[&str]) -> Option<PathBuf> {
+fn ask((shim, directory): &Question) -> Option<PathBuf> {
     let mut command = Command::new(shim);
-    command.args(args).current_dir(directory).stdin(Stdio::null()).stderr(Stdio::null());
-    let said = String::from_utf8(command.output().ok()?.stdout).ok()?;
-    let interpreter = Path::new(said.lines().next_back()?);
-    interpreter.parent().filter(|folder| folder.is_absolute()).map(Path::to_owned)
+    command.args(["-c", "import sys; print(sys.executable)"]).current_dir(directory);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let (mut child, begun) = (command.spawn().ok()?, now());
+    while matches!(child.try_wait(), Ok(None)) && now().duration_since(begun) < ANSWER_MAX {
+        std::thread::sleep(LOOK);
+    }
+    child.kill().ok();
+    child.wait().ok().filter(|status| status.success())?;
+    let said = io::read_to_string(child.stdout?).ok()?;
+    Some(PathBuf::from(said.lines().next_back()?)).filter(|it| it.is_absolute() && it.is_file())
 }

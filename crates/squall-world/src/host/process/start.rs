@@ -15,7 +15,7 @@ use rustix::process::Pid;
 use super::language::{Language, first_line};
 use super::mark::{Births, Mark, RUN_VARIABLE};
 use super::refusal::refused;
-use super::shim::path_past_shim;
+use super::shim::interpreter_past_shim;
 
 /// A node that is a program of its own.
 #[derive(Clone, Debug)]
@@ -137,10 +137,12 @@ impl ProcessSpec {
         further: &[(&str, String)],
     ) -> Result<Child, Unstartable> {
         self.check()?;
-        let mut command = Command::new(self.resolved());
         let here = self.directory.as_deref().unwrap_or(Path::new("."));
-        command.envs(path_past_shim(&self.program, here).map(|path| ("PATH", path)));
+        let interpreter = interpreter_past_shim(&self.program, here);
+        let script = interpreter.is_some().then(|| self.resolved());
+        let mut command = Command::new(interpreter.unwrap_or_else(|| self.resolved()));
         command
+            .args(script)
             .args(&self.args)
             .current_dir(self.directory.clone().unwrap_or_else(|| absolute(&self.data)))
             .env("SQUALL", "1")
