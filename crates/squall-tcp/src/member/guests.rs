@@ -277,8 +277,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let before = self.directory.clone();
         let standing = self.directory.greet(hello);
         let has_news = self.directory.group != 0 || self.directory.recovers != before.recovers;
-        if has_news && self.directory != before {
-            self.learn().map_err(|error| error.to_string())?;
+        if has_news
+            && self.directory != before
+            && let Err(error) = self.learn()
+        {
+            // The next hello has to be news again, as this one was not stored.
+            self.directory = before;
+            return Err(error.to_string());
         }
         match standing {
             Standing::Refused(why) => return Err(why),
