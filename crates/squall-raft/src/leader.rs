@@ -212,7 +212,7 @@ impl Raft {
         cx.note("leader", &|view| view.set("term", self.term.0));
         cx.arm(self.config.beat, Timer::Beat(self.term));
         cx.arm(self.config.lonely, Timer::Quorum(self.term));
-        // Nothing can keep the leader's own entry out but its disk, and then it stops.
+        // Nothing can keep the leader's own entry out but its disk, and then it steps down.
         if self.keeps(Rule::BeginWithNoop) && self.add(cx, Kind::Noop, Bytes::new()).is_err() {
             self.follow(cx, self.term, None);
             return;

@@ -280,10 +280,7 @@ impl Log {
             Some(first) => first.index = first.index.max(index.next()),
             None => {}
         }
-        while self.recent.front().is_some_and(|entry| entry.id.index <= index) {
-            let gone = self.recent.pop_front().expect("there is one");
-            self.recent_bytes -= size_of(&gone);
-        }
+        self.release(index);
         while self.sizes.get(1).is_some_and(|(first, _)| *first <= index.next()) {
             self.sizes.pop_front();
         }
