@@ -46,7 +46,10 @@ pub(super) fn run(
         junit.write(settings.workload.name, worst)?;
     }
     if !request.is_json {
-        let more = || Some(more_seeds(&Typed::now()?, &seeds)?.lines(MARGIN));
+        let more = || {
+            let command = more_seeds(&Typed::now()?, &seeds)?.lines(MARGIN);
+            Some([vec!["to be more certain, try the next seeds:".to_owned()], command].concat())
+        };
         let next = again.map(|again| vec![again]).or_else(more).unwrap_or_default();
         say(&total(settings.workload.name, (&words, asked), worst, &next))?;
     }

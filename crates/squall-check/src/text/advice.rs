@@ -141,7 +141,8 @@ impl Advice {
             }
             Self::TellOthers => {
                 "no node ever sent a message to another node, so each knows only what its own \
-                 clients told it: send what is new to the other nodes, too"
+                 clients told it: send what is new to the other nodes, too (the README from squall \
+                 new shows how)"
             }
             Self::CorrectHandlers => {
                 "nodes failed to handle messages that they were sent: correct that first"

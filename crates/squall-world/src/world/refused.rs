@@ -174,7 +174,7 @@ impl World {
                 "{} never answered {name}, so it was sent again {again_count} times",
                 self.list(silent)
             ),
-            help: format!("reply to {name} in its handler; its sender repeats it until then"),
+            help: format!("reply with {name}_ok in its handler; its sender repeats it until then"),
         };
         self.find(node, finding, None);
     }
