@@ -426,7 +426,7 @@ function showRequest(seat, op, isAccused = false) {
     text.textContent = '';
     return;
   }
-  const result = isAccused ? 'broken' : RESULTS[isOpen ? 'open' : op.result];
+  const result = isAccused ? 'request' : RESULTS[isOpen ? 'open' : op.result];
   const words = askedText({ ...op, result: isOpen ? 'open' : op.result });
   if (changed(text, words, seat.x, seat.y, isAccused)) placeRequest(seat, words);
   sign.style.display = '';

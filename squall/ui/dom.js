@@ -38,7 +38,7 @@ export const icon = (name) =>
 export const jump = (moment, text) => html('button.plain', { 'data-go': moment }, text);
 
 /** µs as people read them. @param {number} us */
-export const seconds = (us) => `${(us / 1e6).toFixed(3)} s`;
+export const seconds = (us) => `${(Math.floor(us / 1e3) / 1e3).toFixed(3)} s`;
 
 /** @param {string} text @param {number} most letters */
 export const cut = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);

@@ -67,7 +67,7 @@ function draw(count, broken) {
         'button',
         { 'data-go': t, tabindex: place === now || (now < 0 && place === 0) ? 0 : -1, title: text },
         html('time', seconds(page.run.clock(t)).slice(0, -2)),
-        icon(sign),
+        icon(sign === kind ? kind : 'request'),
         html('span', text),
       ),
     );

@@ -247,7 +247,7 @@ export function showSystem() {
   table.tHead.replaceChildren(
     html('tr', ...head.map((name, at) => html('th', { scope: 'col', class: kindAt(at) }, name))),
   );
-  const none = [html('td.later', { colspan: head.length }, 'Nothing was asked yet.')];
+  const none = [html('td.later', { colspan: head.length }, 'No value was seen yet.')];
   table.tBodies[0].replaceChildren(
     ...(rows.length ? rows : [none]).map((cells) => html('tr', ...cells)),
   );

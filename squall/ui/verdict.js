@@ -150,24 +150,22 @@ function showBroken(place) {
     ),
   }));
   const lines = [...faults, ...story].sort((a, b) => a.from - b.from).map(({ line }) => line);
+  const why = verdict.needed && !isFailure ? needed(verdict.needed) : meaning();
   place.className = isFailure ? 'unknown' : 'broken';
   place.ariaLive = 'polite';
   place.replaceChildren(
     html('span.mark', icon(isFailure ? 'unknown' : 'broken')),
     html('strong', `${textOf(verdict) || (isFailure ? FAILED : 'A promise is broken')}.`),
     html('ol', ...lines),
-    html('div.needed', ...(verdict.needed && !isFailure ? needed(verdict.needed) : meaning())),
+    html('div.needed', ...why, html('p', verdict.advice ? `${capital(verdict.advice)}.` : '')),
   );
 }
 
 /** What the checker knows about such a contradiction. */
 function meaning() {
-  const { meaning, advice, promise } = page.verdict;
+  const { meaning = '', promise } = page.verdict;
   const title = promise ? `Broken: ${promise}` : 'A promise is broken';
-  return [
-    html('b', page.broken?.isFailure ? FAILED : title),
-    html('p', [meaning, advice && `${capital(advice)}.`].filter(Boolean).join(' ')),
-  ];
+  return [html('b', page.broken?.isFailure ? FAILED : title), html('p', meaning)];
 }
 
 /** The faults without which nothing breaks. @param {{ all: string[], kept: number[] }} needed */

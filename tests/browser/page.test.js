@@ -112,6 +112,15 @@ test('an exported run is one file that asks for nothing', { skip }, async (t) =>
   assert.deepEqual(page.troubles, []);
 });
 
+test('the page gives the advice of the terminal about silent nodes', { skip }, async (t) => {
+  squall('new', 'python', 'broadcast', '--dir', 'silent');
+  const flags = '--bin silent/node.py --node-count 2 --rate 20 --time-limit 2 --seed 1';
+  squall('test', 'broadcast', '--store', 'silent-store', ...flags.split(' '));
+  const page = await open(t, await serve(t, 'view', 'latest', '--store', 'silent-store'));
+  await page.waitForSelector('#verdict.broken');
+  assert.match(await page.textContent('.needed'), /No node ever sent a message to another node/);
+});
+
 test('text of nodes and clients stays text', { skip }, async (t) => {
   const evil = '<img src=x onerror="window.hacked=1"></script><script>window.hacked=1</script>';
   const folder = join(scratch, 'evil');
@@ -460,6 +469,29 @@ test('a value that a node has lost is not shown as there', { skip }, async (t) =
     ['5', 'chip misses'],
     ['6', 'chip has'],
   ]);
+});
+
+test('a cut link keeps a value from a node in Python', { skip }, async (t) => {
+  squall('new', 'python', 'broadcast', '--dir', 'mine');
+  const solution = new URL('../../lessons/06-broadcast/solution/python/node.py', import.meta.url);
+  writeFileSync(join(scratch, 'mine/node.py'), readFileSync(solution));
+  const nodes = ['--bin', 'mine/node.py', '--node-count', '2'];
+  const page = await open(t, await serve(t, 'play', 'broadcast', ...nodes));
+  const click = async (what, node) => {
+    await page.selectOption('#ask select', node);
+    await page.click(`#ask button[value=${what}]`);
+  };
+  const chip = (node, look) =>
+    page.locator('#values tr', { hasText: node }).locator(`.chip.${look}`, { hasText: /^7$/ });
+  await say(page, 'load off');
+  await say(page, 'cut n0 n1');
+  await page.fill('#ask [name=value]', '7');
+  await click('broadcast', 'n0');
+  await chip('n0', 'has').waitFor();
+  await click('read', 'n1');
+  await chip('n1', 'misses').waitFor();
+  assert.deepEqual(page.troubles, []);
+  await shot(page, 'python-cut');
 });
 
 test('a held message is seen at every speed', { skip }, async (t) => {

@@ -86,14 +86,8 @@ impl Judged {
     #[must_use]
     pub fn advice(&self, outcome: &Outcome) -> Vec<Advice> {
         let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
-        if Advice::needs_messages(anomaly.class) {
-            let is_unhandled = |code| [requests::REFUSED_PEER, requests::EXCEPTION].contains(&code);
-            if self.findings.iter().any(|(finding, _)| is_unhandled(finding.code)) {
-                return vec![Advice::CorrectHandlers];
-            }
-            if self.are_nodes_silent() {
-                return vec![Advice::TellOthers];
-            }
+        if let Some(advice) = self.advice_about_messages(outcome) {
+            return vec![advice];
         }
         let last = anomaly.ops.iter().map(|op| op.index).max().unwrap_or(0);
         let end = self.history.events.iter().find(|event| event.index == last);
@@ -121,6 +115,26 @@ impl Judged {
         let out: Vec<_> = out.into_iter().filter_map(of_fault).collect();
         let advice = self.advice(outcome).into_iter();
         advice.filter(|it| left.contains(it) || !out.contains(it)).collect()
+    }
+
+    /// What is wrong between the nodes, whatever faults have struck.
+    fn advice_about_messages(&self, outcome: &Outcome) -> Option<Advice> {
+        outcome.anomalies.first().filter(|anomaly| Advice::needs_messages(anomaly.class))?;
+        let is_unhandled = |code| [requests::REFUSED_PEER, requests::EXCEPTION].contains(&code);
+        if self.findings.iter().any(|(finding, _)| is_unhandled(finding.code)) {
+            return Some(Advice::CorrectHandlers);
+        }
+        self.are_nodes_silent().then_some(Advice::TellOthers)
+    }
+
+    /// Ends the results with the verdict, and with that advice for the first broken promise.
+    fn concluded(mut self) -> Self {
+        let mut outcomes = self.promises.iter().map(|(_, outcome)| outcome);
+        let broken = outcomes.find(|outcome| !outcome.anomalies.is_empty());
+        let advice = broken.and_then(|outcome| self.advice_about_messages(outcome));
+        let results = std::mem::take(&mut self.results);
+        self.results = results::conclude(results, &self.asserted, advice, self.word);
+        self
     }
 
     /// Whether clients asked several nodes, and none of these ever sent a message to another one.
@@ -262,7 +276,6 @@ fn judge_account(plan: &Plan, mut run: Account, cores: Cores) -> Judged {
     let results = results::map(&Parts { plan, run: &run, promises, others, findings: &findings });
     let asserted = asserted(plan, &results);
     let word = with_asserts(word, &asserted, has_begun);
-    let results = results::conclude(results, &asserted, word);
     let mut faults = run.struck;
     if run.edits > 0 {
         faults.insert("edit".to_owned(), run.edits);
@@ -283,6 +296,7 @@ fn judge_account(plan: &Plan, mut run: Account, cores: Cores) -> Judged {
         faults,
         struck: run.faults,
     }
+    .concluded()
 }
 
 /// Functions whose refusals count as results in `stats`, as in Maelstrom's.

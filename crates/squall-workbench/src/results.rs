@@ -1,5 +1,6 @@
 //! The result map: Maelstrom's keys, and ours beside them.
 
+use squall_check::text::Advice;
 use squall_check::{FaultSpan, Outcome, Verdict};
 use squall_history::{Kind, Value};
 use squall_world::{Counts, End, Finding, Plan};
@@ -130,7 +131,12 @@ pub(crate) fn map(parts: &Parts<'_>) -> Value {
 }
 
 /// Ends the map with the assertions about it and the verdict.
-pub(crate) fn conclude(map: Value, asserted: &[Asserted], word: Word) -> Value {
+pub(crate) fn conclude(
+    map: Value,
+    asserted: &[Asserted],
+    advice: Option<Advice>,
+    word: Word,
+) -> Value {
     let Value::Map(pairs) = map else { return map };
     let assert = |asserted: &Asserted| {
         let mut pairs = vec![
@@ -146,6 +152,7 @@ pub(crate) fn conclude(map: Value, asserted: &[Asserted], word: Word) -> Value {
     if !asserted.is_empty() {
         last.push(("asserts", asserted.iter().map(assert).collect()));
     }
+    last.extend(advice.map(|advice| ("advice", Value::str(advice.text()))));
     last.push(("verdict", Value::str(word.as_str())));
     last.push(("valid?", word.valid()));
     let last = last.into_iter().map(|(key, value)| (Value::keyword(key), value));

@@ -38,7 +38,7 @@ pub(crate) fn of_results(results: &Value) -> Value {
         verdict["text"] = with_you(anomaly["title"].as_str().unwrap_or_default()).into();
         verdict["class"] = anomaly["class"].clone();
         verdict["meaning"] = class.map_or("", |class| class.meaning).into();
-        verdict["advice"] = anomaly["suggestion"].clone();
+        verdict["advice"] = results.get("advice").unwrap_or(&anomaly["suggestion"]).clone();
         verdict["promise"] = promise["name"].clone();
         let proof = core["ops"].as_array().filter(|ops| ops.len() <= PROOF_OPS_MAX);
         verdict["ops"] = proof.map_or_else(own, |ops| ops.clone().into());
