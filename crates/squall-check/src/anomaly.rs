@@ -48,7 +48,7 @@ macro_rules! classes {
 
 classes! {
     NO_ANSWER: "no-answer", 4,
-        "A function was called while nothing was broken, and no call was ever answered.",
+        "No request of this type was ever answered, although no fault was in force.",
         "look whether the node has a handler for this message and sends its reply";
     NO_PROGRESS: "no-progress", 4,
         "A node answers nothing although every fault is over and there was time to recover.",
@@ -57,7 +57,7 @@ classes! {
         "A reply does not belong to its request.",
         "compare the reply with its request: the answer belongs to another one, or was changed";
     NOT_ANSWERED: "not-answered", 3,
-        "A request got an error, or what cannot be read, or nothing while no fault was in force.",
+        "While no fault was in force, a request got an error, an unreadable reply, or no reply.",
         "look at what the node does between reading the request and writing the reply";
     UNAVAILABLE: "unavailable", 3,
         "Fewer operations succeeded than promised.",

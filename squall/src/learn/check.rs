@@ -179,10 +179,10 @@ impl Examiner<'_> {
     fn explained(&self, missed: &Decisive) -> String {
         let mut text = String::from("\n");
         // What does not even start says nothing about time.
-        let why_real = missed.why_real.as_ref().filter(|_| missed.judged.word == Word::Broken);
-        if let Some(why) = why_real {
+        let matters = missed.judged.word == Word::Broken && !self.facts.without_library;
+        if let Some(why) = missed.why_real.as_ref().filter(|_| matters) {
             let why = format!(
-                "Time was real: {why}. A program that waits only with after and every of its node \
+                "Time was real: {why}. A program that waits only by node.after and node.every \
                  is judged in seconds, and does not miss messages meanwhile."
             );
             paragraph(2, &why, &mut text);

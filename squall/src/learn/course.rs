@@ -130,6 +130,9 @@ pub(super) struct Facts {
     #[serde(default)]
     pub(super) builds_on: Vec<String>,
     pub(super) workload: String,
+    /// Its programs use no library, so nobody is told that time is real.
+    #[serde(default)]
+    pub(super) without_library: bool,
     /// The tests that a program has to pass. Two of them make the lesson done.
     #[serde(default)]
     pub(super) star: Vec<Star>,
