@@ -370,7 +370,9 @@ fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -
     let names = names
         .split_last()
         .map_or_else(String::new, |(last, names)| format!("{} and {last}", names.join(", ")));
-    paragraph(0, &format!("Created {names} in {folder}."), &mut text);
+    let is_here = folder == ".";
+    let place = if is_here { "this folder" } else { &folder };
+    paragraph(0, &format!("Created {names} in {place}."), &mut text);
     text.push('\n');
     let expected = match starter.to_do {
         None => "This node is complete. Test it:",
@@ -380,7 +382,10 @@ fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -
         }
     };
     paragraph(0, expected, &mut text);
-    text.push_str(&format!("\n  cd {folder}\n"));
+    text.push('\n');
+    if !is_here {
+        text.push_str(&format!("  cd {folder}\n"));
+    }
     for line in commands(language, starter, 3).lines() {
         text.push_str(&format!("  {line}\n"));
     }
