@@ -488,6 +488,8 @@ test('a cut link keeps a value from a node in Python', { skip }, async (t) => {
   await page.fill('#ask [name=value]', '7');
   await click('broadcast', 'n0');
   await chip('n0', 'has').waitFor();
+  await say(page, 'wait 1s');
+  await page.locator('#now', { hasText: /^1\./ }).waitFor();
   await click('read', 'n1');
   await chip('n1', 'misses').waitFor();
   assert.deepEqual(page.troubles, []);
