@@ -473,7 +473,7 @@ function showMessages(messages) {
       from,
       to,
       edge * from.size +
-        (1 - edge * (from.size + to.size)) * (isStill.matches ? 0.75 : Math.min(moved, limit)),
+        (1 - edge * (from.size + to.size)) * Math.min(isStill.matches ? 0.75 : moved, limit),
     );
     const flyer = flyers.get(i) ?? launch(i, to.x > from.x + 9);
     const size = Math.max(0.7, Math.min(1, from.size));
