@@ -329,6 +329,12 @@ pub const ROWS: &[Row] = &[
     .quick(15),
     row("turns", "3d in virtual time, nodes in Python", Target::less(10.0, "s"), turns::python),
     row("turns", "3d in virtual time, processes in Rust", Target::less(3.0, "s"), turns::rust),
+    row(
+        "turns",
+        "3d in Python: greatest difference from the machine's clock",
+        Target::at_most(5.0, "%"),
+        turns::as_by_the_wall,
+    ),
     row("turns", "echo in Python", Target::shown("/s"), turns::echo_python),
     row("turns", "echo in JavaScript", Target::shown("/s"), turns::echo_javascript),
     row("turns", "echo in Go", Target::shown("/s"), turns::echo_go),

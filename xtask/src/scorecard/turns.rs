@@ -8,11 +8,12 @@ use crate::Error;
 use crate::measure::{Program, Scratch, load, squall};
 
 /// 3d of Gossip Glomers, whose 20 seconds pass as fast as the nodes can.
-const SPREAD: &str = "--node-count 25 --rate 100 --latency 100 --time-limit 20 --seed 1";
+const SPREAD: &str = "--node-count 25 --rate 100 --latency 100 --time-limit 20";
+const PYTHON: &str = "--bin nodes/python/broadcast.py";
 
 /// Its seconds with the node in Python.
 pub(super) fn python(_effort: Effort) -> Result<Figure, Error> {
-    spread("--bin nodes/python/broadcast.py", "")
+    spread(PYTHON, "")
 }
 
 /// The same with the embedded node as a process.
@@ -21,8 +22,34 @@ pub(super) fn rust(_effort: Effort) -> Result<Figure, Error> {
 }
 
 fn spread(nodes: &str, node_args: &str) -> Result<Figure, Error> {
-    let trial = test(&format!("-w broadcast {nodes} {SPREAD}{node_args}"))?;
+    let trial = test(&format!("-w broadcast {nodes} {SPREAD} --seed 1{node_args}"))?;
     Ok(trial.figure(trial.seconds(), &format!("{}; {}", trial.word(), load())))
+}
+
+/// Figures of 3d, and where results have them.
+const FIGURES: [(&str, &str); 4] = [
+    ("operations", "/stats/count"),
+    ("msgs-per-op", "/net/servers/msgs-per-op"),
+    ("stable-p50", "/workload/stable-latencies/0.5"),
+    ("stable-max", "/workload/stable-latencies/1"),
+];
+/// The median latency of one run depends on when each node happens to begin its batches.
+const SEEDS: u32 = 3;
+
+/// The greatest difference of a figure between the two clocks, in per cent.
+pub(super) fn as_by_the_wall(_effort: Effort) -> Result<Figure, Error> {
+    let command = format!("-w broadcast {PYTHON} {SPREAD}");
+    let mean = |clock: &str, pointer: &str| -> Result<f64, Error> {
+        let of_seed = |seed| test(&format!("{command} --seed {seed}{clock}"))?.number(pointer);
+        Ok((1..=SEEDS).map(of_seed).sum::<Result<f64, Error>>()? / f64::from(SEEDS))
+    };
+    let (mut value, mut note) = (0.0_f64, format!("`squall test {command}`, {SEEDS} seeds: "));
+    for (name, pointer) in FIGURES {
+        let (ours, wall) = (mean("", pointer)?, mean(" --clock wall", pointer)?);
+        value = value.max(100.0 * (ours / wall - 1.0).abs());
+        note += &format!("{name} {ours:.2} and {wall:.2}; ");
+    }
+    Ok(Figure { value, note: note + &load() })
 }
 
 /// Requests of one client, one after the other.
