@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_history::trace::Header;
-use squall_workbench::{Difference, Effort, Judged, Kept, NeededError, Store, judge, trace_of};
+use squall_workbench::{
+    Difference, Effort, Judged, Kept, NeededError, Store, Word, judge, trace_of,
+};
 use squall_world::{ClockKind, Plan};
 
 use crate::cli::ReplayArgs;
@@ -241,7 +243,14 @@ fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
         _ => paint.doubtful("?"),
     };
     let mut text = format!("  {mark} {}\n", compared.words(judged));
-    if let (Some(is_met), Some(expect)) = (expected(plan, judged), &plan.expect) {
+    let was_broken = plan.expect.as_ref().is_some_and(|it| it.verdict == Word::Broken.as_str());
+    if was_broken && judged.word == Word::Held && plan.text_knob("bin").is_some() {
+        // Whoever repeats such a plan has corrected the program.
+        text.push_str(&format!(
+            "  {} this plan was broken before, and holds now\n",
+            paint.good("✓")
+        ));
+    } else if let (Some(is_met), Some(expect)) = (expected(plan, judged), &plan.expect) {
         let mark = if is_met { paint.good("✓") } else { paint.bad("✗") };
         let promise = expect.promise.as_deref().map_or_else(String::new, |it| format!(": {it}"));
         text.push_str(&format!("  {mark} the plan expects {}{promise}\n", expect.verdict));

@@ -52,8 +52,10 @@ fn a_sweep_finds_what_a_program_forgets_and_keeps_the_smallest_plan() {
     let ended = run(&shell, &format!("test -w broadcast --bin ./node.py {load} --seeds 0..6"));
     ended.assert_code(1).assert_says("lacks").assert_says("  needed ");
     let (_, smallest) = ended.out.split_once("  run these        squall ").expect("a command");
-    let ended = run(&shell, smallest.lines().next().expect("its line"));
-    ended.assert_code(1).assert_says("✓ the plan expects broken");
+    let replay = smallest.lines().next().expect("its line");
+    run(&shell, replay).assert_code(1).assert_says("✓ the plan expects broken");
+    fs::write(shell.path("node.py"), fs::read(file).unwrap()).unwrap();
+    run(&shell, replay).assert_code(0).assert_says("✓ this plan was broken before, and holds now");
 }
 
 /// The change to a right echo in Python, and what is said about its time.
