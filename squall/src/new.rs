@@ -448,7 +448,8 @@ fn readme(language: &Language, starter: &Starter) -> String {
     }
     if to_do.is_some() && !call.is_empty() {
         text.push_str(&format!(
-            "\nA handler asks all other nodes like this, and they need a handler for that type:\n\n\
+            "\nA handler asks all other nodes like this, and they need a handler for that type \
+             that replies:\n\n\
              {call}\n"
         ));
     }
@@ -461,7 +462,8 @@ fn readme(language: &Language, starter: &Starter) -> String {
     if language.name == "python" {
         text.push_str(
             "A node that is killed forgets what is in memory. `node.durable_set(\"values\")` is a \
-             set that it keeps.\n",
+             set that it keeps. A handler of `\"init\"` runs at each start: there it can send again \
+             what the others may have missed.\n",
         );
     }
     text
