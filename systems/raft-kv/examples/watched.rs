@@ -27,6 +27,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(33);
 struct Cluster {
     child: Child,
     page: String,
+    /// What the page asks of those who look at it.
+    key: String,
     clients: Vec<SocketAddr>,
 }
 
@@ -38,10 +40,11 @@ impl Cluster {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("squall starts");
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
-        let (mut page, mut clients) = (String::new(), Vec::new());
+        let (mut page, mut key, mut clients) = (String::new(), String::new(), Vec::new());
         for line in output.lines().map_while(Result::ok) {
-            if let Some((_, rest)) = line.split_once("http://") {
-                page = rest.split('/').next().unwrap_or_default().to_owned();
+            if let Some((address, rest)) = line.split_once("/?key=") {
+                page = address.trim_start_matches("http://").to_owned();
+                key = rest.split(' ').next().unwrap_or_default().to_owned();
             }
             if let Some((_, rest)) = line.split_once("redis-cli -p ") {
                 let port = rest.split_whitespace().next().and_then(|port| port.parse().ok());
@@ -51,18 +54,21 @@ impl Cluster {
                 break;
             }
         }
-        Self { child, page, clients }
+        Self { child, page, key, clients }
     }
 
     /// Asks for everything that has happened since there were so many rows. Gives their new number.
     fn look(&self, rows: usize) -> usize {
         let mut stream = TcpStream::connect(&self.page).expect("the page is there");
-        let Self { page, .. } = self;
-        let request =
-            format!("GET /rows?rows={rows} HTTP/1.1\r\nhost: {page}\r\nconnection: close\r\n\r\n");
+        let Self { page, key, .. } = self;
+        let request = format!(
+            "GET /rows?rows={rows} HTTP/1.1\r\nhost: {page}\r\nx-squall-key: {key}\r\n\
+             connection: close\r\n\r\n"
+        );
         let mut answer = String::new();
         let asked = stream.write_all(request.as_bytes());
         asked.and_then(|()| stream.read_to_string(&mut answer)).expect("an answer");
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
         rows + answer.matches("[\"").count()
     }
 }
