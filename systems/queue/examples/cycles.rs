@@ -53,7 +53,9 @@ fn start(command: &mut Command) -> Child {
 
 /// Members of squall. Clients ask the leader.
 fn members(squall: &Path, count: usize, data: &Path) -> Servers {
-    let (peers, doors) = (addresses(count), addresses(2 * count));
+    // At one time, or the same port may be given twice.
+    let free = addresses(3 * count);
+    let (peers, doors) = free.split_at(count);
     let name = |at: usize| format!("n{at}");
     let all = peers.iter().enumerate().map(|(at, peer)| format!("{}={peer}", name(at)));
     let all = all.collect::<Vec<_>>().join(",");
