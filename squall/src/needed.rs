@@ -122,7 +122,10 @@ fn counts(needed: &Needed) -> String {
         format!("{part} of {} {what}", grouped(whole as u64))
     };
     let NeededOperations { all, needed: left, has_final } = needed.operations;
-    let mut parts = vec![of(left, all, "operations")];
+    // With fewer faults, clients wait less and may ask more than before.
+    let operations =
+        if left > all { "all operations".to_owned() } else { of(left, all, "operations") };
+    let mut parts = vec![operations];
     let kept = needed.kept().count();
     if kept > 0 {
         parts.insert(0, of(kept, needed.faults.len(), "faults"));
