@@ -7,7 +7,8 @@ use crate::nodes::Rule;
 const CUTS: &str = "--node-count 3 --rate 50 --nemesis partition";
 const SLOW: &str =
     "--node-count 3 --rate 300 --time-limit 3 --latency 20 --latency-dist exponential";
-const LOSSY: &str = "--node-count 3 --rate 100 --latency 20 --nemesis drop,partition";
+const LOSSY: &str =
+    "--node-count 3 --rate 100 --time-limit 3 --recovery 3 --latency 20 --nemesis drop,partition";
 
 /// Declares the rules of a level, and the mistake that is made without each.
 macro_rules! rules {
