@@ -91,6 +91,7 @@ fn usual(node: &'static Embedded, rule: &Rule) -> Settings {
             "--rate" => settings.rate_millionths = number() * 1_000_000,
             "--latency" => settings.latency_ms = number(),
             "--time-limit" => settings.time_limit_ms = number() * 1_000,
+            "--recovery" => settings.recovery_ms = number() * 1_000,
             other => panic!("{}: {other} is not known here", rule.name),
         }
     }
