@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use squall_history::trace::Header;
 use squall_workbench::{
-    Difference, Effort, Judged, Kept, NeededError, Store, Word, judge, trace_of,
+    Difference, Effort, Judged, Kept, NeededError, Store, Word, has_program, judge, trace_of,
 };
 use squall_world::{ClockKind, Plan};
 
@@ -244,7 +244,7 @@ fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
     };
     let mut text = format!("  {mark} {}\n", compared.words(judged));
     let was_broken = plan.expect.as_ref().is_some_and(|it| it.verdict == Word::Broken.as_str());
-    if was_broken && judged.word == Word::Held && plan.text_knob("bin").is_some() {
+    if was_broken && judged.word == Word::Held && has_program(plan) {
         // Whoever repeats such a plan has corrected the program.
         text.push_str(&format!(
             "  {} this plan was broken before, and holds now\n",
