@@ -28,10 +28,11 @@ static ANSWERS: Mutex<BTreeMap<Question, Option<PathBuf>>> = Mutex::new(BTreeMap
 pub(super) fn interpreter_past_shim(script: &Path, directory: &Path) -> Option<PathBuf> {
     let line = first_line(script)?;
     let name = line.strip_prefix("#!/usr/bin/env ")?.trim();
+    if !matches!(name, "python" | "python3") {
+        return None;
+    }
     let shim = std::path::absolute(in_path(name)?).ok()?;
-    let is_shim = matches!(name, "python" | "python3")
-        && shim.parent()?.ends_with("shims")
-        && first_line(&shim)?.starts_with("#!");
+    let is_shim = shim.parent()?.ends_with("shims") && first_line(&shim)?.starts_with("#!");
     if !is_shim {
         return None;
     }
