@@ -10,11 +10,13 @@ use alloc::vec::Vec;
 use crate::WireError;
 
 /// Appends a number of 4 bytes.
+#[inline]
 pub fn put_u32(out: &mut Vec<u8>, n: u32) {
     out.extend_from_slice(&n.to_le_bytes());
 }
 
 /// Appends a number of 8 bytes.
+#[inline]
 pub fn put_u64(out: &mut Vec<u8>, n: u64) {
     out.extend_from_slice(&n.to_le_bytes());
 }
@@ -23,6 +25,7 @@ pub fn put_u64(out: &mut Vec<u8>, n: u64) {
 ///
 /// # Panics
 /// If there are 4 GiB or more, which no bound on a message or a record allows.
+#[inline]
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_u32(out, u32::try_from(bytes.len()).expect("fewer than 4 GiB"));
     out.extend_from_slice(bytes);
@@ -43,6 +46,7 @@ impl<'b> Reader<'b> {
     ///
     /// # Errors
     /// If there is none.
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, WireError> {
         Ok(self.take::<1>()?[0])
     }
@@ -51,6 +55,7 @@ impl<'b> Reader<'b> {
     ///
     /// # Errors
     /// If there are fewer.
+    #[inline]
     pub fn u32(&mut self) -> Result<u32, WireError> {
         self.take().map(u32::from_le_bytes)
     }
@@ -59,6 +64,7 @@ impl<'b> Reader<'b> {
     ///
     /// # Errors
     /// If there are fewer.
+    #[inline]
     pub fn u64(&mut self) -> Result<u64, WireError> {
         self.take().map(u64::from_le_bytes)
     }
@@ -67,6 +73,7 @@ impl<'b> Reader<'b> {
     ///
     /// # Errors
     /// If there are fewer.
+    #[inline]
     pub fn bytes(&mut self) -> Result<&'b [u8], WireError> {
         let length = usize::try_from(self.u32()?).unwrap_or(usize::MAX);
         let (bytes, rest) = self.0.split_at_checked(length).ok_or_else(ends_early)?;
@@ -93,6 +100,7 @@ impl<'b> Reader<'b> {
     ///
     /// # Errors
     /// If there is more.
+    #[inline]
     pub fn end(self) -> Result<(), WireError> {
         match self.0.len() {
             0 => Ok(()),
@@ -107,6 +115,7 @@ impl<'b> Reader<'b> {
     }
 }
 
+#[cold]
 fn ends_early() -> WireError {
     WireError::Malformed("the bytes end too early".into())
 }

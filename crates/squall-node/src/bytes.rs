@@ -26,6 +26,7 @@ impl Bytes {
     /// # Panics
     /// If the range does not lie within these bytes.
     #[must_use]
+    #[inline]
     pub fn slice(&self, start: usize, end: usize) -> Self {
         assert!(start <= end && end <= self.len(), "a range within the bytes");
         match &self.0 {
@@ -66,6 +67,7 @@ impl From<&[u8]> for Bytes {
 }
 
 impl Clone for Bytes {
+    #[inline]
     fn clone(&self) -> Self {
         match &self.0 {
             Place::Owned(bytes) => Self::from(&bytes[..]),

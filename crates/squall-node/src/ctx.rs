@@ -319,6 +319,7 @@ impl Files<'_> {
     ///
     /// # Errors
     /// As [`Disk::append`].
+    #[inline]
     pub fn append(
         &mut self,
         log: &str,
@@ -421,6 +422,7 @@ impl Files<'_> {
         self.fx.reads.bytes += bytes as u64;
     }
 
+    #[inline]
     fn wrote(&mut self, file: &str, bytes: usize) -> Position {
         self.written.0 += 1;
         let position = *self.written;

@@ -139,6 +139,9 @@ impl Log {
         if index < self.base.index || index > self.last.index {
             return None;
         }
+        if index == self.last.index {
+            return Some(self.last.term);
+        }
         let run = self.terms.partition_point(|first| first.index <= index);
         Some(self.terms[run - 1].term)
     }
