@@ -91,6 +91,7 @@ fn a_part_of_a_history_says_how_it_is_judged() {
     shell.run("check txn.edn --initial x=0 --core core.jsonl").assert_code(1).assert_says(says);
     shell.run("check core.jsonl").assert_code(1).assert_says(says);
     fs::write(shell.path("session.txt"), "w(1,1,0,1)\nw(1,2,0,2)\nr(1,1,0,3)\n").unwrap();
+    shell.run("check session.txt").assert_code(1).assert_says("cyclic-versions");
     let ended = shell.run("check session.txt --assume-sequential-keys --core core.jsonl");
     ended.assert_code(1).assert_says("strong-session-serializable");
     shell.run("check core.jsonl").assert_code(1).assert_says("strong-session-serializable");

@@ -82,6 +82,12 @@ pub(super) fn in_real_time(class: &'static Class) -> &'static Class {
     search.map_or(class, |search| search.classes[2])
 }
 
+/// The class of a cycle of this class that needs the order of processes.
+pub(super) fn in_sessions(class: &'static Class) -> &'static Class {
+    let search = SEARCHES.iter().find(|search| search.classes[0] == class);
+    search.map_or(class, |search| search.classes[1])
+}
+
 /// A cycle: each transaction, and the kind of the edge to the next; the last leads to the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cycle {

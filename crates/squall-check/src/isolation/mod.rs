@@ -163,7 +163,8 @@ pub struct Registers {
     /// read-committed up, and is used if all asked models are at least that. Usually on.
     pub wfr_keys: bool,
     /// Each key by itself is assumed to be sequentially consistent: what a process touches later
-    /// is no older version. Usually off.
+    /// is no older version. Usually off; it follows from strong session snapshot isolation, and a
+    /// history that has to keep such a model is judged by it, too.
     pub sequential_keys: bool,
     /// Each key by itself is assumed to be linearizable. Not used of a history without real time.
     /// Usually off; if strict serializability is asked for, that it is so follows, and a history
@@ -244,11 +245,20 @@ pub fn rw_register(history: &History, options: &Options, registers: &Registers) 
             let found = repeated::by_search(history, txns, judgement, Some(registers));
             return found.unwrap_or(outcome);
         }
-        // With its snapshots in real time each key by itself is linearizable.
-        let strong = Model::named("strong-snapshot-isolation").expect("a name of `MODELS`");
-        let is_strict = |model: &Model| model.implies(strong);
-        if outcome.verdict != Verdict::Held || !judgement.options.models.iter().any(is_strict) {
+        if outcome.verdict != Verdict::Held {
             return outcome;
+        }
+        let implies = |name: &str| {
+            let weaker = Model::named(name).expect("a name of `MODELS`");
+            judgement.options.models.iter().any(|model| model.implies(weaker))
+        };
+        // With its snapshots in real time each key by itself is linearizable; with those of each
+        // session in order it is sequentially consistent.
+        if !implies("strong-snapshot-isolation") {
+            let follows = implies("strong-session-snapshot-isolation");
+            let stricter = (follows && !registers.sequential_keys)
+                .then(|| judged_by(&evidence(KeyOrder::Sessions)));
+            return stricter.filter(|it| it.verdict != Verdict::Unknown).unwrap_or(outcome);
         }
         let (known, outcome) = if registers.linearizable_keys {
             (known, outcome)

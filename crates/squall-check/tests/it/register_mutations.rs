@@ -149,6 +149,24 @@ fn what_failed_must_not_be_seen() {
 }
 
 #[test]
+fn no_session_goes_back_to_a_version_that_was_replaced() {
+    let writes = [(0, Kind::Ok, "[[:w :x 1]]"), (0, Kind::Ok, "[[:w :x 2]]")];
+    let own = [(0, Kind::Ok, "[[:r :x 1]]")];
+    let other = [(1, Kind::Ok, "[[:r :x 2]]"), (1, Kind::Ok, "[[:r :x 1]]")];
+    for reads in [&own[..], &other] {
+        let history = serial(&[&writes, reads].concat());
+        for model in ["strong-session-serializable", "strong-session-snapshot-isolation"] {
+            let outcome = usual(&history, model);
+            assert_eq!(names(&outcome), ["cyclic-versions"], "{model}");
+            assert_eq!(keywords(&outcome, "not"), ["strong-session-snapshot-isolation"]);
+        }
+        assert_eq!(usual(&history, "serializable").verdict, Verdict::Held);
+    }
+    let late = serial(&[&writes, &other[1..]].concat());
+    assert_eq!(usual(&late, "strong-session-serializable").verdict, Verdict::Held);
+}
+
+#[test]
 fn older_versions_by_process_and_by_time() {
     let txns = |reader| -> [Txn<'static>; 2] {
         [(0, Kind::Ok, "[[:w :x 1]]"), (reader, Kind::Ok, "[[:r :x nil]]")]

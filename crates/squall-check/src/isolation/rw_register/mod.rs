@@ -25,6 +25,9 @@ const ASSUMED: u8 = SEQUENTIAL | LINEARIZABLE;
 pub(super) enum KeyOrder {
     /// From what is assumed of keys.
     Asked,
+    /// From the order of each process: if a model keeps it, no process goes back to an older
+    /// version. So whatever is found needs that order.
+    Sessions,
     /// From real time: transactions that take place in its order make each key linearizable. So
     /// whatever is found needs real time, and only then.
     RealTime,
@@ -47,10 +50,12 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         registers: &Registers,
         order: KeyOrder,
     ) -> Self {
-        let mut sources = sources(options, registers);
-        if order == KeyOrder::RealTime {
-            sources |= LINEARIZABLE;
-        }
+        let implied = match order {
+            KeyOrder::Asked => 0,
+            KeyOrder::Sessions => SEQUENTIAL,
+            KeyOrder::RealTime => LINEARIZABLE,
+        };
+        let sources = sources(options, registers) | implied;
         let versions = Versions::of(txns, registers, sources);
         let is_strict = registers.thin_air == ThinAir::Broken;
         Self { txns, versions, sources, is_strict, order, is_explained: false }
@@ -240,6 +245,8 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     fn proviso(&self, sources: u8) -> &'static str {
         if sources & GIVEN != 0 {
             ", by the order that was given"
+        } else if sources & SEQUENTIAL != 0 && self.order == KeyOrder::Sessions {
+            ", by the order of a client's transactions"
         } else if sources & SEQUENTIAL != 0 {
             ", if each key is sequentially consistent"
         } else if sources & LINEARIZABLE == 0 {
@@ -340,6 +347,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
     fn class(&self, class: &'static Class) -> &'static Class {
         match self.order {
             KeyOrder::Asked => class,
+            KeyOrder::Sessions => cycles::in_sessions(class),
             KeyOrder::RealTime => cycles::in_real_time(class),
         }
     }
@@ -362,6 +370,10 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         if self.order == KeyOrder::RealTime && class == "cyclic-versions" {
             return "G2-item-realtime";
         }
+        // Weaker models than session snapshot isolation let a process read older versions.
+        if self.order == KeyOrder::Sessions && !class.starts_with("G2") {
+            return "G-single-item-process";
+        }
         let by_wfr =
             self.versions.circles.iter().all(|circle| circle.sources & !WFR == INITIAL_FIRST);
         match class {
@@ -377,6 +389,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         let mut pairs = vec![("version-sources", names(self.sources))];
         let assumed = match self.order {
             KeyOrder::Asked => self.sources & ASSUMED,
+            KeyOrder::Sessions => self.sources & LINEARIZABLE,
             KeyOrder::RealTime => self.sources & SEQUENTIAL,
         };
         if assumed != 0 {
