@@ -62,6 +62,9 @@ const CALLED: &[(&str, &str)] = &[
 /// What to do about functions that no model has together: names that one of them knows, or which of
 /// them no model has at all.
 pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
+    if functions.len() > 1 && functions.contains(&"") {
+        return Some("an event has no function: its `f` is missing or empty".to_owned());
+    }
     let letters = |f: &str| -> String {
         f.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect()
     };

@@ -207,9 +207,22 @@ fn instant(text: &str) -> Option<String> {
 
 /// Nanoseconds from 1970 to a point in time.
 pub(crate) fn unix_time(text: &str) -> Option<u64> {
-    let (seconds, nanoseconds) = point_in_time(text)?;
+    let (seconds, nanoseconds) = point_in_time(text).or_else(|| point_in_time(&as_inst(text)?))?;
     let seconds = u64::try_from(seconds - days_before(1970, 1) * 86_400).ok()?;
     seconds.checked_mul(1_000_000_000)?.checked_add(nanoseconds.into())
+}
+
+/// The other forms of ISO 8601 as EDN has them: offsets such as `+0100` and `+01`, and a comma
+/// before the fraction.
+fn as_inst(text: &str) -> Option<String> {
+    let (date, time) = text.split_once('T')?;
+    let (time, offset) = time.split_at(time.find(['+', '-']).unwrap_or(time.len()));
+    let colon = match offset.len() {
+        3 => format!("{offset}:00"),
+        5 => format!("{}:{}", offset.get(..3)?, offset.get(3..)?),
+        _ => offset.to_owned(),
+    };
+    Some(format!("{date}T{}{colon}", time.trim_end().replacen(',', ".", 1)))
 }
 
 /// Seconds since the beginning of the year 0 in UTC, and nanoseconds: `2020`,

@@ -24,6 +24,11 @@ fn other_spellings_of_the_same_event_are_read() {
         r#"{"type":"OK","process":"3","f":"READ","value":["x",1],"time":"1970-01-01T00:00:01.5Z"}"#,
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],
             "time":"1970-01-01 01:00:01.5+01:00"}"#,
+        // As date and PostgreSQL print it.
+        r#"{"type":"ok","process":3,"f":"read","value":["x",1],
+            "time":"1970-01-01T01:00:01,500+0100"}"#,
+        r#"{"type":"ok","process":3,"f":"read","value":["x",1],
+            "time":"1969-12-31 19:00:01.5-05"}"#,
         // One element of an array on each line, without the brackets.
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],"time":1.5},"#,
         // As jq prints it.
