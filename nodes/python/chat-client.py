@@ -19,7 +19,9 @@ import secrets
 import sys
 import threading
 import uuid
+from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 import websockets
@@ -28,6 +30,8 @@ SERVERS = os.environ.get(
     "CHAT_URL", "ws://127.0.0.1:8081/ws,ws://127.0.0.1:8082/ws,ws://127.0.0.1:8083/ws"
 ).split(",")
 CONTENT_CHARS_MAX = 4_000
+
+Send = Callable[..., Awaitable[None]]
 
 
 def visible(text: str) -> str:
@@ -66,13 +70,11 @@ class Chat:
                 SERVERS.append(SERVERS.pop(0))
                 await asyncio.sleep(0.2)
 
-    async def talk(self, socket) -> None:
-        async def send(**frame) -> None:
+    async def talk(self, socket: Any) -> None:
+        async def send(**frame: object) -> None:
             await socket.send(json.dumps(frame))
 
-        await send(
-            type="hello", user=self.user, token=self.token, last_seq=self.last_private
-        )
+        await send(type="hello", user=self.user, token=self.token, last_seq=self.last_private)
         for room in {self.room, *self.last}:
             await self.enter(room, send)
         for frame in list(self.waiting.values()):
@@ -81,21 +83,19 @@ class Chat:
         saying = asyncio.create_task(self.say(send))
         try:
             # Hearing ends only with the connection.
-            done, _ = await asyncio.wait(
-                {hearing, saying}, return_when=asyncio.FIRST_COMPLETED
-            )
+            done, _ = await asyncio.wait({hearing, saying}, return_when=asyncio.FIRST_COMPLETED)
             done.pop().result()
         finally:
             hearing.cancel()
             saying.cancel()
 
-    async def enter(self, room: str, send) -> None:
+    async def enter(self, room: str, send: Send) -> None:
         if room in self.last:
             await send(type="resume", room=room, last_seq=self.last[room])
         else:
             await send(type="join", room=room)
 
-    async def say(self, send) -> None:
+    async def say(self, send: Send) -> None:
         """Says what is typed, until that ends and all of it is acknowledged."""
         while True:
             # One line after the other: they keep their order even if one has to be said again.
@@ -129,14 +129,14 @@ class Chat:
                 continue
             if self.receiver:
                 whisper = {"to": self.receiver, "content": line, "clientMsgId": id}
-                frame = {"type": "private", **whisper}
+                frame: dict = {"type": "private", **whisper}
             else:
                 data = {"room": self.room, "content": line, "clientMsgId": id}
                 frame = {"type": "message", "data": data}
             self.waiting[id] = frame
             await send(**frame)
 
-    async def hear(self, socket, send) -> None:
+    async def hear(self, socket: Any, send: Send) -> None:
         async for text in socket:
             frame = json.loads(text)
             data = frame.get("data", {})

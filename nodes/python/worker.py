@@ -17,6 +17,7 @@ import threading
 import time
 import urllib.error
 import urllib.request
+from typing import Any
 
 MEMBERS = os.environ.get(
     "QUEUE_URL", "http://127.0.0.1:3000,http://127.0.0.1:3001,http://127.0.0.1:3002"
@@ -31,7 +32,7 @@ WAIT_MS = 20_000
 TRIES_SILENT = 15
 
 
-def work(task, lease):
+def work(task: dict, lease: "Lease") -> Any:
     """Does a task, and returns its result. If this raises an exception, the task is tried again.
 
     A task can come twice: if a worker dies, or is late, another one begins anew. So let whoever you
@@ -52,27 +53,27 @@ class LeaseLost(Exception):
 class Lease:
     """Keeps a task until its work is done."""
 
-    def __init__(self, task):
+    def __init__(self, task: dict) -> None:
         self.task = task["id"]
         self.token = task["lease"]["token"]
         self.is_lost = False
         self.is_done = threading.Event()
         threading.Thread(target=self.keep, daemon=True).start()
 
-    def keep(self):
+    def keep(self) -> None:
         while not self.is_done.wait(LEASE_MS / 3000):
             status, _ = ask(f"/heartbeat/{self.task}", {"lease": self.token})
             if status in (404, 409):
                 self.is_lost = True
                 return
 
-    def check(self):
+    def check(self) -> None:
         """Raises LeaseLost if the work is in vain."""
         if self.is_lost:
             raise LeaseLost(self.task)
 
 
-def ask(path, body, timeout=5):
+def ask(path: str, body: dict, timeout: float = 5) -> tuple[int, Any]:
     """Asks the members in turn until one answers. Gives the status and the answer."""
     headers = {"Content-Type": "application/json"}
     if TOKEN:
@@ -88,7 +89,7 @@ def ask(path, body, timeout=5):
                 return error.code, json.loads(error.read() or "null")
             reason = f"status {error.code}"
         except (OSError, http.client.HTTPException) as error:
-            reason = error
+            reason = str(error)
         tries += 1
         if tries == TRIES_SILENT:
             print(f"{WORKER_ID}: no member answers, trying on: {reason}", flush=True)
@@ -97,7 +98,7 @@ def ask(path, body, timeout=5):
         time.sleep(0.2)
 
 
-def do(task):
+def do(task: dict) -> None:
     """Works on a task, and says how that ended."""
     lease = Lease(task)
     try:
@@ -121,7 +122,7 @@ def do(task):
     print(f"{WORKER_ID}: {task['id']} {outcome}", flush=True)
 
 
-def main():
+def main() -> None:
     is_over = threading.Event()
     # The task at hand is finished first. Whoever waits for one has nothing to finish.
     for number in (signal.SIGINT, signal.SIGTERM):

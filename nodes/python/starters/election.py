@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """ABOUT"""
 
-from squall import Node
+from squall import Message, Node
 
 node = Node()
 
 
 @node.on("leader")
-def leader(msg):
+def leader(msg: Message) -> None:
     node.reply(msg, {"type": "leader_ok", "term": 1, "leader": node.id})
 
 

@@ -1,26 +1,26 @@
 #!/usr/bin/env python3
 """ABOUT"""
 
-from squall import NOT_YET, PRECONDITION_FAILED, Node, RPCError
+from squall import NOT_YET, PRECONDITION_FAILED, Message, Node, RPCError
 
 node = Node()
-jobs = []  # the id of a job is its place
+jobs: list[dict] = []  # the id of a job is its place
 tokens = 0
 
 
-def end_attempt(job):
+def end_attempt(job: dict) -> None:
     job["failures"] += 1
     job["state"] = "dead" if job["failures"] >= job["attempts"] else "waiting"
 
 
-def waiting():
+def waiting() -> list[dict]:
     for job in jobs:
         if job["state"] == "reserved" and job["until"] <= node.now():
             end_attempt(job)  # its worker was too slow, or is gone
     return [job for job in jobs if job["state"] == "waiting"]
 
 
-def job_of(msg):
+def job_of(msg: Message) -> dict:
     waiting()
     job = jobs[msg["id"]]
     if job["state"] != "reserved" or job["token"] != msg["token"]:
@@ -29,7 +29,7 @@ def job_of(msg):
 
 
 @node.on("enqueue")
-def enqueue(msg):
+def enqueue(msg: Message) -> None:
     same = [job for job in jobs if job["key"] == msg["key"]]
     if not same:
         if len(waiting()) >= msg["limit"]:
@@ -41,7 +41,7 @@ def enqueue(msg):
 
 
 @node.on("dequeue")
-def dequeue(msg):
+def dequeue(msg: Message) -> None:
     global tokens
     ready = [job for job in waiting() if job["ready"] <= node.now()]
     if not ready:
@@ -54,26 +54,26 @@ def dequeue(msg):
 
 
 @node.on("complete")
-def complete(msg):
+def complete(msg: Message) -> None:
     job_of(msg)["state"] = "done"
     node.reply(msg, {"type": "complete_ok"})
 
 
 @node.on("fail")
-def fail(msg):
+def fail(msg: Message) -> None:
     end_attempt(job_of(msg))
     node.reply(msg, {"type": "fail_ok"})
 
 
 @node.on("heartbeat")
-def heartbeat(msg):
+def heartbeat(msg: Message) -> None:
     job = job_of(msg)
     job["until"] = node.now() + job["lease"]
     node.reply(msg, {"type": "heartbeat_ok"})
 
 
 @node.on("dead_letters")
-def dead_letters(msg):
+def dead_letters(msg: Message) -> None:
     dead = [job["job"] for job in jobs if job["state"] == "dead"]
     node.reply(msg, {"type": "dead_letters_ok", "jobs": dead})
 

@@ -29,7 +29,9 @@ node.on("enqueue", (msg) => {
 
 node.on("dequeue", (msg) => {
   takeBack();
-  const ready = [...jobs.values()].filter((job) => job.state === "waiting" && job.readyAt <= node.now());
+  const ready = [...jobs.values()].filter(
+    (job) => job.state === "waiting" && job.readyAt <= node.now(),
+  );
   if (ready.length === 0) {
     throw new RPCError(codes.NOT_YET, "nothing to do");
   }
