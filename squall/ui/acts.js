@@ -87,6 +87,7 @@ export async function act(words, goesOn = false) {
   await look().catch(() => undefined);
   await look().catch(() => undefined);
   if (isLive()) go(Math.max(page.t, page.end - 300_000), true);
+  else if (words === 'finish' && page.broken) go(page.broken.t);
   else go(effectOf(at ?? 0), page.playing || goesOn);
   const asked = lastAsked();
   const isNew = asked && at !== null && page.run.clock(asked.from) >= at;

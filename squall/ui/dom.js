@@ -45,10 +45,12 @@ export const cut = (text, most) => (text.length > most ? `${text.slice(0, most -
 
 /** Shortens a name in its middle: those of a series differ in their ends.
  * @param {string} name @param {number} most letters */
-export const cutName = (name, most) =>
-  name.length > most
-    ? `${name.slice(0, Math.ceil(most / 2) - 1)}…${name.slice(-Math.floor(most / 2))}`
-    : name;
+export function cutName(name, most) {
+  const own = name.length > most ? name.replace(/^squall-/, '') : name;
+  return own.length > most
+    ? `${own.slice(0, Math.ceil(most / 2) - 1)}…${own.slice(-Math.floor(most / 2))}`
+    : own;
+}
 
 /** Begins a sentence. A word with a digit is a name, and keeps its letters. @param {string} text */
 export const capital = (text) =>

@@ -77,7 +77,7 @@ export const clientOf = (process) => (process < 0 ? 'you' : `client ${process}`)
  * @param {import('./run.js').Operation} op */
 export function askedText(op) {
   const whole = `${clientOf(op.process)}: ${requestText(op)}`;
-  return whole.length > 26 ? cut(`${clientOf(op.process)}: ${requestText(op, 6)}`, 26) : whole;
+  return whole.length > 26 ? cut(`${clientOf(op.process)}: ${requestText(op, 7)}`, 26) : whole;
 }
 
 /** Requests that are objects, as somebody would say them.
@@ -121,9 +121,10 @@ export function requestText({ f, value, result, hasKey }, keyMost = Infinity) {
 /** What a fault does, as somebody would say it. @param {import('./run.js').Fault} fault */
 export function faultText({ what, whom }) {
   if (!what.startsWith('partition')) return `${what} ${whom}`;
-  const link = whom.match(/^(\S+) hears no (\S+?)(?:, \2 hears no \1)?$/);
-  if (link?.[0].includes(',')) return `cut ${link[1]} ${link[2]}`;
-  if (link) return `cut ${link[2]}>${link[1]}`;
+  const link = whom
+    .replace(/^between (\S+) and/, 'cut $1')
+    .replace(/^(\S+) hears no (\S+)$/, 'cut $2>$1');
+  if (link !== whom) return link;
   const groups = whom.split(' | ');
   const alone = groups.length === 2 && groups.find((group) => !group.includes(' '));
   return alone && whom.split(' ').length > 3 ? `isolate ${alone}` : whom;
