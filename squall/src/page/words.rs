@@ -4,6 +4,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use squall_history::trace::Line;
+
 /// What somebody wants to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Deed {
@@ -35,6 +37,8 @@ pub(crate) enum Deed {
     Split,
     /// `wait 2s`: time passes.
     Wait(Duration),
+    /// `step`: time passes until a node sends a message to another one.
+    Step,
     /// `back 2s`: that time has not passed yet, and what was done in it has not happened.
     Back(Duration),
     /// `return`: to the future that somebody has left by acting in the past.
@@ -69,6 +73,21 @@ pub(crate) struct Named {
     pub(crate) link: u64,
 }
 
+impl fmt::Display for Named {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} {}", self.from, self.to, self.name, self.link)
+    }
+}
+
+impl Named {
+    /// The message that a line of a trace sends.
+    pub(crate) fn of(line: &Line<'_>) -> Self {
+        let text = |text: Option<&str>| text.unwrap_or_default().to_owned();
+        let (from, to) = (text(Some(&line.a)), text(line.to.as_deref()));
+        Self { from, to, name: text(line.name.as_deref()), link: line.link.unwrap_or(0) }
+    }
+}
+
 impl fmt::Display for Deed {
     /// The words that mean it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -83,14 +102,14 @@ impl fmt::Display for Deed {
                 write!(f, "cut {from}{}{to}", if *is_one_way { '>' } else { ' ' })
             }
             Self::Heal(nodes) => f.write_str(["heal", &nodes.join(" ")].join(" ").trim_end()),
-            Self::Message(fate, Named { from, to, name, link }) => {
+            Self::Message(fate, message) => {
                 let verb = match fate {
                     Fate::Drop => "drop",
                     Fate::Hold => "hold",
                     Fate::Deliver => "deliver",
                     Fate::Double => "double",
                 };
-                write!(f, "{verb} {from} {to} {name} {link}")
+                write!(f, "{verb} {message}")
             }
             Self::Ask { node, f: function, args } => {
                 let words = std::iter::once(function).chain(args);
@@ -103,6 +122,7 @@ impl fmt::Display for Deed {
             Self::Split => f.write_str("split"),
             Self::Wait(time) => write!(f, "wait {}ms", time.as_millis()),
             Self::Back(time) => write!(f, "back {}ms", time.as_millis()),
+            Self::Step => f.write_str("step"),
             Self::Return => f.write_str("return"),
             Self::Finish => f.write_str("finish"),
             Self::Status => f.write_str("status"),
@@ -215,6 +235,7 @@ impl Deed {
             "finish" if rest.is_empty() => Ok(Self::Finish),
             "status" if rest.is_empty() => Ok(Self::Status),
             "return" if rest.is_empty() => Ok(Self::Return),
+            "step" if rest.is_empty() => Ok(Self::Step),
             "wait" => duration(rest).map(Self::Wait),
             "back" => duration(rest).map(Self::Back),
             _ => match asked(&verb, functions) {
@@ -351,6 +372,7 @@ mod tests {
             ("set x a>b at n1", arrow),
             ("get x at n1", Deed::Ask { node: name("n1"), f: name("read"), args: vec![name("x")] }),
             ("drop n1 n2 append 5", Deed::Message(Fate::Drop, append)),
+            ("step", Deed::Step),
             ("load off", Deed::Load(0)),
             ("wait 500ms", Deed::Wait(Duration::from_millis(500))),
             ("wait 2 S", Deed::Wait(Duration::from_secs(2))),

@@ -154,6 +154,14 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
 }
 
 #[test]
+fn a_script_waits_while_the_load_goes_on() {
+    let mut live = Live::start();
+    live.types("load 100\nwait 1s\nfinish");
+    let last = live.hears("none is lost");
+    assert!(!last.starts_with("0 writes"), "{last}");
+}
+
+#[test]
 fn opening_the_page_begins_a_load_that_leaves_other_keys_alone() {
     let mut live = Live::start();
     let at = live.leader.clone();

@@ -18,6 +18,7 @@ use super::cuts::{both, links_of};
 use super::load::Load;
 use crate::out::grouped;
 use crate::page::words::Deed;
+use crate::stop;
 use crate::test::now;
 
 /// A member that has not answered by then is not waited for.
@@ -33,6 +34,14 @@ pub(super) enum Done {
     Told(String),
     /// It is for whoever has asked.
     Answer(String),
+}
+
+/// Lets real time pass, unless somebody wants to stop.
+fn wait(time: Duration) {
+    let deadline = now().saturating_add(time);
+    while now() < deadline && !stop::is_asked() {
+        thread::sleep(deadline.saturating_sub(now()).min(DOOR_EVERY));
+    }
 }
 
 impl Members {
@@ -63,6 +72,11 @@ impl Members {
             Deed::Finish => {
                 drop(cluster);
                 return self.finish().map(Done::Told);
+            }
+            Deed::Wait(time) => {
+                drop(cluster);
+                wait(time);
+                return Ok(Done::Told(String::new()));
             }
             Deed::Help(text) => {
                 let more = self.talk.example.split(", ").filter(|it| !text.contains(it));

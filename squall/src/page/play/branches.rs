@@ -93,7 +93,7 @@ impl Play {
         if is_right(&stage) {
             Ok(stage)
         } else {
-            Err("this message is not on its way now".to_owned())
+            Err("this message is not on its way now; step lists those that are".to_owned())
         }
     }
 

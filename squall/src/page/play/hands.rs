@@ -48,6 +48,7 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String
         Deed::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
         Deed::Split
         | Deed::Wait(_)
+        | Deed::Step
         | Deed::Back(_)
         | Deed::Return
         | Deed::Status

@@ -92,7 +92,7 @@ impl Live {
     /// Starts the programs of this plan. The run is kept in this store.
     pub(crate) fn new(plan: Plan, store: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
         let plan = Arc::new(hands::prepared(plan));
-        let watch = Watch::new(&squall_workbench::header(&plan));
+        let watch = Watch::new(&squall_workbench::header(&plan), &plan.nodes);
         let (jobs, inbox) = channel();
         let (ready, is_ready) = channel();
         let (base, trace) = (Arc::clone(&plan), watch.inbox.clone());
@@ -232,7 +232,7 @@ impl Source for Live {
                 return Ok("Programs run in real time: it passes by itself.".to_owned());
             }
             Deed::Wait(time) => return Ok(self.wait(*time, from, None)),
-            Deed::Message(..) | Deed::Split | Deed::Back(_) | Deed::Return => {
+            Deed::Message(..) | Deed::Split | Deed::Step | Deed::Back(_) | Deed::Return => {
                 return Err(
                     "programs run by the machine's clock, which nobody can stop or turn back; \
                             embedded nodes (--impl) can do that"

@@ -34,7 +34,7 @@ use self::watch::Watch;
 use super::words::{Deed, Function};
 use super::{Ask, Look, Source};
 use crate::exit::Failure;
-use crate::out::shell_word;
+use crate::out::{plain, shell_word};
 use crate::test::report;
 
 pub(crate) use self::live::Live;
@@ -153,6 +153,27 @@ impl Play {
         Ok(done + "\nSo several nodes ask for votes at the same time.")
     }
 
+    /// Lets time pass until a node sends a message to another one, and lists those on their way.
+    fn step(&mut self) -> Result<String, String> {
+        if self.is_over {
+            return Err("this run is over".to_owned());
+        }
+        let newest = |stage: &Stage| stage.watch.flying.keys().next_back().copied();
+        let (from, before) = (self.stage.watch.said.len(), newest(&self.stage));
+        let until_ns = self.stage.known_ns + ANSWER_NS;
+        while newest(&self.stage) <= before && self.stage.known_ns < until_ns {
+            self.stage.run(self.stage.known_ns + STEP_NS / 20);
+        }
+        let mut lines = vec![self.stage.watch.sentences(from, true)];
+        let flying = &self.stage.watch.flying;
+        lines.push(match flying.len() {
+            0 => format!("No message was seen on its way for {} s.", ANSWER_NS / 1_000_000_000),
+            _ => "On their way; say hold, drop, double or deliver with one of these:".to_owned(),
+        });
+        lines.extend(flying.values().map(|message| format!("  {}", plain(&message.to_string()))));
+        Ok(lines.join("\n").trim_start_matches('\n').to_owned())
+    }
+
     /// Asks a node by hand. In a terminal, time passes until there is an answer.
     fn ask(&mut self, at_us: Option<u64>, at_ns: u64, deed: Deed) -> Result<String, String> {
         let Deed::Ask { node, f, args } = deed.clone() else { return Ok(String::new()) };
@@ -175,7 +196,7 @@ impl Play {
             self.stage.run(self.stage.known_ns + STEP_NS / 20);
         }
         let hint = match self.shown_ns() {
-            _ if self.stage.world.end().is_some() => return Ok(asked),
+            _ if self.stage.world.end().is_some() => return self.keep(),
             Some(_) => "press play on the page",
             None => "say wait 10s",
         };
@@ -313,14 +334,14 @@ impl Source for Play {
             Some(us) => us.saturating_mul(1_000).min(known_ns + AHEAD_NS),
             None => self.now_ns(),
         };
-        let is_of_time = matches!(deed, Deed::Wait(_) | Deed::Back(_) | Deed::Return);
+        let is_of_time = matches!(deed, Deed::Wait(_) | Deed::Step | Deed::Back(_) | Deed::Return);
         if is_of_time && at_us.is_none() && self.shown_ns().is_some() {
             return Err("the open page decides what time it is: say this there, or close it".into());
         }
         match deed {
             Deed::Help(text) => {
                 let split = if self.has_votes() { ", split" } else { "" };
-                Ok(format!("{text}, load 12{split}, wait 2s, back 2s"))
+                Ok(format!("{text}, load 12{split}, wait 2s, step, back 2s, return"))
             }
             // A page says the moment after the one that it shows.
             Deed::Status => self.status(if at_us.is_some() { at_ns } else { at_ns + 1_000 }),
@@ -341,6 +362,8 @@ impl Source for Play {
                 }
                 Ok(told)
             }
+            Deed::Step if at_us.is_some() => Err("the buttons beside the time step here".into()),
+            Deed::Step => self.step(),
             Deed::Finish => self.finish(at_ns),
             Deed::Ask { .. } => self.ask(at_us, at_ns, deed),
             _ => {

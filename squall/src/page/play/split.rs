@@ -106,11 +106,7 @@ struct Asked {
 
 impl Asked {
     fn of(line: &Line<'_>) -> Self {
-        let text = |text: Option<&str>| text.unwrap_or_default().to_owned();
-        let (from, to) = (text(Some(&line.a)), text(line.to.as_deref()));
-        let (name, link) = (text(line.name.as_deref()), line.link.unwrap_or(0));
-        let message = Named { from, to, name, link };
-        Self { message, sent: line.t, due: line.due.unwrap_or(line.t) }
+        Self { message: Named::of(line), sent: line.t, due: line.due.unwrap_or(line.t) }
     }
 }
 

@@ -25,7 +25,7 @@ impl Stage {
     pub(super) fn new(plan: &Arc<Plan>) -> Result<Self, RunError> {
         let mut world = squall_workbench::build(plan)?;
         let header = squall_workbench::header(plan);
-        let watch = Watch::new(&header);
+        let watch = Watch::new(&header, &plan.nodes);
         world.record(Box::new(watch.inbox.clone()), &header);
         world.boot();
         while world.main_ns().is_none() && world.end().is_none() {

@@ -9,6 +9,8 @@ use serde_json::{Map, Value};
 use squall_history::trace::{Header, Kind, Line};
 use squall_view::Scene;
 
+use crate::page::words::Named;
+
 /// What a node is doing that does not run, though nobody has stopped it.
 const ENDED: &str = "has ended by itself";
 /// The name of the error of a node that may serve the same request later.
@@ -59,6 +61,9 @@ pub(super) struct Watch {
     pub(super) inbox: Inbox,
     pub(super) scene: Scene,
     pub(super) said: Vec<Said>,
+    /// Messages on their way from one node to another, by the line of their send.
+    pub(super) flying: BTreeMap<u64, Named>,
+    nodes: Vec<String>,
     /// What each node shows of itself.
     views: BTreeMap<String, Map<String, Value>>,
     /// Nodes that do not run, and why.
@@ -66,11 +71,13 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(header: &Header) -> Self {
+    pub(super) fn new(header: &Header, nodes: &[String]) -> Self {
         Self {
             inbox: Inbox::default(),
             scene: Scene::new(header),
             said: Vec::new(),
+            flying: BTreeMap::new(),
+            nodes: nodes.to_vec(),
             views: BTreeMap::new(),
             away: BTreeMap::new(),
         }
@@ -92,12 +99,21 @@ impl Watch {
         match line.k {
             Kind::View => self.view(line),
             Kind::Life => self.life(line),
+            Kind::Send => self.send(line),
+            Kind::Recv | Kind::Lost => drop(line.of.and_then(|of| self.flying.remove(&of))),
             _ => {}
         }
         let process = line.process.filter(|_| line.k == Kind::Op);
         let said = self.scene.sentences_from(before).into_iter();
         let comes_too_early = line.error.is_some_and(|error| error.get().contains(NOT_NOW));
         self.said.extend(said.map(|(at_us, text)| Said { at_us, text, process, comes_too_early }));
+    }
+
+    fn send(&mut self, line: &Line<'_>) {
+        let is_node = |name: &str| self.nodes.iter().any(|node| node == name);
+        if line.due.is_some() && is_node(&line.a) && line.to.as_deref().is_some_and(is_node) {
+            self.flying.insert(line.e, Named::of(line));
+        }
     }
 
     fn view(&mut self, line: &Line<'_>) {
