@@ -71,6 +71,9 @@ impl Smallest {
                 if !faults.is_empty() {
                     paragraph(width + 3, &faults, &mut text);
                 }
+                if !needed.is_minimal && self.effort == Effort::BRIEF {
+                    paragraph(width + 3, "replay with --shrink searches longer", &mut text);
+                }
                 let command = command(&self.path());
                 if width + 3 + command.len() > columns_max {
                     return text + &format!("  {command}\n");

@@ -18,23 +18,26 @@ use crate::needed::Smallest;
 use crate::out::{Paint, remark, say};
 use crate::runs;
 use crate::stop;
-use crate::test::{Loud, Shown, in_virtual_time, now, perform, report, stamp};
+use crate::test::{Loud, Shown, Timing, in_virtual_time, now, perform, report, stamp};
 
 /// Repeats a run and compares: hashes in virtual time, verdicts in real time.
 pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, folder) = find(args)?;
-    let wrong = |what: String| Failure::data(format!("{}: {what}", plan_file.display()));
-    let bytes = fs::read(&plan_file)
-        .map_err(|error| Failure::no_input(format!("{}: {error}", plan_file.display())))?;
-    let text = String::from_utf8(bytes).map_err(|error| wrong(error.to_string()))?;
-    let plan = Arc::new(Plan::parse(&text).map_err(|error| wrong(error.to_string()))?);
+    let mut plan = Arc::new(read(&plan_file)?);
     let before = folder.as_deref().and_then(Before::read);
     if args.shrink && plan.clock == ClockKind::Wall {
         return Err(Failure::usage(format!("--shrink: {}", NeededError::Program)));
     }
     stop::listen();
-    let ((judged, wall, kept), compared) =
-        repeat(&plan, &args.store, before.as_ref(), folder.as_deref())?;
+    let (mut run, mut compared) = repeat(&plan, &args.store, before.as_ref(), folder.as_deref())?;
+    let why_real = Timing::why_real(&run.0);
+    if why_real.is_some() {
+        run.2.iter().for_each(Kept::abandon);
+        plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
+        run = anew(&plan, &args.store)?;
+        compared = before.map_or(Compared::Alone, |it| Compared::Schedule { before: it.verdict });
+    }
+    let (judged, wall, kept) = run;
     let is_other = matches!(compared, Compared::Other { .. });
     let exit = match () {
         () if stop::is_asked() => INTERRUPTED,
@@ -55,26 +58,10 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         asked: &[],
         needed: smallest.as_ref().and_then(Smallest::needed),
         next: None,
-        why_real: None,
+        why_real: why_real.as_deref(),
     };
     if args.json {
-        let (mut lines, mut verdict) = report::json_parts(&shown);
-        verdict["exit"] = exit.into();
-        verdict["same"] = match compared {
-            Compared::Same => true.into(),
-            Compared::Other { .. } => false.into(),
-            _ => serde_json::Value::Null,
-        };
-        verdict["compared"] = compared.words(&judged).into();
-        if plan.clock == ClockKind::Wall {
-            verdict["hash"] = serde_json::Value::Null;
-        }
-        if let Some(is_met) = expected(&plan, &judged) {
-            verdict["expected"] = is_met.into();
-        }
-        verdict["needed"] = smallest.as_ref().map(Smallest::json).into();
-        lines.push_str(&verdict.to_string());
-        say(&lines)?;
+        say(&json(&shown, &compared, smallest.as_ref(), exit))?;
     } else {
         let mut last = said(&plan, &judged, &compared);
         if let Some(smallest) = &smallest {
@@ -93,6 +80,36 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         tell_difference(&plan, folder)?;
     }
     Ok(exit)
+}
+
+/// What a program reads.
+fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exit: u8) -> String {
+    let Shown { plan, judged, .. } = shown;
+    let (lines, mut verdict) = report::json_parts(shown);
+    verdict["exit"] = exit.into();
+    verdict["same"] = match compared {
+        Compared::Same => true.into(),
+        Compared::Other { .. } => false.into(),
+        _ => serde_json::Value::Null,
+    };
+    verdict["compared"] = compared.words(judged).into();
+    if plan.clock == ClockKind::Wall {
+        verdict["hash"] = serde_json::Value::Null;
+    }
+    if let Some(is_met) = expected(plan, judged) {
+        verdict["expected"] = is_met.into();
+    }
+    verdict["needed"] = smallest.map(Smallest::json).into();
+    format!("{lines}{verdict}")
+}
+
+/// The plan in a file.
+pub(crate) fn read(file: &Path) -> Result<Plan, Failure> {
+    let wrong = |what: String| Failure::data(format!("{}: {what}", file.display()));
+    let bytes = fs::read(file)
+        .map_err(|error| Failure::no_input(format!("{}: {error}", file.display())))?;
+    let text = String::from_utf8(bytes).map_err(|error| wrong(error.to_string()))?;
+    Plan::parse(&text).map_err(|error| wrong(error.to_string()))
 }
 
 /// A run, how long it took, and where it is kept.

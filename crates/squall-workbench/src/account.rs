@@ -23,6 +23,7 @@ use crate::in_force;
 use crate::judge::{group, history};
 use crate::requests::EXCEPTION;
 use crate::results;
+use crate::run::is_vouched_for;
 
 /// What a run leaves to be judged.
 #[derive(Debug)]
@@ -70,7 +71,12 @@ impl error::Error for KeptError {}
 
 impl Account {
     /// Of a run that has just ended.
-    pub(crate) fn of(plan: &Plan, report: Report) -> Self {
+    pub(crate) fn of(plan: &Plan, mut report: Report) -> Self {
+        // A program that keeps time by itself ends the run: what was open then is not its fault.
+        let has_own_time = report.findings.iter().any(|(_, finding)| finding.code == OWN_TIME);
+        if has_own_time && !is_vouched_for(plan) {
+            report.end = End::Interrupted;
+        }
         let in_force = in_force::spans(plan, &report.history);
         Self {
             history: history(plan, &report.history, &report.end),

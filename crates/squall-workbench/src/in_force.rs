@@ -10,6 +10,7 @@ use squall_world::faults::{Act, FAULTS};
 use squall_world::{ClockKind, Plan, Recorded, RecordedWhat, Turn, node_id};
 
 use crate::clients::Timeouts;
+use crate::run::has_program;
 
 /// When faults were in force.
 ///
@@ -132,6 +133,8 @@ pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Out
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if waited {
         "the events that faults wait for must happen: compare \"when\" in the plan with the trace"
+    } else if has_program(plan) && asked.iter().all(|name| name.starts_with("disk")) {
+        "choose other faults: programs have no disk faults"
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"
     };

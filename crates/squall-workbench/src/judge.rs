@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use squall_check::statistics::{self, Target};
-use squall_check::text::{Advice, Scene, Struck};
+use squall_check::text::{Advice, Scene, Struck, Trouble};
 use squall_check::{FaultSpan, Outcome, Verdict, answers, cut_off, progress};
 use squall_history::{Event, History, JsonReader, Kind, Name, Process, Value, name, trace};
 use squall_world::{End, Finding, Plan, Recorded, RecordedWhat, Report, Stage, faults};
@@ -86,8 +86,9 @@ impl Judged {
     #[must_use]
     pub fn advice(&self, outcome: &Outcome) -> Vec<Advice> {
         let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
-        if let Some(advice) = self.advice_about_messages(outcome) {
-            return vec![advice];
+        let about_messages = self.advice_about_messages(outcome);
+        if about_messages == Some(Advice::CorrectHandlers) {
+            return vec![Advice::CorrectHandlers];
         }
         let last = anomaly.ops.iter().map(|op| op.index).max().unwrap_or(0);
         let end = self.history.events.iter().find(|event| event.index == last);
@@ -97,8 +98,10 @@ impl Judged {
             |event: &&Event| self.struck.iter().any(|fault| fault.span.begin_ns == event.time);
         let before = events.filter(|event| event.time <= end_ns).filter(has_struck);
         let troubles = before.filter_map(|event| in_force::trouble_of(&event.f));
+        // Nodes that never speak lose no messages, but a restart still takes their memory.
+        let troubles = troubles.filter(|it| about_messages.is_none() || *it == Trouble::Restart);
         let advice = troubles.filter_map(|trouble| Advice::of(anomaly.class, trouble));
-        advice.collect::<BTreeSet<_>>().into_iter().collect()
+        advice.chain(about_messages).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The same, without advice about faults that were not needed to break the promise.

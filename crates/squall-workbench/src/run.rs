@@ -327,7 +327,7 @@ fn spec_of(plan: &Plan, name: &str, residence: &Residence<'_>) -> Option<Process
 }
 
 /// Whether somebody has said that the programs keep no time by themselves.
-fn is_vouched_for(plan: &Plan) -> bool {
+pub(crate) fn is_vouched_for(plan: &Plan) -> bool {
     plan.knobs.get(VOUCHED) == Some(&true.into())
 }
 

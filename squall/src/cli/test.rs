@@ -138,7 +138,7 @@ pub(crate) struct TestArgs {
     /// Number of runs, each with a new seed; the first that does not hold ends the test.
     #[arg(long, default_value = "1", value_name = "N", help_heading = "Seeds")]
     pub(crate) test_count: String,
-    /// Run every seed twice, and check that both runs are identical.
+    /// Run every seed twice, and check only that both runs are identical; no promise is judged.
     #[arg(long, help_heading = "Seeds")]
     pub(crate) double: bool,
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use squall_workbench::{
     Clock, Judged, NodeChoice, Settings, Talk, listen, plan_with, timer_is_here,
 };
-use squall_world::{Finding, OWN_TIME, ProcessSpec};
+use squall_world::{End, Finding, OWN_TIME, ProcessSpec};
 
 use super::running::passing_folder;
 use crate::cli::unknown;
@@ -24,6 +24,8 @@ pub(crate) struct Timing {
 
 /// How long programs are listened to, ms, before faults aim at what they say.
 const LISTEN_MS: u64 = 2_000;
+/// Least rate of requests in a trial: enough to reach each handler.
+const TRIAL_RATE_MILLIONTHS: u64 = 10_000_000;
 
 impl Default for Timing {
     fn default() -> Self {
@@ -55,12 +57,16 @@ impl Timing {
         }
     }
 
-    /// The same for a run that cannot begin again: programs are also listened to if no fault aims
-    /// at what they say, since only that shows whether one keeps time by itself.
+    /// The same for a run that cannot begin again: programs get some requests first, since only
+    /// their handlers may show that one keeps time by itself.
     pub(crate) fn tried(word: &str, settings: &Settings) -> Result<Self, Failure> {
         let timing = Self::of(word, settings)?;
-        let is_sure = timing.clock != Clock::Virtual || !timing.talk.words.is_empty();
-        if is_sure || !settings.has_program() { Ok(timing) } else { timing.listened(settings) }
+        if timing.clock != Clock::Virtual || !settings.has_program() {
+            return Ok(timing);
+        }
+        let rate_millionths = settings.rate_millionths.max(TRIAL_RATE_MILLIONTHS);
+        let tried = timing.clone().listened(&Settings { rate_millionths, ..settings.clone() })?;
+        Ok(if tried.is_virtual() { timing } else { tried })
     }
 
     /// Virtual time. Faults aim at the leaders of embedded nodes, if they have any; what else these
@@ -108,6 +114,12 @@ impl Timing {
     /// The time that a run should have had: a program kept time by itself, and was cheated of it.
     pub(super) fn after(&self, judged: &Judged) -> Option<Self> {
         self.replaced(judged.findings.iter().map(|(finding, _)| finding))
+    }
+
+    /// Why a plan in virtual time has to run in real time instead, if its run has shown that.
+    pub(crate) fn why_real(judged: &Judged) -> Option<String> {
+        let strict = Self { clock: Clock::Virtual, ..Self::default() };
+        strict.after(judged).filter(|_| judged.end == End::Interrupted)?.why
     }
 
     fn replaced<'f>(&self, mut findings: impl Iterator<Item = &'f Finding>) -> Option<Self> {

@@ -61,8 +61,10 @@ pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
     stop::listen();
     request.timing = Timing::of(&args.clock, &request.settings)?;
     if let Some(seeds) = request.seeds.clone().filter(|_| request.settings.has_program()) {
-        if request.timing.is_virtual() {
-            try_virtual_time(&mut request, seeds.start)?;
+        if request.timing.is_virtual()
+            && let Some(real) = real_time_of(&request, seeds.start)?
+        {
+            request.timing = real;
         }
         if !request.timing.is_virtual() {
             if request.is_double {
@@ -74,7 +76,7 @@ pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
         }
     }
     if request.seeds.is_some() {
-        return sweeping::run(&request, junit);
+        return sweeping::run(&mut request, junit);
     }
     let mut last = Word::Held;
     for _ in 0..request.test_count {
@@ -101,14 +103,10 @@ fn name_workload(request: &Request) {
     ));
 }
 
-/// Runs a seed to see whether the programs can have virtual time; if not, time is real.
-fn try_virtual_time(request: &mut Request, seed: u64) -> Result<(), Failure> {
+/// Runs a seed in virtual time. Gives real time, if a program has kept time by itself.
+fn real_time_of(request: &Request, seed: u64) -> Result<Option<Timing>, Failure> {
     let plan = Arc::new(request.plan(seed));
-    let judged = judge(&plan, in_virtual_time(&plan, None)?);
-    if let Some(real) = request.timing.after(&judged) {
-        request.timing = real;
-    }
-    Ok(())
+    Ok(request.timing.after(&judge(&plan, in_virtual_time(&plan, None)?)))
 }
 
 /// One run: made, run, judged, kept, shown. Returns the verdict, and the command that repeats it.

@@ -393,7 +393,12 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         judged.faults.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     row("faults", &if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
     let missing = shown.asked.iter().filter(|fault| !judged.faults.contains_key(fault.name));
-    let missing: Vec<_> = missing.map(|fault| fault.name).collect();
+    let is_impossible = |name: &&str| name.starts_with("disk") && has_program(shown.plan);
+    let (impossible, missing): (Vec<_>, Vec<_>) =
+        missing.map(|fault| fault.name).partition(is_impossible);
+    if !impossible.is_empty() {
+        row("", &format!("{} programs have no disk faults", paint.doubtful("?")));
+    }
     if !missing.is_empty() && judged.end == End::Done {
         let text = format!("this run had no {}; to get one, raise", missing.join(", and no "));
         row("", &format!("{} {text}", paint.doubtful("?")));

@@ -14,9 +14,9 @@ use squall_workbench::{
 
 use super::junit::{Case, Junit};
 use super::report::meaning;
-use super::series::more_seeds;
+use super::series::{self, more_seeds};
 use super::typed::Typed;
-use super::{Request, perform, stamp};
+use super::{Request, Timing, perform, real_time_of, stamp};
 use crate::exit::{Failure, INTERRUPTED};
 use crate::needed::Smallest;
 use crate::out::{COLUMNS, Paint, Status, grouped, paragraph, plain, say, shell_word};
@@ -44,7 +44,7 @@ struct Sweep<'a> {
 }
 
 /// Runs all seeds.
-pub(super) fn run(request: &Request, junit: Option<Junit>) -> Result<u8, Failure> {
+pub(super) fn run(request: &mut Request, junit: Option<Junit>) -> Result<u8, Failure> {
     if request.is_double {
         return twice(request);
     }
@@ -64,7 +64,14 @@ pub(super) fn run(request: &Request, junit: Option<Junit>) -> Result<u8, Failure
     if request.is_json {
         say(&start(request))?;
     }
-    state.all(&kept).inspect_err(|_| kept.abandon())?.end(&store, &kept)
+    let state = state.all(&kept).inspect_err(|_| kept.abandon())?;
+    let Some(real) = state.real_time().inspect_err(|_| kept.abandon())? else {
+        return state.end(&store, &kept);
+    };
+    kept.abandon();
+    let junit = state.junit;
+    request.timing = real;
+    series::run(request, seeds, junit)
 }
 
 /// The first line of `--json`.
@@ -105,6 +112,16 @@ impl Sweep<'_> {
         status.clear();
         failure.map_or_else(|| lines.flush(), Err).map_err(failed)?;
         Ok(self)
+    }
+
+    /// Real time, if a seed has no verdict because a program kept time by itself there.
+    fn real_time(&self) -> Result<Option<Timing>, Failure> {
+        if !self.request.settings.has_program() || stop::is_asked() {
+            return Ok(None);
+        }
+        let unknown = self.bad.iter().filter(|(_, word, _)| *word == Word::Unknown);
+        let mut tried = unknown.take(KEPT_MAX).map(|(seed, ..)| real_time_of(self.request, *seed));
+        tried.find_map(Result::transpose).transpose()
     }
 
     fn add(&mut self, row: Row) {
@@ -391,6 +408,7 @@ fn twice(request: &Request) -> Result<u8, Failure> {
         ));
     } else {
         text.push_str(&format!("{count} of {total} seeds differed when run twice"));
+        text.push_str("; --double judges no promises");
     }
     say(&text).map(|()| exit)
 }

@@ -12,6 +12,8 @@ use crate::shell::{SQUALL, Shell, repository};
 
 /// Columns that every terminal has.
 const COLUMNS: usize = 80;
+/// Stands for all that is said about the smallest plan.
+const NEEDED: &str = "  needed     …\n";
 
 #[test]
 fn every_mistake_is_answered_with_what_to_do() {
@@ -82,6 +84,10 @@ fn shown(text: &str, is_report: bool) -> String {
     };
     let mut lines = String::new();
     for line in text.trim_end().lines() {
+        // How small a plan becomes is a matter of time, where programs have to run for it.
+        if lines.ends_with(NEEDED) && line.starts_with("   ") {
+            continue;
+        }
         if is_report {
             assert!(line.chars().count() <= COLUMNS, "too long: {line}");
         }
@@ -123,9 +129,8 @@ fn next(end: &str) -> String {
 
 /// `(27 times)` is `(N times)`, and of a request between nodes every number is N.
 fn without_counts(line: &str) -> String {
-    // How small a plan becomes is a matter of time, where programs have to run for it.
     if line.starts_with("  needed     ") {
-        return "  needed     …".to_owned();
+        return NEEDED.trim_end().to_owned();
     }
     if line.trim_start().starts_with("request {") {
         let pieces = line.split(|c: char| c.is_ascii_digit()).filter(|piece| !piece.is_empty());

@@ -146,7 +146,9 @@ pub(crate) fn run(shell: &Shell, line: &str) -> Ended {
 #[track_caller]
 pub(crate) fn run_words(shell: &Shell, words: &[String]) -> Ended {
     let mut command = shell.command("");
-    command.args(words);
+    // A script may put programs of its own in front of those that are installed.
+    let path = std::env::var("PATH").unwrap_or_default();
+    command.args(words).env("PATH", format!("{}:{path}", shell.path("bin").display()));
     Running::of(shell, command, &words.join(" ")).finish(60).ended
 }
 

@@ -224,3 +224,34 @@ fn the_shim_of_a_version_manager_is_asked_once() {
     Ended::of(&line, command.output().unwrap()).assert_code(0).assert_closing(HELD);
     assert_eq!(shell.read("asked"), "\n");
 }
+
+/// Writes an echo that begins to keep time by itself with its fourth request.
+fn with_late_thread(shell: &Shell) {
+    let late = "import threading\nreply, seen = node.reply, []\n\
+                def late(*a):\n    seen.append(a)\n    \
+                if len(seen) == 4:\n        threading.Timer(0.5, list).start()\n    reply(*a)\n\
+                node.reply = late\nnode.run()";
+    fs::write(shell.path("node.py"), shell.read("node.py").replace("node.run()", late)).unwrap();
+}
+
+#[test]
+fn a_thread_that_comes_late_changes_no_verdict() {
+    if python("nodes/python/echo.py").is_none() {
+        return;
+    }
+    let shell = Shell::new();
+    shell.run("new python echo --dir .").assert_code(0);
+    let test = "test echo --bin ./node.py --node-count 1 --time-limit 1 --recovery 0";
+    run(&shell, &format!("{test} --rate 20 --seed 1")).assert_code(0).assert_says("virtual time");
+    with_late_thread(&shell);
+    run(&shell, "replay latest").assert_code(0).assert_says("time is real: n0 keeps time");
+
+    // The first seed has two requests, the second five.
+    run(&shell, &format!("{test} --rate 4 --seed 1")).assert_says("virtual time");
+    let ended = run(&shell, &format!("{test} --rate 4 --seeds 1..3"));
+    ended.assert_code(0).assert_closing(HELD);
+    assert!(ended.err.contains("time is real: n0 keeps time by itself"), "{ended:#?}");
+
+    let ended = run(&shell, "play echo --bin ./node.py --node-count 1 --rate 0 --no-page");
+    assert!(ended.err.contains("time is real"), "{ended:#?}");
+}

@@ -66,7 +66,9 @@ impl World {
             column: None,
             raw: groups.iter().map(row).collect::<Vec<_>>().join("\n"),
             what: format!("the nodes disagree on {name} although all faults are over"),
-            help: format!("follow {name} in the trace: lines of kind view at {node}"),
+            help: format!(
+                "equal checksums mean equal {name}; squall view shows what {node} missed"
+            ),
             node,
         };
         self.find(odd[0], finding, None);

@@ -207,7 +207,10 @@ impl Turns {
             "the node was given up: after {} s it was still busy with a message",
             TURN_MAX.as_secs()
         );
-        let help = "look for a handler that never ends, or computes for too long";
+        let help = match self.waited {
+            Some(_) => "look for a handler that never ends, or computes for too long",
+            None => "it never said that it is done, as squall's libraries do: try --clock wall",
+        };
         out.push(speaker.finding("SQ07", process.last_told(), what, help));
     }
 }
