@@ -42,6 +42,8 @@ pub(crate) enum LearnVerb {
     Check(LessonArgs),
     /// Judge the program each time that you save it.
     Watch(LessonArgs),
+    /// Keep the faults with which you broke a node, and judge your program by them, too.
+    Storm(StormArgs),
     /// Show how others have solved a lesson.
     Solution(SolutionArgs),
 }
@@ -72,6 +74,15 @@ pub(crate) struct LessonArgs {
     /// Print JSON lines, for programs.
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct StormArgs {
+    /// Lesson, by its number or name [default: that of this folder].
+    pub(crate) lesson: Option<String>,
+    /// The broken run: its folder, latest, or -2 for the one before.
+    #[arg(long, value_name = "RUN", default_value = "latest", allow_negative_numbers = true)]
+    pub(crate) run: String,
 }
 
 #[derive(Debug, Args)]

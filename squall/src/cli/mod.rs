@@ -28,7 +28,9 @@ pub(crate) use self::check::CheckArgs;
 pub(crate) use self::demo::DemoArgs;
 pub(crate) use self::doc::DocArgs;
 pub(crate) use self::doctor::DoctorArgs;
-pub(crate) use self::learn::{LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs};
+pub(crate) use self::learn::{
+    LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs,
+};
 pub(crate) use self::mistakes::{
     is_typo, mend_dashes, mend_lists, torn_list, unknown, wrong_usage,
 };

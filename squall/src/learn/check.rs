@@ -12,9 +12,10 @@ use super::course::{Facts, Star};
 use super::map::stars_of;
 use super::place::Place;
 use super::progress::{DONE, Progress};
-use super::questions;
+use super::watch::newest;
+use super::{questions, storm};
 use crate::cli::{Cli, LessonArgs, TestArgs, Verb};
-use crate::exit::Failure;
+use crate::exit::{Failure, INTERRUPTED};
 use crate::new;
 use crate::out::{Paint, Status, paragraph, plain, say};
 use crate::stop;
@@ -37,7 +38,7 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if facts.star.is_empty() {
         return questions::ask(&place, &facts);
     }
-    Examiner { place: &place, facts: &facts, args }.judge(&mut None)
+    Examiner { place: &place, facts: &facts, args }.judge(&mut None, false)
 }
 
 /// Gives stars for the program of a lesson.
@@ -49,8 +50,13 @@ pub(super) struct Examiner<'a> {
 
 impl Examiner<'_> {
     /// Tries one star after the other, until one is missed. The code is that of a test, and 0 if
-    /// the lesson is done.
-    pub(super) fn judge(&self, suspect: &mut Option<Suspect>) -> Result<u8, Failure> {
+    /// the lesson is done. If a folder that is watched changes, the verdict is dropped: nodes
+    /// that started meanwhile ran another program than the others.
+    pub(super) fn judge(
+        &self,
+        suspect: &mut Option<Suspect>,
+        is_watched: bool,
+    ) -> Result<u8, Failure> {
         let main = self.main()?;
         // Runs are kept there.
         env::set_current_dir(&self.place.folder)?;
@@ -61,8 +67,10 @@ impl Examiner<'_> {
             say(&format!("{title}  {name}\n"))?;
         }
         let program = new::build(&main)?;
+        let seen = is_watched.then(|| newest(&self.place.folder));
+        let is_outdated = || seen.is_some_and(|seen| seen != newest(&self.place.folder));
         // What did not hold the last time comes first.
-        let first = suspect.take();
+        let first = *suspect;
         let (mut held, mut missed) = (vec![false; self.facts.star.len()], None);
         for at in self.order(first) {
             let star = &self.facts.star[at];
@@ -71,16 +79,38 @@ impl Examiner<'_> {
             let seed = first.filter(|it| it.star == at).map(|it| it.seed);
             let decisive = Decisive::find(&star.test(self.facts, &program)?, seed)?;
             status.clear();
-            say(&self.line(at, star, &decisive))?;
+            if is_outdated() {
+                return Ok(INTERRUPTED);
+            }
+            say(&self.line(Some(at), &decisive))?;
             held[at] = decisive.judged.word == Word::Held;
             if !held[at] || stop::is_asked() {
                 *suspect = Some(Suspect { star: at, seed: decisive.plan.seed });
                 missed = Some(decisive);
                 break;
             }
+            *suspect = None;
+            let Some(storm) = self.storm_after(at, &program)? else { continue };
+            if is_outdated() {
+                return Ok(INTERRUPTED);
+            }
+            say(&self.line(None, &storm))?;
+            if storm.judged.word != Word::Held {
+                missed = Some(storm);
+                break;
+            }
         }
         let stars = held.iter().take_while(|is_held| **is_held).count();
         self.finish(u8::try_from(stars).unwrap_or(u8::MAX), missed.as_ref())
+    }
+
+    /// The run in the learner's own storm, which follows the star that makes a lesson done.
+    fn storm_after(&self, at: usize, program: &Path) -> Result<Option<Decisive>, Failure> {
+        if at + 1 != usize::from(DONE) || self.args.star.is_some() {
+            return Ok(None);
+        }
+        let Some(plan) = storm::kept(&self.place.folder, program)? else { return Ok(None) };
+        Decisive::of_plan(&self.facts.star[0].test(self.facts, program)?, &plan).map(Some)
     }
 
     /// The file of the program: absolute, since the folder is left.
@@ -108,12 +138,13 @@ impl Examiner<'_> {
         first.into_iter().chain(others).collect()
     }
 
-    /// What came of a star.
-    fn line(&self, at: usize, star: &Star, decisive: &Decisive) -> String {
+    /// What came of the star at this place, or else of the learner's own storm.
+    fn line(&self, at: Option<usize>, decisive: &Decisive) -> String {
         let judged = &decisive.judged;
         if self.args.json {
             return json!({
-                "v": 1, "type": "star", "star": at + 1, "verdict": judged.word.as_str(),
+                "v": 1, "type": if at.is_some() { "star" } else { "storm" },
+                "star": at.map(|at| at + 1), "verdict": judged.word.as_str(),
                 "seed": format!("0x{:x}", decisive.plan.seed), "signs": signs(judged),
                 "hint": hint(self.facts, judged), "msgs-per-op": cost(judged),
             })
@@ -135,8 +166,9 @@ impl Examiner<'_> {
         if decisive.has_tried_one_of_many() {
             cost.push_str("  in real time, one seed only");
         }
-        let (stars, cost) = ("★".repeat(at + 1), paint.faint(&cost));
-        let mut text = format!("  {stars:<4} {:<36} {word}{cost}", star.title);
+        let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
+        let title = at.map_or("Your own storm", |at| &self.facts.star[at].title);
+        let mut text = format!("  {stars:<4} {title:<36} {word}{cost}");
         // A star can be reached by a program that does something wrong beside it.
         let findings = judged.findings.iter().filter(|_| judged.word == Word::Held);
         for (finding, _) in findings.take(FINDINGS_MAX) {

@@ -126,7 +126,6 @@ pub(super) struct Facts {
     /// How long it takes, roughly.
     pub(super) minutes: u32,
     /// Names of the lessons that it assumes.
-    #[allow(dead_code, reason = "the text says it to learners, and a test looks at the order")]
     #[serde(default)]
     pub(super) builds_on: Vec<String>,
     pub(super) workload: String,

@@ -140,6 +140,15 @@ impl Path {
             }
             shown.extend(of_step);
         }
+        let is_assumed = |it: &&Lesson| {
+            let is_needed = |by: &&Lesson| by.facts().builds_on.iter().any(|name| name == it.name);
+            shown.iter().all(|own| own.name != it.name) && shown.iter().any(is_needed)
+        };
+        let assumed: Vec<_> = lessons().filter(is_assumed).collect();
+        if !assumed.is_empty() {
+            heading("Not on this path, but its lessons build on these", text);
+            assumed.iter().for_each(|lesson| row(lesson, progress, text));
+        }
         shown
     }
 }

@@ -17,6 +17,7 @@ mod progress;
 mod questions;
 mod solution;
 mod start;
+mod storm;
 mod text;
 mod watch;
 mod web;
@@ -37,6 +38,7 @@ pub(crate) fn run(args: &LearnArgs) -> Result<u8, Failure> {
         Some(LearnVerb::Start(args)) => start::run(args),
         Some(LearnVerb::Check(args)) => check::run(args),
         Some(LearnVerb::Watch(args)) => watch::run(args),
+        Some(LearnVerb::Storm(args)) => storm::run(args),
         Some(LearnVerb::Solution(args)) => solution::run(args),
         None if args.web => {
             let lesson = args.lesson.as_deref().map(Lesson::find).transpose()?;

@@ -34,10 +34,12 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
             say("\x1b[2J\x1b[H")?;
         }
         // What is wrong with a file is told, and mended with the next one.
-        if let Err(failure) = examiner.judge(&mut suspect) {
+        if let Err(failure) = examiner.judge(&mut suspect, true) {
             remark(&format!("squall: {}", failure.into_text()));
         }
-        say("\nSave a file to judge it again. Ctrl-C ends this.")?;
+        if newest(&place.folder) == seen {
+            say("\nSave a file to judge it again. Ctrl-C ends this.")?;
+        }
         while newest(&place.folder) == seen && !stop::is_asked() {
             thread::sleep(GLANCE);
         }
@@ -46,7 +48,7 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
 }
 
 /// When a file of the learner was written last.
-fn newest(folder: &Path) -> Option<SystemTime> {
+pub(super) fn newest(folder: &Path) -> Option<SystemTime> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let written = entries.filter_map(|entry| {
         let name = entry.file_name();

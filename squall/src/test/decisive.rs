@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use squall_workbench::{Judged, Store, Word, judge};
-use squall_world::Plan;
+use squall_world::{ClockKind, Plan};
 
 use super::clock::Timing;
 use super::{Request, Shown, drawn_seed, in_virtual_time, perform, stamp};
@@ -42,7 +42,18 @@ impl Decisive {
         if request.timing.is_virtual() && order.len() > 1 {
             decisive = request.first_bad(&order)?;
         }
-        request.told(decisive)
+        request.told(&|request| request.plan(decisive))
+    }
+
+    /// Runs a plan with the program of a test, in the time that this program can have.
+    pub(crate) fn of_plan(args: &TestArgs, plan: &Plan) -> Result<Self, Failure> {
+        let mut request = Request::of(args)?;
+        request.timing = Timing::of(&args.clock, &request.settings)?;
+        request.told(&|request| {
+            let is_virtual = request.timing.is_virtual();
+            let clock = if is_virtual { ClockKind::Virtual } else { ClockKind::Wall };
+            Plan { clock, ..plan.clone() }
+        })
     }
 
     /// Whether there are more seeds, which were left out.
@@ -90,15 +101,15 @@ impl Request {
         Ok(seeds.last().copied().unwrap_or_default())
     }
 
-    /// Runs a seed, and keeps it.
-    fn told(&mut self, seed: u64) -> Result<Decisive, Failure> {
-        let plan = Arc::new(self.plan(seed));
+    /// Runs a plan, and keeps it. It is made anew if time turns out to be real.
+    fn told(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<Decisive, Failure> {
+        let plan = Arc::new(make(self));
         let kept = Store::new(&self.store).begin(&plan.workload, &stamp())?;
         let (judged, wall) = perform(&plan, &kept, self.loud).inspect_err(|_| kept.abandon())?;
         if let Some(real) = self.timing.after(&judged) {
             kept.abandon();
             self.timing = real;
-            return self.told(seed);
+            return self.told(make);
         }
         let (folder, why_real) = (kept.path.clone(), self.timing.why.clone());
         let has_many_seeds = self.seeds.as_ref().is_some_and(|seeds| seeds.end - seeds.start > 1);

@@ -34,3 +34,27 @@ fn what_is_missing_is_named_first() {
     let empty = shell.run("learn check 7");
     assert!(empty.assert_code(66).err.contains("squall learn start 7"), "{empty:?}");
 }
+
+#[test]
+fn the_storm_that_exposed_a_node_judges_the_learners_program() {
+    if python("testscripts/nodes/beginner.py").is_none() {
+        return;
+    }
+    let shell = Shell::new();
+    shell.run("learn start 7 --lang python").assert_code(0);
+    // It catches up after a cut, and keeps nothing on disk.
+    let forgetful = shell.run("learn solution 7 --anyway").out;
+    let forgetful = forgetful.replace("node.durable_set(\"values\")", "set()");
+    fs::write(shell.path("07-partitions/node.py"), forgetful).unwrap();
+    let kills = "test broadcast --rate 1 --time-limit 20 --seed 8 --nemesis kill \
+                 --nemesis-interval 10";
+    shell.run(kills).assert_code(0);
+    assert!(shell.run("learn storm 7").assert_code(65).err.contains("no fault broke a node"));
+    shell.run(&format!("{kills} -- --without durable")).assert_code(1);
+    shell.run("learn storm 7").assert_code(0).assert_says("storm.json");
+
+    let lines = shell.run("learn check 7 --json").assert_code(0).json();
+    let told = |line: &serde_json::Value| format!("{} {}", line["type"], line["verdict"]);
+    let told: Vec<_> = lines[..3].iter().map(|line| told(line).replace('"', "")).collect();
+    assert_eq!(told, ["star held", "star held", "storm broken"]);
+}
