@@ -84,24 +84,26 @@ macro_rules! lesson {
     };
 }
 
-/// A lesson in Python and TypeScript.
+/// A lesson in Python and TypeScript, and in the languages that are named.
 macro_rules! in_both {
-    ($name:literal $(; $picture:literal)*) => {
-        lesson!($name, "python" "node.py", "typescript" "node.ts" $(; $picture)*)
+    ($name:literal $(, $language:literal $file:literal)* $(; $picture:literal)*) => {
+        lesson!(
+            $name, "python" "node.py", "typescript" "node.ts" $(, $language $file)* $(; $picture)*
+        )
     };
 }
 
 /// All lessons, in their order.
 static COURSE: &[Lesson] = &[
     lesson!("00-first-picture"),
-    in_both!("01-echo"),
-    in_both!("02-lost-replies"),
+    in_both!("01-echo", "go" "main.go", "rust" "main.rs"),
+    in_both!("02-lost-replies", "go" "main.go"),
     in_both!("04-clocks"),
-    in_both!("05-unique-ids"),
-    in_both!("06-broadcast"),
-    in_both!("07-partitions"),
-    in_both!("08-efficient-broadcast"; "topologies.svg"),
-    in_both!("10-counters"),
+    in_both!("05-unique-ids", "go" "main.go", "rust" "main.rs"),
+    in_both!("06-broadcast", "go" "main.go", "rust" "main.rs"),
+    in_both!("07-partitions", "go" "main.go", "rust" "main.rs"),
+    in_both!("08-efficient-broadcast", "go" "main.go"; "topologies.svg"),
+    in_both!("10-counters", "go" "main.go"),
     in_both!("11-work-queue"),
     in_both!("12-poison-jobs"),
     in_both!("13-the-log"),

@@ -81,7 +81,7 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
         }
         Some("rs") => {
             let folder = folder.parent().unwrap_or(folder);
-            let command = ["cargo", "build", "--release", "--quiet"];
+            let command = ["cargo", "build", "--release", "--quiet", "--target-dir", "target"];
             compile("Rust", "https://rustup.rs", folder, &command)?;
             Ok(folder.join("target/release/node"))
         }

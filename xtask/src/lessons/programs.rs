@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use serde_json::Value;
 use toml::Table;
@@ -115,6 +115,7 @@ impl Tried<'_> {
         {
             return Ok(why.complaint());
         }
+        let _turn = (*language == "rust").then(|| share_builds(&folder)).transpose()?;
         let mut complaints = Vec::new();
         for (star, expected) in stars {
             let check = ["learn", "check", "--json", "--star", &star.to_string()];
@@ -164,6 +165,16 @@ fn text<'t>(table: &'t Table, name: &str) -> &'t str {
 /// A file without its folder: lessons keep programs flat.
 fn base(file: &str) -> &str {
     file.rsplit('/').next().unwrap_or(file)
+}
+
+/// Lets all programs in Rust share their compiled crates. They take turns: each is called `node`.
+fn share_builds(folder: &Path) -> Result<MutexGuard<'static, ()>, Error> {
+    static TURN: Mutex<()> = Mutex::new(());
+    let shared = root().join("target/lessons/rust");
+    fs::create_dir_all(&shared)
+        .and_then(|()| std::os::unix::fs::symlink(&shared, folder.join("target")))
+        .map_err(|error| Error::Io(shared.display().to_string(), error))?;
+    Ok(TURN.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// Why there is no program.
