@@ -204,21 +204,7 @@ impl Deed {
             "resume" | "continue" => one(Self::Resume),
             "isolate" if rest.len() > 1 => all(Self::Isolate),
             "isolate" => one(|node| Self::Isolate(vec![node])),
-            "cut" => {
-                // Only here it is a sign; values may have it, too.
-                let link = rest.join(" ").replace('>', " > ");
-                match *link.split_whitespace().collect::<Vec<_>>() {
-                    [from, ">", to] if from != to => {
-                        Ok(Self::Cut { from: node(from)?, to: node(to)?, is_one_way: true })
-                    }
-                    [from, to] if from != to => {
-                        Ok(Self::Cut { from: node(from)?, to: node(to)?, is_one_way: false })
-                    }
-                    _ => {
-                        Err("say which link: cut n1 n3, or cut n1>n3 for one direction".to_owned())
-                    }
-                }
-            }
+            "cut" => cut(rest, node),
             "heal" if rest.len() <= 2 => all(Self::Heal),
             "drop" => message(Fate::Drop, rest),
             "hold" => message(Fate::Hold, rest),
@@ -247,6 +233,18 @@ impl Deed {
             },
         }
     }
+}
+
+/// `cut n1 n3`, or `cut n1>n3`.
+fn cut(rest: &[&str], node: impl Fn(&str) -> Result<String, String>) -> Result<Deed, String> {
+    // Only here it is a sign; values may have it, too.
+    let link = rest.join(" ").replace('>', " > ");
+    let (from, to, is_one_way) = match *link.split_whitespace().collect::<Vec<_>>() {
+        [from, ">", to] if from != to => (from, to, true),
+        [from, to] if from != to => (from, to, false),
+        _ => return Err("say which link: cut n1 n3, or cut n1>n3 for one direction".to_owned()),
+    };
+    Ok(Deed::Cut { from: node(from)?, to: node(to)?, is_one_way })
 }
 
 /// What this verb asks for: systems call the same by different names.
