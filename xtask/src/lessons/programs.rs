@@ -102,6 +102,10 @@ impl Tried<'_> {
     /// a learner must get a hint about.
     fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
         let Self { place, lesson, language, name } = self;
+        if *language == "go" && Command::new("go").arg("version").output().is_err() {
+            skipped("programs in Go: it is not installed");
+            return Ok(None);
+        }
         let home = place.folder(&format!("try-{}-{name}-{language}", lesson.name))?;
         let number = lesson.number().to_string();
         let start = ["learn", "start", &number, "--lang", language];
