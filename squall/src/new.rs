@@ -462,8 +462,8 @@ fn readme(language: &Language, starter: &Starter) -> String {
     if language.name == "python" {
         text.push_str(
             "A node that is killed forgets what is in memory. `node.durable_set(\"values\")` is a \
-             set that it keeps. A handler of `\"init\"` runs at each start: there it can send again \
-             what the others may have missed.\n",
+             set that it keeps. A handler of `\"init\"` runs at each start: there it can send \
+             again what the others may have missed.\n",
         );
     }
     text
