@@ -72,6 +72,7 @@ impl Examiner<'_> {
         // What did not hold the last time comes first.
         let first = *suspect;
         let (mut held, mut missed) = (vec![false; self.facts.star.len()], None);
+        let mut is_storm_missed = false;
         for at in self.order(first) {
             let star = &self.facts.star[at];
             let mut status = Status::new();
@@ -96,12 +97,16 @@ impl Examiner<'_> {
             }
             say(&self.line(None, &storm))?;
             if storm.judged.word != Word::Held {
-                missed = Some(storm);
+                (missed, is_storm_missed) = (Some(storm), true);
                 break;
             }
         }
         let stars = held.iter().take_while(|is_held| **is_held).count();
-        self.finish(u8::try_from(stars).unwrap_or(u8::MAX), missed.as_ref())
+        let exit = self.finish(u8::try_from(stars).unwrap_or(u8::MAX), missed.as_ref())?;
+        if is_storm_missed && !self.args.json {
+            say("  Your own storm comes before the third star: survive it, or delete storm.json.")?;
+        }
+        Ok(exit)
     }
 
     /// The run in the learner's own storm, which follows the star that makes a lesson done.

@@ -24,37 +24,68 @@ const OF_NODE: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "assert
 pub(super) fn run(args: &StormArgs) -> Result<u8, Failure> {
     let place = Place::find(args.lesson.as_deref())?;
     let (number, workload) = (place.lesson.number(), place.lesson.facts().workload);
+    if place.lesson.programs.is_empty() {
+        return Err(Failure::usage(format!("lesson {number} has no program to judge")));
+    }
     if new::main_in(&place.folder).is_none() {
         let text = format!("there is no program of lesson {number} here to judge");
         return Err(Failure::no_input(format!("{text}: squall learn start {number} writes one")));
     }
     let folder = runs::find(Path::new("store"), &args.run)?;
+    if !folder.join("plan.json").is_file() {
+        return Err(Failure::no_input(format!(
+            "there is no run in {}: break a node first, in this folder, or name the run with --run",
+            folder.display()
+        )));
+    }
     let plan = replay::read(&folder.join("plan.json"))?;
-    let refused = |why: String| Err(Failure::data(format!("{}: {why}", args.run)));
-    if plan.workload != workload {
-        return refused(format!("this run is of {}, the lesson of {workload}", plan.workload));
-    }
-    if plan.events.is_empty() || judge_kept(&plan, &folder)?.word != Word::Broken {
-        return refused("no fault broke a node in this run; try other faults or seeds".to_owned());
-    }
-    let storm = Arc::new(without_node(plan));
-    if judge(&storm, in_virtual_time(&storm, None)?).word != Word::Held {
-        return refused("even a right node does not hold in this storm".to_owned());
+    let name = format!("the run of {} with seed 0x{:x}", plan.workload, plan.seed);
+    if let Some(why) = unfit(&plan, &folder, &workload)? {
+        return Err(Failure::data(format!("{name} makes no storm: {why}")));
     }
     let path = place.folder.join(FILE);
-    fs::write(&path, storm.text())
+    let earlier = if path.exists() { ", in place of the one before" } else { "" };
+    fs::write(&path, without_node(&plan).text())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;
     let mut text = String::new();
     let kept = format!(
-        "Your storm breaks the faulty node, and a right one survives it. It is kept as {FILE} \
-         beside your program: squall learn check tries it after the second star."
+        "The faults of {name} break its nodes, and right ones survive them. They are kept as \
+         {FILE} beside your program{earlier}: squall learn check tries them after the second star."
     );
     paragraph(0, &kept, &mut text);
     say(text.trim_end()).map(|()| 0)
 }
 
+/// Why the run in this folder cannot judge the programs of a workload.
+fn unfit(plan: &Plan, folder: &Path, workload: &str) -> Result<Option<String>, Failure> {
+    let word = |plan: Plan| -> Result<Word, Failure> {
+        let plan = Arc::new(plan);
+        Ok(judge(&plan, in_virtual_time(&plan, None)?).word)
+    };
+    let needs_edits = || -> Result<bool, Failure> {
+        Ok(!plan.edits.is_empty()
+            && word(Plan { edits: Vec::new(), ..plan.clone() })? != Word::Broken)
+    };
+    let why = if plan.workload != workload {
+        &format!("this lesson is about {workload}")
+    } else if judge_kept(plan, folder)?.word != Word::Broken {
+        "nothing broke in it; try other faults or seeds"
+    } else if needs_edits()? {
+        "it needs single messages to be dropped or held, and your node has other messages; cut \
+         links or kill nodes instead"
+    } else if plan.events.is_empty() {
+        "it has no fault"
+    } else if word(without_node(plan))? != Word::Held {
+        "even right nodes do not hold in it"
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(why.to_owned()))
+}
+
 /// Edits go, too: they name messages that other nodes do not have.
-fn without_node(mut plan: Plan) -> Plan {
+fn without_node(plan: &Plan) -> Plan {
+    let mut plan = plan.clone();
     plan.knobs.retain(|name, _| !OF_NODE.contains(&name.as_str()));
     Plan { clock: ClockKind::Virtual, edits: Vec::new(), expect: None, ..plan }
 }
@@ -65,7 +96,8 @@ pub(super) fn kept(folder: &Path, program: &Path) -> Result<Option<Plan>, Failur
     if !path.is_file() {
         return Ok(None);
     }
-    let mut plan = replay::read(&path)?;
+    let damaged = |why: Failure| Failure::data(format!("{}; delete this file", why.text()));
+    let mut plan = replay::read(&path).map_err(damaged)?;
     plan.knobs.remove("impl");
     plan.knobs.insert("bin".to_owned(), program.to_string_lossy().into());
     Ok(Some(plan))
