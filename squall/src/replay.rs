@@ -15,7 +15,7 @@ use squall_world::{ClockKind, Plan};
 use crate::cli::ReplayArgs;
 use crate::exit::{DATA, Failure, INTERRUPTED};
 use crate::needed::Smallest;
-use crate::out::{Paint, remark, say};
+use crate::out::{Paint, plain, remark, say};
 use crate::runs;
 use crate::stop;
 use crate::test::{Loud, Shown, Timing, in_virtual_time, now, perform, report, stamp};
@@ -31,7 +31,8 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     stop::listen();
     let (mut run, mut compared) = repeat(&plan, &args.store, before.as_ref(), folder.as_deref())?;
     let why_real = Timing::why_real(&run.0);
-    if why_real.is_some() {
+    if let Some(why) = &why_real {
+        remark(&format!("squall: this plan now runs in real time: {}", plain(why)));
         run.2.iter().for_each(Kept::abandon);
         plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
         run = anew(&plan, &args.store)?;

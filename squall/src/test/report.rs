@@ -11,6 +11,7 @@ use squall_workbench::{Asserted, Judged, Needed, Word, figure, has_program};
 use squall_world::faults::Fault;
 use squall_world::{ClockKind, End, Finding, Plan};
 
+use super::clock::Timing;
 use super::next::{Aim, Next};
 use crate::exit::INTERRUPTED;
 use crate::out::{COLUMNS, Paint, found, grouped, paragraph, plain, shell_word, told, told_alone};
@@ -182,6 +183,7 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let words = shown.judged.promises.iter().map(|(_, outcome)| outcome.verdict.as_str());
     let width = words.map(str::len).max().unwrap_or(0);
     let is_idle = !shown.judged.history.events.iter().any(|event| event.process.is_client());
+    let has_own_time = Timing::why_real(shown.judged).is_some();
     for (name, outcome) in &shown.judged.promises {
         let word = outcome.verdict.as_str();
         let symbol = match outcome.verdict {
@@ -204,6 +206,7 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
                     _ if is_idle => {
                         "raise --rate or --time-limit, so that clients send requests".to_owned()
                     }
+                    _ if has_own_time => "let time be real: --clock wall".to_owned(),
                     _ => how_to_decide(shown.plan, reason),
                 };
                 let how = format!("to get a verdict: {how}");
@@ -217,9 +220,9 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
             found(&outcome.anomalies, "results.json", paint, out);
         }
     }
-    let end = &shown.judged.end;
-    if !matches!(end, End::Done) {
-        let text = figure_text(&shown.judged.results, "end");
+    if shown.judged.end != End::Done {
+        let end = figure_text(&shown.judged.results, "end");
+        let text = if has_own_time { "a node keeps time by itself" } else { &end };
         out.push_str(&format!("  {} the run ended early: {text}\n", paint.doubtful("?")));
     }
     out.push('\n');

@@ -80,7 +80,8 @@ impl Members {
             }
             Deed::Help(text) => {
                 let more = self.talk.example.split(", ").filter(|it| !text.contains(it));
-                let all: Vec<_> = std::iter::once(text.as_str()).chain(more).collect();
+                let all: Vec<_> =
+                    [text.as_str()].into_iter().chain(more).chain(["wait 2s"]).collect();
                 return Ok(Done::Answer(all.join(", ")));
             }
             Deed::Status => return Ok(Done::Answer(cluster.summary(self.talk.things))),

@@ -196,7 +196,7 @@ impl Play {
             self.stage.run(self.stage.known_ns + STEP_NS / 20);
         }
         let hint = match self.shown_ns() {
-            _ if self.stage.world.end().is_some() => return self.keep(),
+            _ if self.stage.world.end().is_some() => return self.finish(self.stage.known_ns),
             Some(_) => "press play on the page",
             None => "say wait 10s",
         };
