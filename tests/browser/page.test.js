@@ -188,7 +188,8 @@ test('everything can be done with keys', { skip }, async (t) => {
   const page = await open(t, await kept(t));
   const now = () => page.textContent('#now');
   await page.keyboard.press('Shift+ArrowLeft');
-  assert.equal(await now(), '2.183 s');
+  // As the terminal's story has it: times are cut, not rounded.
+  assert.equal(await now(), '2.182 s');
   await page.keyboard.press('b');
   assert.equal(await now(), '2.395 s');
   await page.keyboard.press('ArrowLeft');
