@@ -191,9 +191,9 @@ test('everything can be done with keys', { skip }, async (t) => {
   // As the terminal's story has it: times are cut, not rounded.
   assert.equal(await now(), '2.182 s');
   await page.keyboard.press('b');
-  assert.equal(await now(), '2.395 s');
+  assert.equal(await now(), '2.394 s');
   await page.keyboard.press('ArrowLeft');
-  assert.notEqual(await now(), '2.395 s');
+  assert.notEqual(await now(), '2.394 s');
   await page.keyboard.press('?');
   assert.ok(await page.isVisible('#help'));
   await page.keyboard.press('Escape');
@@ -495,6 +495,9 @@ test('a cut link keeps a value from a node in Python', { skip }, async (t) => {
   await chip('n1', 'misses').waitFor();
   assert.deepEqual(page.troubles, []);
   await shot(page, 'python-cut');
+  await say(page, 'finish');
+  await page.locator('#verdict.broken').waitFor();
+  assert.equal(await page.getAttribute('[data-do=play]', 'aria-label'), 'Play');
 });
 
 test('a held message is seen at every speed', { skip }, async (t) => {
@@ -547,6 +550,10 @@ test('real members go on without a leader that was killed', { skip }, async (t) 
   assert.equal(await counted('lost'), '0');
   assert.deepEqual(page.troubles, []);
   await shot(page, 'run');
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await shot(page, 'run-dark');
+  await page.setViewportSize({ width: 390, height: 1400 });
+  await shot(page, 'run-390');
 });
 
 test('a member that joins a store gets its share of the keys', { skip }, async (t) => {
