@@ -112,6 +112,8 @@ impl Tried<'_> {
         place.squall(&start, &home)?;
         let folder = home.join(&lesson.name);
         let file = LANGUAGES.iter().find(|(name, _)| name == language).map_or("", |(_, file)| file);
+        // Before the program is written: cargo builds only what is newer than its last build.
+        let _turn = (*language == "rust").then(|| share_builds(&folder)).transpose()?;
         let path = folder.join(file);
         fs::write(&path, program).map_err(|error| Error::Io(path.display().to_string(), error))?;
         if *language == "typescript"
@@ -119,7 +121,6 @@ impl Tried<'_> {
         {
             return Ok(why.complaint());
         }
-        let _turn = (*language == "rust").then(|| share_builds(&folder)).transpose()?;
         let mut complaints = Vec::new();
         for (star, expected) in stars {
             let check = ["learn", "check", "--json", "--star", &star.to_string()];
