@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -154,11 +154,12 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
 }
 
 #[test]
-fn a_script_waits_while_the_load_goes_on() {
+fn a_script_goes_on_only_after_its_wait() {
     let mut live = Live::start();
-    live.types("load 100\nwait 1s\nfinish");
-    let last = live.hears("none is lost");
-    assert!(!last.starts_with("0 writes"), "{last}");
+    let (at, begun) = (live.leader.clone(), Instant::now());
+    live.types(&format!("wait 300ms\nget x at {at}"));
+    live.hears("You ");
+    assert!(begun.elapsed() >= Duration::from_millis(300));
 }
 
 #[test]
