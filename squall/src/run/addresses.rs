@@ -4,6 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
 
 use squall_tcp::{Peer, ServeError};
+use tokio::net::TcpSocket;
 
 use super::{NODES_MAX, System};
 use crate::cli::RunArgs;
@@ -68,6 +69,30 @@ pub(super) struct Ports {
     pub(super) doors: Vec<u16>,
     /// That of other members.
     pub(super) member: u16,
+    /// Keeps them reserved for as long as this value lives.
+    _reserved: Vec<TcpSocket>,
+}
+
+impl Ports {
+    /// Closes these listeners, so that a member can open them, and reserves their ports.
+    fn reserved(doors: Vec<TcpListener>, member: TcpListener) -> io::Result<Self> {
+        let port = |listener: TcpListener| listener.local_addr().map(|it| it.port());
+        let doors = doors.into_iter().map(port).collect::<io::Result<Vec<_>>>()?;
+        let member = port(member)?;
+        let reserved = doors.iter().chain([&member]).filter_map(|port| reserve(*port)).collect();
+        Ok(Self { doors, member, _reserved: reserved })
+    }
+}
+
+/// Binds a port without listening. A member can still listen on it, and connections are refused
+/// while none does; but Linux gives it to no outgoing connection and to nobody who asks for any
+/// free port. Without this, a killed member may find its port taken when it is started again.
+/// Other systems would refuse the member, too.
+fn reserve(port: u16) -> Option<TcpSocket> {
+    let socket = TcpSocket::new_v4().ok().filter(|_| cfg!(target_os = "linux"))?;
+    socket.set_reuseaddr(true).ok()?;
+    socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).ok()?;
+    Some(socket)
 }
 
 /// Looks whether all members have ports of their own, if these are those of the first one.
@@ -116,12 +141,7 @@ pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failu
         // Nobody has named this one. Connections that others have opened may have taken it.
         held.push((doors, listen(member).or_else(|_| listen(0))?));
     }
-    // All are free at one time. They are given back for the members to take.
-    let port = |listener: &TcpListener| listener.local_addr().map(|it| it.port());
-    let ports = held.iter().map(|(doors, member)| {
-        let doors = doors.iter().map(port).collect::<io::Result<_>>()?;
-        Ok(Ports { doors, member: port(member)? })
-    });
-    let ports: io::Result<_> = ports.collect();
-    ports.map_err(|error| Failure::environment(error.to_string()))
+    // All were open at one time, so no two are the same.
+    let ports = held.into_iter().map(|(doors, member)| Ports::reserved(doors, member));
+    ports.collect::<io::Result<_>>().map_err(|error| Failure::environment(error.to_string()))
 }

@@ -199,6 +199,24 @@ fn a_member_that_is_cut_off_serves_nobody_until_it_is_healed() {
     live.hears("goes on");
 }
 
+/// Linux gives a port that is bound to nobody who asks for any free one.
+#[cfg(target_os = "linux")]
+#[test]
+fn the_port_of_a_killed_member_stays_reserved_for_it() {
+    let mut live = Live::begin("raft-kv");
+    let listed = live.hears("  n1  ");
+    let port = listed.split_whitespace().find_map(|word| word.parse::<u16>().ok()).unwrap();
+    let address = SocketAddr::from(([127, 0, 0, 1], port));
+    live.types("kill n1");
+    live.hears("n1 was killed");
+    until("nobody listens", || TcpStream::connect(address).is_err());
+    // Without `SO_REUSEADDR`, which `TcpListener` would set.
+    let taken = tokio::net::TcpSocket::new_v4().unwrap().bind(address);
+    assert_eq!(taken.unwrap_err().kind(), std::io::ErrorKind::AddrInUse);
+    live.types("start n1");
+    until("it listens again", || TcpStream::connect(address).is_ok());
+}
+
 #[test]
 fn a_member_that_ends_by_itself_says_why() {
     let mut live = Live::start();
