@@ -314,7 +314,6 @@ impl ProcessHost {
             out.stale = true;
             return;
         };
-        self.line.clear();
         let body: &[u8] = match envelope.form {
             Form::Json => &envelope.body,
             Form::Binary => {
@@ -345,6 +344,7 @@ impl ProcessHost {
             let help = "keep reading stdin while requests are being handled";
             out.list.push(self.speaker.finding("SQ07", String::new(), what, help));
         }
+        stdin::release(&mut self.line);
         self.hear_turn(out);
     }
 

@@ -17,6 +17,18 @@ pub const WRITE_QUEUE_BYTES_MAX: usize = 64 << 20;
 /// What waits is written once it is so much, even if more is being put together.
 const BATCH_BYTES: usize = 1 << 14;
 
+/// Maximum capacity that a buffer of one process keeps between messages. `init` names every node,
+/// so keeping room for it would cost memory in the square of their number.
+const IDLE_BYTES_MAX: usize = 2 << 10;
+
+/// Empties a buffer, and frees it if it has grown large.
+pub(super) fn release(buffer: &mut Vec<u8>) {
+    buffer.clear();
+    if buffer.capacity() > IDLE_BYTES_MAX {
+        *buffer = Vec::new();
+    }
+}
+
 /// The input of one life.
 ///
 /// - Nothing but `init` is written before `init` was; what comes earlier is held back.
@@ -144,10 +156,7 @@ impl Stdin {
     fn forget(&mut self) {
         self.share.give(self.queue.len());
         self.written = 0;
-        self.queue.clear();
-        if self.queue.capacity() > BATCH_BYTES << 4 {
-            self.queue = Vec::new();
-        }
+        release(&mut self.queue);
     }
 
     /// How many bytes the pipe took. A pipe that nobody reads any more is closed.
