@@ -10,7 +10,7 @@ use squall_world::faults::{Act, FAULTS};
 use squall_world::{ClockKind, Plan, Recorded, RecordedWhat, Turn, node_id};
 
 use crate::clients::Timeouts;
-use crate::run::has_program;
+use crate::run::is_program;
 
 /// When faults were in force.
 ///
@@ -122,6 +122,13 @@ pub(crate) fn edits(recorded: &[Recorded]) -> u64 {
     recorded.iter().filter(is_edit).count() as u64
 }
 
+/// Whether no node of this plan can have a fault of this kind: programs have no simulated disks.
+#[must_use]
+pub fn is_impossible(plan: &Plan, fault: &str) -> bool {
+    FAULTS.iter().any(|it| it.name == fault && it.needs_simulated_disk())
+        && plan.nodes.iter().all(|node| is_program(plan, node))
+}
+
 /// Whether faults were asked for and none took effect: then nothing was tried that is worth a
 /// promise.
 pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Outcome> {
@@ -133,7 +140,7 @@ pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Out
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if waited {
         "the events that faults wait for must happen: compare \"when\" in the plan with the trace"
-    } else if has_program(plan) && asked.iter().all(|name| name.starts_with("disk")) {
+    } else if asked.iter().all(|name| is_impossible(plan, name)) {
         "choose other faults: programs have no disk faults"
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"

@@ -59,6 +59,7 @@ pub use double::{Divergence, compare, double_run, trace_of};
 pub use errors::ERRORS;
 pub use generate::{Clock, plan, plan_aimed, plan_with};
 pub use house::guard_programs_with;
+pub use in_force::is_impossible;
 pub use judge::{Asserted, Judged, judge, judge_kept};
 pub use knobs::LWW_REPLICAS_MAX;
 pub use needed::{

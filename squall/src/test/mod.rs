@@ -128,8 +128,9 @@ fn once(
         return once(request, seed, junit);
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
-    let next =
-        Typed::now().filter(|_| is_only).and_then(|typed| Next::after(&typed, request, &judged));
+    let next = Typed::now()
+        .filter(|_| is_only)
+        .and_then(|typed| Next::after(&typed, request, &plan, &judged));
     let smallest = Smallest::find(&plan, &judged, &kept.path, Effort::BRIEF)?;
     let shown = Shown {
         plan: &plan,

@@ -1,8 +1,8 @@
 //! The command that makes sense after a run, by its verdict.
 
 use squall_check::{Reason, ReasonCode, Remedy, Verdict};
-use squall_workbench::{Judged, Settings, Word, enough_recovery, recovery_for};
-use squall_world::End;
+use squall_workbench::{Judged, Settings, Word, enough_recovery, is_impossible, recovery_for};
+use squall_world::{End, Plan};
 
 use super::report::{explains, is_flawed};
 use super::settings::Request;
@@ -37,7 +37,12 @@ pub(super) enum Aim {
 
 impl Next {
     /// After one run; `None` if the same run has to be repeated, with another node or as it was.
-    pub(super) fn after(typed: &Typed, request: &Request, judged: &Judged) -> Option<Self> {
+    pub(super) fn after(
+        typed: &Typed,
+        request: &Request,
+        plan: &Plan,
+        judged: &Judged,
+    ) -> Option<Self> {
         let Request { settings, nearby, .. } = request;
         if let Some(nearby) = nearby {
             let command = nearby.command(typed);
@@ -64,7 +69,7 @@ impl Next {
                 let mut reasons = judged.promises.iter().filter_map(|(_, outcome)| {
                     outcome.reason.as_ref().filter(|_| outcome.verdict != Verdict::Held)
                 });
-                decisive(typed, settings, reasons.next()?)?
+                decisive(typed, settings, plan, reasons.next()?)?
             }
             _ => return None,
         };
@@ -100,7 +105,12 @@ fn harder(typed: &Typed, settings: &Settings) -> (&'static str, Typed) {
 }
 
 /// The command that gives a verdict.
-fn decisive(typed: &Typed, settings: &Settings, reason: &Reason) -> Option<(&'static str, Typed)> {
+fn decisive(
+    typed: &Typed,
+    settings: &Settings,
+    plan: &Plan,
+    reason: &Reason,
+) -> Option<(&'static str, Typed)> {
     let typed = typed.clone();
     let remedy = reason.remedy();
     if let Some(seconds) = enough_recovery(reason) {
@@ -115,11 +125,16 @@ fn decisive(typed: &Typed, settings: &Settings, reason: &Reason) -> Option<(&'st
     if settings.rate_millionths == 0 {
         return Some(("let clients send requests", typed.with("--rate", "10")));
     }
+    let has_no_possible_fault = !settings.faults.is_empty()
+        && settings.faults.iter().all(|fault| is_impossible(plan, fault.name));
     match reason.code {
         ReasonCode::BudgetMemory | ReasonCode::BudgetSteps => {
             let seconds = (settings.time_limit_ms / 2_000).max(1);
             let command = typed.with("--time-limit", &seconds.to_string());
             Some(("make the run shorter, so that it can be checked", command))
+        }
+        ReasonCode::Empty if has_no_possible_fault => {
+            Some(("kill nodes instead, to test what they keep", typed.with("--nemesis", "kill")))
         }
         // No fault took effect.
         ReasonCode::Empty if remedy.is_none() && settings.nodes.len() == 1 => {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, wrapped};
-use squall_workbench::{Asserted, Judged, Needed, Word, figure, has_program};
+use squall_workbench::{Asserted, Judged, Needed, Word, figure, has_program, is_impossible};
 use squall_world::faults::Fault;
 use squall_world::{ClockKind, End, Finding, Plan};
 
@@ -396,9 +396,8 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         judged.faults.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     row("faults", &if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
     let missing = shown.asked.iter().filter(|fault| !judged.faults.contains_key(fault.name));
-    let is_impossible = |name: &&str| name.starts_with("disk") && has_program(shown.plan);
     let (impossible, missing): (Vec<_>, Vec<_>) =
-        missing.map(|fault| fault.name).partition(is_impossible);
+        missing.map(|fault| fault.name).partition(|name| is_impossible(shown.plan, name));
     if !impossible.is_empty() {
         row("", &format!("{} programs have no disk faults", paint.doubtful("?")));
     }

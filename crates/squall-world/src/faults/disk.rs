@@ -48,6 +48,14 @@ pub(super) const META: Fault = Fault {
     ..TROUBLE
 };
 
+impl Fault {
+    /// Whether it strikes simulated disks, which only embedded nodes have.
+    #[must_use]
+    pub fn needs_simulated_disk(&self) -> bool {
+        self.ops == TROUBLE.ops
+    }
+}
+
 /// What all of them have in common.
 const TROUBLE: Fault = Fault {
     name: "",
