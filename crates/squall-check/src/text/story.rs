@@ -81,7 +81,12 @@ pub fn story_with(
 ) -> Vec<String> {
     let Some((first, others)) = outcome.anomalies.split_first() else { return Vec::new() };
     let mut lines = story_alone(outcome, scene, show);
+    // Advice about several faults lists alternatives; silent nodes are a cause of their own.
+    let has_two_causes = advice.len() == 2 && advice.contains(&Advice::TellOthers);
     let mut advice: Vec<&str> = advice.iter().map(|advice| advice.text()).collect();
+    if has_two_causes {
+        advice.push("these are two separate causes: correcting one does not remove the other");
+    }
     if advice.is_empty() && !first.class.suggestion.is_empty() {
         advice.push(first.class.suggestion);
     }
