@@ -160,10 +160,7 @@ impl Play {
         }
         let newest = |stage: &Stage| stage.watch.flying.keys().next_back().copied();
         let (from, before) = (self.stage.watch.said.len(), newest(&self.stage));
-        let until_ns = self.stage.known_ns + ANSWER_NS;
-        while newest(&self.stage) <= before && self.stage.known_ns < until_ns {
-            self.stage.run(self.stage.known_ns + STEP_NS / 20);
-        }
+        self.pass_until(|stage| (newest(stage) > before).then_some(()));
         let mut lines = vec![self.stage.watch.sentences(from, true)];
         let flying = &self.stage.watch.flying;
         lines.push(match flying.len() {
@@ -182,18 +179,13 @@ impl Play {
         if at_us.is_some() {
             return Ok(asked);
         }
-        let until_ns = self.stage.known_ns + ANSWER_NS;
-        while self.stage.known_ns < until_ns && self.stage.world.end().is_none() {
-            if let Some(answer) = self.stage.watch.answer(from) {
-                let told = self.stage.watch.sentences(from, false);
-                return Ok(match self.shown_ns() {
-                    None if answer.comes_too_early => {
-                        format!("{told}\n{}", self.how_to_go_on(&node))
-                    }
-                    _ => told,
-                });
-            }
-            self.stage.run(self.stage.known_ns + STEP_NS / 20);
+        let answered = |stage: &Stage| stage.watch.answer(from).map(|it| it.comes_too_early);
+        if let Some(comes_too_early) = self.pass_until(answered) {
+            let told = self.stage.watch.sentences(from, false);
+            return Ok(match self.shown_ns() {
+                None if comes_too_early => format!("{told}\n{}", self.how_to_go_on(&node)),
+                _ => told,
+            });
         }
         let hint = match self.shown_ns() {
             _ if self.stage.world.end().is_some() => return self.finish(self.stage.known_ns),
@@ -201,6 +193,19 @@ impl Play {
             None => "say wait 10s",
         };
         Ok(format!("{asked} Time stands still: {hint}."))
+    }
+
+    /// Lets time pass in small steps until something is found, the run ends, or [`ANSWER_NS`] are
+    /// over.
+    fn pass_until<T>(&mut self, find: impl Fn(&Stage) -> Option<T>) -> Option<T> {
+        let until_ns = self.stage.known_ns + ANSWER_NS;
+        while self.stage.known_ns < until_ns && self.stage.world.end().is_none() {
+            if let Some(found) = find(&self.stage) {
+                return Some(found);
+            }
+            self.stage.run(self.stage.known_ns + STEP_NS / 20);
+        }
+        None
     }
 
     /// What helps if this node cannot answer yet.
