@@ -18,6 +18,14 @@ fn the_map_says_what_comes_next() {
 }
 
 #[test]
+fn a_path_names_the_lessons_that_it_assumes() {
+    let assumed = "Not on this path, but its lessons build on these";
+    let shell = Shell::new();
+    shell.run("learn --path systems").assert_says(assumed);
+    assert!(!shell.run("learn --path weekend").out.contains(assumed));
+}
+
+#[test]
 fn what_a_lesson_hides_is_shown_by_its_number() {
     let shell = Shell::new();
     let hidden = "It passes on only what is new to it.";
