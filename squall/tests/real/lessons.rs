@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::members::until;
 use crate::running::{Running, python};
 use crate::shell::Shell;
 
@@ -24,6 +25,37 @@ fn a_program_gets_stars_and_a_hint_that_fits() {
     assert_eq!(verdicts, ["held"; 3], "{ended:?}");
     assert!(shell.read("squall-progress.txt").contains("07-partitions 3\n"));
     shell.run("learn").assert_says("★★★");
+}
+
+/// Answers no echo, and at the first one is replaced by `next.txt`, as if an editor had saved it.
+const REPLACED: &str = r#"#!/usr/bin/env python3
+import json, os, sys
+for line in sys.stdin:
+    message = json.loads(line)
+    if message["body"]["type"] == "init":
+        body = {"type": "init_ok", "in_reply_to": message["body"]["msg_id"]}
+        print(json.dumps({"src": "n1", "dest": message["src"], "body": body}), flush=True)
+    elif os.path.exists(new := os.path.join(os.path.dirname(__file__), "next.txt")):
+        with open(new) as source, open(__file__, "w") as own:
+            own.write(source.read())
+        os.remove(new)
+"#;
+
+#[test]
+fn watching_drops_the_verdict_of_a_program_that_was_saved_meanwhile() {
+    if python("testscripts/nodes/beginner.py").is_none() {
+        return;
+    }
+    let shell = Shell::new();
+    shell.run("learn start 1 --lang python").assert_code(0);
+    fs::write(shell.path("01-echo/next.txt"), shell.run("learn solution 1 --anyway").out).unwrap();
+    fs::write(shell.path("01-echo/node.py"), REPLACED).unwrap();
+    let watching = Running::start(&shell, "learn watch 1 --star 1");
+    until("a verdict", || shell.read("out").contains("Save a file"));
+    watching.signal("INT");
+    let said = watching.finish(120).ended.out;
+    assert_eq!(said.matches("Echo  node.py").count(), 2, "{said}");
+    assert!(said.contains("✓ held") && !said.contains('✗'), "{said}");
 }
 
 #[test]
