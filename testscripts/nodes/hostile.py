@@ -8,6 +8,7 @@ bad-utf8     prints a line that is not UTF-8                (at the first echo)
 children     has 50 children that sleep                    (at init)
 daemon       leaves a daemon in a session of its own        (at init)
 bare-daemon  the same, with nothing in its environment       (at init)
+early-daemon a daemon that is there before its first line   (at its start)
 deep-json    sends itself JSON nested 100,000 deep          (at the first echo)
 big-int      uses 2^70 as msg_id, in an answer and in a body, and dies if it comes back changed
 never-reads  reads nothing after init
@@ -104,8 +105,10 @@ ON_ECHO = {
     "deep-json": deep_json,
     "big-int": big_int,
 }
-MODES = sorted(ON_ECHO) + ["bare-daemon", "children", "daemon", "never-reads"]
+MODES = sorted(ON_ECHO) + ["bare-daemon", "children", "daemon", "early-daemon", "never-reads"]
 parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
 parser.add_argument("--mode", choices=MODES, required=True)
 args = parser.parse_args()
+if args.mode == "early-daemon":
+    log("daemon", subprocess.Popen(SLEEP, start_new_session=True).pid)
 node.run()

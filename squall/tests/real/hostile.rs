@@ -13,6 +13,7 @@ const MODES: &[(&str, i32, &str)] = &[
     ("children", 0, ""),
     ("daemon", 0, ""),
     ("bare-daemon", 0, ""),
+    ("early-daemon", 0, ""),
     ("deep-json", 0, "SQ04"),
     ("big-int", 0, ""),
     ("never-reads", 1, "SQ07"),

@@ -12,6 +12,8 @@
 //! A node has the second mark from its first moment if this program starts nothing else meanwhile:
 //! see [`Births`].
 
+use std::hash::{BuildHasher, Hasher};
+
 use rustix::process::Pid;
 
 use super::linux;
@@ -32,6 +34,13 @@ pub enum Births {
     /// The node has its second mark a moment after its start, and what leaves it before with a
     /// cleared environment is not found.
     AmongOthers,
+}
+
+/// A name that no other run has.
+pub(super) fn new_run() -> String {
+    // A random state is the only source of chance in the standard library.
+    let chance = std::hash::RandomState::new().build_hasher().finish();
+    format!("{:x}-{chance:016x}", std::process::id())
 }
 
 /// What the processes of a run have, and nobody else.

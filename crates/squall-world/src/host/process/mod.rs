@@ -48,7 +48,6 @@ mod mark;
 
 use std::any::Any;
 use std::fmt;
-use std::hash::{BuildHasher, Hasher};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -131,9 +130,7 @@ impl Processes {
     /// If the system gives no thread or nothing to wait for pipes with.
     pub fn new(mut guard: Option<Guard>, births: Births) -> io::Result<Self> {
         raise_files_max();
-        // A random state is the only source of chance in the standard library.
-        let chance = std::hash::RandomState::new().build_hasher().finish();
-        let run = format!("{:x}-{chance:016x}", std::process::id());
+        let run = mark::new_run();
         if let Some(guard) = &mut guard {
             guard.run(&run);
         }

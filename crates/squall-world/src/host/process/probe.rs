@@ -9,7 +9,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, kill_process_group};
 use squall_wire::parse_line;
 
-use super::mark::Births;
+use super::guard::sweep;
+use super::mark::{Births, new_run};
 use super::poller::now;
 use super::start::ProcessSpec;
 use super::turns::is_end_of_turn;
@@ -24,16 +25,19 @@ const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 impl ProcessSpec {
     /// Whether the program says when it is done with what it was told, as it has to in virtual
-    /// time: then that is the first thing that it says. Starts it, and ends it again.
+    /// time: then that is the first thing that it says. Starts it, and ends it again with all
+    /// that it has started.
     #[must_use]
     pub fn speaks_in_turns(&self) -> bool {
         let further = self.variables_of_turns(0, 0);
         let is_ready = self.empty_data().is_ok();
-        let child = is_ready.then(|| self.spawn(("", Births::AmongOthers), &further));
+        let run = new_run();
+        let child = is_ready.then(|| self.spawn((&run, Births::AmongOthers), &further));
         let Some(Ok(mut child)) = child else { return false };
         let said = first_line(&mut child);
         kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
         child.wait().ok();
+        sweep(&run, &[]);
         said.split(|&byte| byte == b'\n')
             .filter_map(|line| parse_line(line).ok())
             .any(|line| is_end_of_turn(line.head.name.as_deref().unwrap_or_default(), &line.dest))
