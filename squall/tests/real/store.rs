@@ -14,6 +14,9 @@ use crate::shell::Ended;
 /// A member that has not answered by then is asked no more.
 const PATIENCE: Duration = Duration::from_secs(5);
 
+/// A group has this many slots, or one more.
+const SLOTS_PER_GROUP: u32 = 16_384 / 12;
+
 /// What an unmodified program on the library of Redis does: it computes itself where a key is.
 const REDIS_PY: &str = r#"
 import sys, redis
@@ -83,14 +86,18 @@ fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<Answer> 
     Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.ask(parts)
 }
 
-/// What clients call the members that lead groups, as this one sees them.
-fn leaders(cluster: &Cluster, at: usize) -> Vec<String> {
+/// How many groups each member leads that leads any, as this one sees it.
+fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
     let Ok(Answer::Value(Some(nodes))) = try_ask(cluster, at, &[b"CLUSTER", b"NODES"]) else {
         return Vec::new();
     };
     let nodes = String::from_utf8(nodes).unwrap();
-    let leading = nodes.lines().filter(|line| line.contains(" connected "));
-    leading.map(|line| line.split(' ').next().unwrap().to_owned()).collect()
+    let slots = |range: &str| {
+        let (first, last) = range.split_once('-').unwrap();
+        last.parse::<u32>().unwrap() - first.parse::<u32>().unwrap() + 1
+    };
+    let ranges = nodes.lines().filter_map(|line| Some(line.split_once(" connected ")?.1));
+    ranges.map(|ranges| ranges.split(' ').map(slots).sum::<u32>() / SLOTS_PER_GROUP).collect()
 }
 
 /// The first three begin; the others come while clients write, and the first one leaves.
@@ -130,8 +137,13 @@ fn clients_of_clusters_find_their_keys() {
     let mut cluster = Cluster::of("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
-    // Each leads some of the groups, once that is settled.
-    until("all members lead", || leaders(&cluster, 0).len() == 5);
+    // Counts of keys and their events come from leaders, which hand over until the load is even.
+    let is_even = |at: usize| {
+        let mut led = leaders(&cluster, at);
+        led.sort_unstable();
+        led == [2, 2, 2, 3, 3]
+    };
+    until("all members lead about as many groups", || (0..5).all(is_even));
     let knows = |program: &str, arguments: &[&str]| {
         let output = Command::new(program).args(arguments).output();
         output.is_ok_and(|output| output.status.success())
