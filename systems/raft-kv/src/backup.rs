@@ -3,16 +3,17 @@
 //! The file has the Redis commands that make the keys again, so any Redis can read it. Each key is
 //! as it was at one moment of the backup; different keys may be of different moments.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use squall_replica::groups::SLOTS;
 use squall_wire::resp::{Partial, read_request};
 
 use crate::client::{Answer, Client, write_request};
+use crate::slots::slot;
 
 /// A member that has not answered by then is asked no more.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -31,37 +32,42 @@ const END: &str = "squall: the end of a backup, keys:";
 /// That command is shorter than this.
 const END_BYTES_MAX: u64 = 128;
 
-/// A range of slots, and who leads it.
-type Part = (u64, u64, SocketAddr);
+/// The slots of a group, and who leads it.
+#[derive(PartialEq, Eq)]
+struct Part {
+    first: u16,
+    last: u16,
+    leader: Address,
+}
+
+/// Host and port. A name is looked up only to connect.
+type Address = (String, u16);
+
+/// How many keys were written of each group, by its first slot.
+type Counts = BTreeMap<u16, u64>;
 
 /// Writes all keys that the members of a store have. Gives their number.
 ///
 /// # Errors
 /// If a member does not answer, or the file cannot be written.
 pub fn save(at: SocketAddr, password: Option<&[u8]>, out: &mut impl Write) -> io::Result<u64> {
-    let (mut done, mut count) = (BTreeSet::new(), 0);
-    let mut since = Instant::now();
+    let (mut done, mut waited) = (Counts::new(), Duration::ZERO);
     loop {
-        let before = parts(at, password)?;
-        let known: u64 = before.iter().map(|(first, last, _)| last - first + 1).sum();
-        let todo = before.iter().find(|(first, ..)| !done.contains(first));
-        let Some(&(.., member)) = todo else {
-            if known == u64::from(SLOTS) {
-                break;
-            }
-            if since.elapsed() > LEADERLESS_MAX {
-                return Err(io::Error::other("some keys have no leader: try again later"));
-            }
-            thread::sleep(AGAIN_AFTER);
-            continue;
+        let all = parts(&mut connect(at, password)?, &address(at))?;
+        let known: u32 = all.iter().map(|part| u32::from(part.last - part.first) + 1).sum();
+        let saved = match all.iter().find(|part| !done.contains_key(&part.first)) {
+            Some(part) => save_member(&part.leader, password, &done, out)?,
+            None if known == u32::from(SLOTS) => break,
+            None => Counts::new(),
         };
-        count += save_member(member, password, out)?;
-        // What was led by another member meanwhile may not have been seen: it comes again.
-        let after = parts(at, password)?;
-        let is_done = |part: &&Part| part.2 == member && after.contains(part);
-        done.extend(before.iter().filter(is_done).map(|(first, ..)| *first));
-        since = Instant::now();
+        if saved.is_empty() {
+            wait_for_leaders(&mut waited)?;
+        } else {
+            done.extend(saved);
+            waited = Duration::ZERO;
+        }
     }
+    let count = done.values().sum();
     write_request(out, &[b"ECHO", format!("{END} {count}").as_bytes()])?;
     out.flush().map(|()| count)
 }
@@ -124,7 +130,8 @@ pub fn check(file: &mut (impl Read + Seek)) -> io::Result<()> {
 /// # Errors
 /// If a member does not answer.
 pub fn count(at: SocketAddr, password: Option<&[u8]>) -> io::Result<i64> {
-    let members: BTreeSet<_> = parts(at, password)?.into_iter().map(|(.., it)| it).collect();
+    let all = parts(&mut connect(at, password)?, &address(at))?;
+    let members: BTreeSet<_> = all.into_iter().map(|part| part.leader).collect();
     members.into_iter().try_fold(0, |sum, member| {
         match connect(member, password)?.ask(&[b"DBSIZE"])? {
             Answer::Number(count) => Ok(sum + count),
@@ -133,7 +140,23 @@ pub fn count(at: SocketAddr, password: Option<&[u8]>) -> io::Result<i64> {
     })
 }
 
-fn connect(at: SocketAddr, password: Option<&[u8]>) -> io::Result<Client> {
+/// Waits a moment, unless that has been in vain for too long.
+fn wait_for_leaders(waited: &mut Duration) -> io::Result<()> {
+    if *waited > LEADERLESS_MAX {
+        return Err(io::Error::other("some keys have no leader: try again later"));
+    }
+    thread::sleep(AGAIN_AFTER);
+    *waited += AGAIN_AFTER;
+    Ok(())
+}
+
+fn address(at: SocketAddr) -> Address {
+    (at.ip().to_string(), at.port())
+}
+
+fn connect(at: impl ToSocketAddrs, password: Option<&[u8]>) -> io::Result<Client> {
+    let at = at.to_socket_addrs()?.next();
+    let at = at.ok_or_else(|| io::Error::other("the name of a member has no address"))?;
     let mut client = Client::connect(at, PATIENCE)?;
     match password.map(|password| client.ask(&[b"AUTH", password])).transpose()? {
         Some(Answer::Error(text)) => Err(io::Error::other(text)),
@@ -149,12 +172,12 @@ fn strange(answer: &Answer) -> io::Error {
     })
 }
 
-/// Who leads which slots. A member with one group has all of them.
-fn parts(at: SocketAddr, password: Option<&[u8]>) -> io::Result<Vec<Part>> {
-    let slots = match connect(at, password)?.ask(&[b"CLUSTER", b"SLOTS"])? {
+/// Who leads which slots, as the member at this address sees it. One without groups has them all.
+fn parts(client: &mut Client, at: &Address) -> io::Result<Vec<Part>> {
+    let slots = match client.ask(&[b"CLUSTER", b"SLOTS"])? {
         Answer::List(slots) => slots,
         Answer::Error(text) if text.contains("cluster support disabled") => {
-            return Ok(vec![(0, u64::from(SLOTS) - 1, at)]);
+            return Ok(vec![Part { first: 0, last: SLOTS - 1, leader: at.clone() }]);
         }
         answer => return Err(strange(&answer)),
     };
@@ -167,46 +190,89 @@ fn parts(at: SocketAddr, password: Option<&[u8]>) -> io::Result<Vec<Part>> {
         let [Answer::Value(Some(host)), Answer::Number(port), ..] = &member[..] else {
             return None;
         };
-        let (host, port) = (String::from_utf8_lossy(host), u16::try_from(*port).ok()?);
-        let address = (&*host, port).to_socket_addrs().ok()?.next()?;
-        Some((u64::try_from(*first).ok()?, u64::try_from(*last).ok()?, address))
+        let small = |number: &i64| u16::try_from(*number).ok();
+        let leader = (String::from_utf8_lossy(host).into_owned(), small(port)?);
+        Some(Part { first: small(first)?, last: small(last)?, leader })
     };
     let parts: Option<Vec<_>> = slots.iter().map(part).collect();
     parts.ok_or_else(|| io::Error::other("CLUSTER SLOTS names no addresses"))
 }
 
-/// Writes the keys that a member leads.
-fn save_member(at: SocketAddr, password: Option<&[u8]>, out: &mut impl Write) -> io::Result<u64> {
+/// Writes the keys of the groups that a member leads and that are not done. Counts only the groups
+/// that it has led throughout: `SCAN` silently leaves out the others. The member itself is asked
+/// for that, since others learn of a new leader later.
+fn save_member(
+    at: &Address,
+    password: Option<&[u8]>,
+    done: &Counts,
+    out: &mut impl Write,
+) -> io::Result<Counts> {
     let mut client = connect(at, password)?;
-    let (mut cursor, mut count) = (b"0".to_vec(), 0);
-    loop {
-        let keys = match client.ask(&[b"SCAN", &cursor, b"COUNT", b"256"])? {
-            Answer::List(page) => match <[Answer; 2]>::try_from(page) {
-                Ok([Answer::Value(Some(next)), Answer::List(keys)]) => {
-                    cursor = next;
-                    keys
-                }
-                _ => return Err(io::Error::other("SCAN has answered with something else")),
-            },
-            answer => return Err(strange(&answer)),
+    let is_due = |part: &Part| part.leader == *at && !done.contains_key(&part.first);
+    let due = parts(&mut client, at)?.into_iter().filter(is_due);
+    let mut led: Vec<(Part, u64)> = due.map(|part| (part, 0)).collect();
+    let (mut cursor, mut waited) = (b"0".to_vec(), Duration::ZERO);
+    while !led.is_empty() {
+        let page = scan(&mut client, &cursor)?;
+        let now = parts(&mut client, at)?;
+        led.retain(|(part, _)| now.contains(part));
+        let Some(Page { next, mut keys }) = page else {
+            wait_for_leaders(&mut waited)?;
+            continue;
         };
-        let key = |key| match key {
-            Answer::Value(key) => key,
-            _ => None,
-        };
-        count += save_keys(&mut client, keys.into_iter().filter_map(key).collect(), out)?;
-        if cursor == b"0" {
-            return Ok(count);
+        keys.retain(|key| place_of(key, &led).is_some());
+        for key in save_keys(&mut client, keys, out)? {
+            if let Some(place) = place_of(&key, &led) {
+                led[place].1 += 1;
+            }
         }
+        if next == b"0" {
+            break;
+        }
+        (cursor, waited) = (next, Duration::ZERO);
     }
+    Ok(led.into_iter().map(|(part, count)| (part.first, count)).collect())
 }
 
-/// Writes these keys. Those that change meanwhile are read again.
-fn save_keys(client: &mut Client, keys: Vec<Vec<u8>>, out: &mut impl Write) -> io::Result<u64> {
-    let (mut keys, mut count) = (keys, 0);
+/// Which of these groups has a key.
+fn place_of(key: &[u8], groups: &[(Part, u64)]) -> Option<usize> {
+    let slot = slot(key);
+    groups.iter().position(|(part, _)| (part.first..=part.last).contains(&slot))
+}
+
+/// An answer to `SCAN`.
+struct Page {
+    next: Vec<u8>,
+    keys: Vec<Vec<u8>>,
+}
+
+/// The keys from this cursor on; `None` while a group has no leader.
+fn scan(client: &mut Client, cursor: &[u8]) -> io::Result<Option<Page>> {
+    let page = match client.ask(&[b"SCAN", cursor, b"COUNT", b"256"])? {
+        Answer::List(page) => <[Answer; 2]>::try_from(page),
+        Answer::Error(text) if text.starts_with("CLUSTERDOWN") => return Ok(None),
+        answer => return Err(strange(&answer)),
+    };
+    let Ok([Answer::Value(Some(next)), Answer::List(keys)]) = page else {
+        return Err(io::Error::other("SCAN has answered with something else"));
+    };
+    let key = |key| match key {
+        Answer::Value(key) => key,
+        _ => None,
+    };
+    Ok(Some(Page { next, keys: keys.into_iter().filter_map(key).collect() }))
+}
+
+/// Writes these keys, and gives those that still exist. Those that change meanwhile are read again.
+fn save_keys(
+    client: &mut Client,
+    mut keys: Vec<Vec<u8>>,
+    out: &mut impl Write,
+) -> io::Result<Vec<Vec<u8>>> {
+    let mut written = Vec::new();
     for _ in 0..TRIES_MAX {
         if keys.is_empty() {
-            return Ok(count);
+            return Ok(written);
         }
         let types: Vec<[&[u8]; 2]> = keys.iter().map(|key| [&b"TYPE"[..], key]).collect();
         let types = client.ask_all(types.iter().map(|it| &it[..]))?;
@@ -226,7 +292,7 @@ fn save_keys(client: &mut Client, keys: Vec<Vec<u8>>, out: &mut impl Write) -> i
                     if before == after =>
                 {
                     put_key(out, (key, kind), value, *time)?;
-                    count += 1;
+                    written.push(key.clone());
                 }
                 _ => again.push(key.clone()),
             }

@@ -10,6 +10,7 @@ mod group;
 mod ports;
 mod redis_server;
 
+mod backup;
 mod copies;
 mod first_files;
 mod like_redis;

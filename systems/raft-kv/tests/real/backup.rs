@@ -1,0 +1,109 @@
+//! A backup while leaders change, against members whose answers follow a script.
+
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use squall_raft_kv::backup;
+use squall_wire::resp::{Partial, read_request};
+
+/// The slots of two groups, and the only key of each.
+const GROUPS: [(u16, u16, &str); 2] = [(0, 8_191, "b"), (8_192, 16_383, "a")];
+
+/// Three members. The backup begins at member 0, which leads nothing.
+#[derive(Default)]
+struct Script {
+    /// Who leads each group.
+    leaders: [usize; 2],
+    /// Who does so in the next answers of member 0.
+    outdated: Vec<[usize; 2]>,
+    /// Who does so once a key has been read.
+    later: Option<[usize; 2]>,
+    /// How many of the next scans find a group without a leader.
+    refusals: u32,
+}
+
+impl Script {
+    fn answer(&mut self, me: usize, members: &[SocketAddr], verb: &[u8]) -> String {
+        match verb {
+            b"CLUSTER" => {
+                let outdated = if me == 0 { self.outdated.pop() } else { None };
+                let part = |((first, last, _), leader): (&(u16, u16, &str), usize)| {
+                    let port = members[leader].port();
+                    format!("*3\r\n:{first}\r\n:{last}\r\n*2\r\n$9\r\n127.0.0.1\r\n:{port}\r\n")
+                };
+                let parts = GROUPS.iter().zip(outdated.unwrap_or(self.leaders)).map(part);
+                format!("*2\r\n{}", parts.collect::<String>())
+            }
+            b"SCAN" if self.refusals > 0 => {
+                self.refusals -= 1;
+                "-CLUSTERDOWN some keys have no leader: try again\r\n".to_owned()
+            }
+            b"SCAN" => {
+                let led = GROUPS.iter().zip(self.leaders).filter(|(_, leader)| *leader == me);
+                let keys: Vec<_> = led.map(|((.., key), _)| format!("$1\r\n{key}\r\n")).collect();
+                format!("*2\r\n$1\r\n0\r\n*{}\r\n{}", keys.len(), keys.concat())
+            }
+            b"GET" => {
+                self.leaders = self.later.take().unwrap_or(self.leaders);
+                "$1\r\nv\r\n".to_owned()
+            }
+            b"TYPE" => "+string\r\n".to_owned(),
+            b"PEXPIRETIME" => ":-1\r\n".to_owned(),
+            _ => "+OK\r\n".to_owned(),
+        }
+    }
+}
+
+/// Answers the requests of one connection by their first words.
+fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
+    let (mut bytes, mut partial, mut buffer) = (Vec::new(), Partial::default(), [0; 512]);
+    while let Ok(read @ 1..) = stream.read(&mut buffer) {
+        bytes.extend_from_slice(&buffer[..read]);
+        while let Some(request) = read_request(&mut partial, &bytes).unwrap() {
+            stream.write_all(answer(&bytes[request.parts[0].clone()]).as_bytes()).unwrap();
+            bytes.drain(..request.used);
+        }
+    }
+}
+
+/// The backup has each key once, and says so.
+#[track_caller]
+fn assert_whole(script: Script) {
+    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
+    let (script, is_over, mut file) = (&Mutex::new(script), &AtomicBool::new(false), Vec::new());
+    let count = thread::scope(|scope| {
+        for (me, listener) in listeners.iter().enumerate() {
+            let answer = move |verb: &[u8]| script.lock().unwrap().answer(me, &members, verb);
+            let streams = listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst));
+            scope.spawn(move || streams.for_each(|stream| serve(stream.unwrap(), answer)));
+        }
+        let count = backup::save(members[0], None, &mut file);
+        is_over.store(true, Ordering::SeqCst);
+        for member in members {
+            TcpStream::connect(member).unwrap();
+        }
+        count
+    });
+    let file = String::from_utf8(file).unwrap();
+    let written = GROUPS.map(|(.., key)| file.matches(&format!("SET\r\n$1\r\n{key}")).count());
+    assert_eq!((count.unwrap(), written), (2, [1, 1]), "{file}");
+}
+
+#[test]
+fn a_backup_has_the_keys_of_a_group_whose_new_leader_is_not_known_yet() {
+    assert_whole(Script { leaders: [1, 2], outdated: vec![[1, 1]; 3], ..Script::default() });
+}
+
+#[test]
+fn a_backup_counts_the_keys_of_a_group_that_moves_once() {
+    assert_whole(Script { leaders: [1, 2], later: Some([2, 2]), ..Script::default() });
+}
+
+#[test]
+fn a_backup_waits_while_a_group_has_no_leader() {
+    assert_whole(Script { leaders: [1, 2], refusals: 1, ..Script::default() });
+}
