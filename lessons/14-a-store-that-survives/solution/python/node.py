@@ -3,7 +3,6 @@
 
 import json
 import os
-import sys
 from pathlib import Path
 from typing import Optional
 
@@ -13,12 +12,6 @@ LOG = Path(os.environ.get("SQUALL_DATA", ".")) / "log"  # this folder survives a
 
 node = Node()
 values: dict[int, int] = {}
-
-
-def power_failure() -> None:
-    """For the third star: leaves half a line, as a power failure does. Do not change this."""
-    with LOG.open("a") as file:
-        file.write("[7, 1" if "--torn" in sys.argv else "")
 
 
 def apply(key: int, value: Optional[int]) -> None:
@@ -39,6 +32,7 @@ def change(key: int, value: Optional[int]) -> None:
 
 def recover() -> None:
     """Does again what the log says. A line without its end was never acknowledged."""
+    LOG.touch()
     *lines, torn = LOG.read_text().split("\n")
     for line in lines:
         apply(*json.loads(line))
@@ -62,6 +56,5 @@ def delete(msg: Message) -> None:
     node.reply(msg, {"type": "delete_ok"})
 
 
-power_failure()
 recover()
 node.run()

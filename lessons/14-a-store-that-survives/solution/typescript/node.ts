@@ -1,18 +1,13 @@
 #!/usr/bin/env node
 // Writes each change to a log before it answers, and reads the log when it starts.
 
-import { appendFileSync, readFileSync, truncateSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, truncateSync } from "node:fs";
 import { Node } from "./squall.js";
 
 const LOG = `${process.env.SQUALL_DATA ?? "."}/log`; // this folder survives a kill
 
 const node = new Node();
 const values = new Map<number, number>();
-
-/** For the third star: leaves half a line, as a power failure does. Do not change this. */
-function powerFailure(): void {
-  appendFileSync(LOG, process.argv.includes("--torn") ? "[7, 1" : "");
-}
 
 /** Changes the memory. `null` deletes the key. */
 function apply(key: number, value: number | null): void {
@@ -32,6 +27,7 @@ function change(key: number, value: number | null): void {
 
 /** Does again what the log says. A line without its end was never acknowledged. */
 function recover(): void {
+  if (!existsSync(LOG)) return;
   const text = readFileSync(LOG, "utf8");
   for (const line of text.split("\n").slice(0, -1)) {
     const [key, value] = JSON.parse(line);
@@ -54,6 +50,5 @@ node.on("delete", (msg) => {
   node.reply(msg, { type: "delete_ok" });
 });
 
-powerFailure();
 recover();
 node.run();

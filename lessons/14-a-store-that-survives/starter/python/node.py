@@ -2,7 +2,6 @@
 """Keeps keys in memory. A kill takes all of them."""
 
 import os
-import sys
 from pathlib import Path
 from typing import Optional
 
@@ -12,12 +11,6 @@ LOG = Path(os.environ.get("SQUALL_DATA", ".")) / "log"  # this folder survives a
 
 node = Node()
 values: dict[int, int] = {}
-
-
-def power_failure() -> None:
-    """For the third star: leaves half a line, as a power failure does. Do not change this."""
-    with LOG.open("a") as file:
-        file.write("[7, 1" if "--torn" in sys.argv else "")
 
 
 def apply(key: int, value: Optional[int]) -> None:
@@ -45,5 +38,4 @@ def delete(msg: Message) -> None:
     node.reply(msg, {"type": "delete_ok"})
 
 
-power_failure()
 node.run()

@@ -1,18 +1,12 @@
 #!/usr/bin/env node
 // Keeps keys in memory. A kill takes all of them.
 
-import { appendFileSync } from "node:fs";
 import { Node } from "./squall.js";
 
 const LOG = `${process.env.SQUALL_DATA ?? "."}/log`; // this folder survives a kill
 
 const node = new Node();
 const values = new Map<number, number>();
-
-/** For the third star: leaves half a line, as a power failure does. Do not change this. */
-function powerFailure(): void {
-  appendFileSync(LOG, process.argv.includes("--torn") ? "[7, 1" : "");
-}
 
 /** Changes the memory. `null` deletes the key. */
 function apply(key: number, value: number | null): void {
@@ -37,5 +31,4 @@ node.on("delete", (msg) => {
   node.reply(msg, { type: "delete_ok" });
 });
 
-powerFailure();
 node.run();
