@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Each key has an owner, which keeps its log on disk. Other nodes forward requests to it."""
+
+import json
+import zlib
+
+from squall import Node
+
+node = Node()
+journal = node.durable_set("journal")  # [kind, key, offset, message], as JSON
+logs = {}
+committed = {}
+
+
+def apply(kind, key, offset, message):
+    if kind == "send":
+        logs.setdefault(key, []).append([offset, message])
+    else:
+        committed[key] = max(offset, committed.get(key, 0))
+
+
+def record(*entry):
+    journal.add(json.dumps(entry))
+    apply(*entry)
+
+
+def owner_of(key):
+    return node.ids[zlib.crc32(key.encode()) % len(node.ids)]
+
+
+@node.on("send")
+def send(msg):
+    owner = owner_of(msg["key"])
+    if owner != node.id:
+        node.rpc(owner, msg.body, lambda reply: node.reply(msg, reply.body))
+        return
+    offset = len(logs.get(msg["key"], []))
+    record("send", msg["key"], offset, msg["msg"])
+    node.reply(msg, {"type": "send_ok", "offset": offset})
+
+
+@node.on("poll")
+def poll(msg):
+    found = {}
+    missing = {owner_of(key) for key in msg["offsets"]}
+
+    def collect(reply):
+        found.update(reply["msgs"])
+        missing.remove(reply.src)
+        if not missing:
+            node.reply(msg, {"type": "poll_ok", "msgs": found})
+
+    if not missing:
+        node.reply(msg, {"type": "poll_ok", "msgs": {}})
+    for owner in sorted(missing):
+        node.rpc(owner, {"type": "fetch", "offsets": msg["offsets"]}, collect)
+
+
+@node.on("fetch")
+def fetch(msg):
+    found = {key: logs[key][first:] for key, first in msg["offsets"].items() if key in logs}
+    node.reply(msg, {"type": "fetch_ok", "msgs": found})
+
+
+@node.on("commit_offsets")
+def commit_offsets(msg):
+    for key, offset in msg["offsets"].items():
+        record("commit", key, offset, None)
+    node.reply(msg, {"type": "commit_offsets_ok"})
+
+
+@node.on("list_committed_offsets")
+def list_committed_offsets(msg):
+    known = {key: committed[key] for key in msg["keys"] if key in committed}
+    node.reply(msg, {"type": "list_committed_offsets_ok", "offsets": known})
+
+
+for line in journal:
+    apply(*json.loads(line))
+node.run()
