@@ -22,8 +22,7 @@ const FILE = `${process.env.SQUALL_DATA ?? "."}/notes`; // what became of a job 
 
 const node = new Node();
 const jobs = new Map<number, Job>(); // by id
-for (const line of lines()) {
-  const job: Job = JSON.parse(line);
+for (const job of savedJobs()) {
   jobs.set(job.id, job); // the last note of a job counts
 }
 let tokenCount = Math.max(0, ...[...jobs.values()].map((job) => job.token));
@@ -122,13 +121,19 @@ function giveBack(job: Job): void {
 
 function note(job: Job): void {
   job.notedAt = now();
-  appendFileSync(FILE, `${JSON.stringify(job)}\n`);
+  appendFileSync(FILE, `\n${JSON.stringify(job)}`); // a new line, even after a torn write
 }
 
-/** What former lives have noted. The flag makes the file if there is none. */
-function lines(): string[] {
+/** The complete records on disk, oldest first. The flag creates the file if it is missing. */
+function savedJobs(): Job[] {
   const text = readFileSync(FILE, { encoding: "utf8", flag: "a+" });
-  return text.split("\n").filter((line) => line !== "");
+  return text.split("\n").flatMap((line) => {
+    try {
+      return [JSON.parse(line)];
+    } catch {
+      return []; // an empty line, or a torn write that was never acknowledged
+    }
+  });
 }
 
 /** A node's clock begins at 0 whenever it starts. That of the queue goes on. */
