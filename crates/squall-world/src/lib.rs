@@ -54,5 +54,6 @@ pub use plan::{
 pub use trigger::Trigger;
 pub use wall::Doorbell;
 pub use world::{
-    Bounds, Chain, Counts, Describe, End, Net, Recorded, RecordedWhat, Report, Turn, World,
+    Bounds, CUT_MESSAGES, Chain, Counts, Describe, End, Net, Recorded, RecordedWhat, Report, Turn,
+    World,
 };

@@ -22,7 +22,8 @@ pub struct Trigger {
     /// A node tells a note of this name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// An embedded node writes to its file of this name.
+    /// A built-in node writes to its file of this name, or any node writes to
+    /// [`Trigger::ANY_FILE`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write: Option<String>,
     /// This embedded node begins a sync.
@@ -57,6 +58,9 @@ pub(crate) enum Happening<'a> {
 }
 
 impl Trigger {
+    /// The value of `write` that matches every file.
+    pub const ANY_FILE: &'static str = "*";
+
     /// Whether this is what it waits for, the count aside.
     pub(crate) fn matches(&self, happening: Happening<'_>) -> bool {
         let is = |wanted: &Option<String>, found: &str| wanted.as_deref() == Some(found);
@@ -69,7 +73,10 @@ impl Trigger {
                 is(&self.received, name) && may_be(&self.from, from) && may_be(&self.to, to)
             }
             Happening::Note { name, node } => is(&self.note, name) && may_be(&self.node, node),
-            Happening::Write { file, node } => is(&self.write, file) && may_be(&self.node, node),
+            Happening::Write { file, node } => {
+                (is(&self.write, file) || is(&self.write, Self::ANY_FILE))
+                    && may_be(&self.node, node)
+            }
             Happening::SyncStart { node } => is(&self.sync_start, node),
             Happening::SyncEnd { node } => is(&self.sync_end, node),
         }

@@ -12,6 +12,7 @@ mod partition;
 mod partition_one_way;
 mod partition_shapes;
 mod pause;
+mod torn_write;
 
 pub use self::clock::Skew;
 use std::collections::BTreeSet;
@@ -39,6 +40,7 @@ pub const FAULTS: &[Fault] = &[
     disk::ROT,
     disk::MISDIRECT,
     disk::META,
+    torn_write::TORN_WRITE,
 ];
 
 /// Finds the actor of a name.

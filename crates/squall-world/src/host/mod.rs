@@ -70,6 +70,16 @@ pub trait Host {
         let _: (Moment, &Arc<Plan>, &mut Outputs) = (at, plan, out);
     }
 
+    /// Records the state of the node's real files before a step whose write is to be torn.
+    fn watch_files(&mut self) {}
+
+    /// Leaves the write of the step since [`Host::watch_files`] half done, at a point that `key`
+    /// selects. Returns whether there was a write to tear; the caller must then kill the node.
+    fn tear_write(&mut self, key: u64) -> bool {
+        let _: u64 = key;
+        false
+    }
+
     /// Whether an actor has not yet read what it was told.
     fn has_unread_input(&self) -> bool {
         false

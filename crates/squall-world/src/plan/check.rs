@@ -8,11 +8,18 @@ use crate::edit::Edit;
 /// No time of a plan is longer, µs: a hundred years. Sums of a few of these are times still.
 pub(crate) const TIME_MAX_US: u64 = 100 * 31_557_600 * 1_000_000;
 
+/// Maximum number of nodes in a plan.
+const NODES_MAX: usize = 10_000;
+
 impl Plan {
     /// Looks whether it can be run.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         if self.nodes.is_empty() {
             return Err(PlanError("the plan has no nodes: \"nodes\" is empty".to_owned()));
+        }
+        if self.nodes.len() > NODES_MAX {
+            let count = self.nodes.len();
+            return Err(PlanError(format!("the plan has {count} nodes; the limit is {NODES_MAX}")));
         }
         let mut names = BTreeSet::new();
         for name in &self.nodes {

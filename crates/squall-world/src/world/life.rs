@@ -170,6 +170,9 @@ impl World {
         let e = self.fault_line(fault, true, cause);
         match self.faults[fault].act.clone() {
             Act::Cut(cuts) => {
+                if !cuts.is_empty() {
+                    self.marks.entry(super::CUT_MESSAGES.to_owned()).or_insert(0);
+                }
                 for (src, dest) in cuts {
                     self.network.link(src, dest).cuts += 1;
                 }

@@ -42,7 +42,7 @@ use crate::wall::{Clock, Doorbell, Ring};
 
 use self::outputs::UNASKED;
 
-pub use self::network::{Counts, Net};
+pub use self::network::{CUT_MESSAGES, Counts, Net};
 
 const DOMAIN_START: u64 = 0x7374_6172_7400_0001;
 const DOMAIN_FAULT: u64 = 0x6661_756c_7400_0001;

@@ -11,11 +11,17 @@ use crate::Envelope;
 use crate::edit::{Edit, Leaving};
 use crate::envelope::{Symbol, Symbols};
 use crate::faults::{Disturbance, Trouble};
-use crate::host::{Finding, HostInput, Progress};
+use crate::host::{Finding, HostInput, Output, Progress};
 use crate::journal::{ActorText, Sent};
 use crate::link::Latency;
 use crate::queue::Slot;
-use crate::trigger::Happening;
+use crate::trigger::{Happening, Trigger};
+
+/// The key in [`Report::marks`](crate::Report::marks) that counts the messages dropped by
+/// partitions. It is absent if no partition began.
+pub const CUT_MESSAGES: &str = "messages cut by partitions";
+/// The reason given in the trace for a message that a partition dropped.
+const CUT: &str = "cut";
 
 /// So many delays of deliveries are kept.
 const LATE_MAX: usize = 1 << 20;
@@ -236,7 +242,7 @@ impl Network {
         if transit == Transit::Doomed {
             return Some("drop");
         }
-        (link.cuts > 0 && !is_own).then_some("cut")
+        (link.cuts > 0 && !is_own).then_some(CUT)
     }
 
     /// What this event of the plan did to messages is over.
@@ -488,6 +494,11 @@ impl World {
         }
         self.network.body_bytes -= envelope.body.len();
         if let Some(why) = lost {
+            if why == CUT
+                && let Some(count) = self.marks.get_mut(CUT_MESSAGES)
+            {
+                *count += 1;
+            }
             self.lose((dest, id), sent, why);
             return None;
         }
@@ -500,6 +511,10 @@ impl World {
         let text = self.network.symbols.text(name);
         let from = &*self.actors[src.index()].name;
         let input = HostInput::Message { to: dest, envelope, name: text, src: from };
+        let may_tear = self.triggers.is_armed() && self.triggers.awaits_write_of(&receiver.name);
+        if may_tear {
+            self.hosts[host].watch_files();
+        }
         if self.hosts[host].step(at, input, &mut self.out) == Progress::Busy
             && self.unflushed.last() != Some(&host)
         {
@@ -513,6 +528,12 @@ impl World {
         self.fold(3, dest, id);
         if self.triggers.is_armed() {
             self.see_message(src, dest, name, e, false);
+        }
+        if may_tear && self.hosts[host].tear_write(at.lineage.0) {
+            // The node dies during the write, before it can send anything.
+            self.out.list.retain(|output| !matches!(output, Output::Spoken(_)));
+            let node = &self.actors[dest.index()].name;
+            self.triggers.see(Happening::Write { file: Trigger::ANY_FILE, node }, e);
         }
         if let Event::Deliver { envelope, .. } = self.queue.event_mut(slot) {
             self.out.effects.reuse(&mut envelope.body);

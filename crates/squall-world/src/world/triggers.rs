@@ -50,6 +50,13 @@ impl Triggers {
         !self.waiting.is_empty()
     }
 
+    /// Whether the next write of this node begins a fault.
+    pub(super) fn awaits_write_of(&self, node: &str) -> bool {
+        let write = Happening::Write { file: Trigger::ANY_FILE, node };
+        let is_due = |waiting: &Waiting| waiting.left == 1 && waiting.after_ns == 0;
+        self.waiting.iter().any(|waiting| is_due(waiting) && waiting.trigger.matches(write))
+    }
+
     /// Something happens, and is told in this line.
     pub(super) fn see(&mut self, happening: Happening<'_>, line: u64) {
         let Self { waiting, met, unmet: _ } = self;

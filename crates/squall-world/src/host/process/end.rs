@@ -53,7 +53,9 @@ impl End {
     /// Whether the process has ended. It stays a zombie, so its number belongs to nobody else.
     fn has_ended(&self) -> bool {
         let look = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        matches!(waitid(WaitId::Pid(self.group), look), Ok(Some(_)))
+        // macOS also reports a child that is only stopped.
+        let status = waitid(WaitId::Pid(self.group), look).ok().flatten();
+        status.is_some_and(|status| status.exited() || status.killed() || status.dumped())
     }
 
     /// Kills the whole group, unless it is gone.

@@ -87,34 +87,31 @@ pub(super) fn start_alone() -> MutexGuard<'static, ()> {
     ONE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How long the threads of a process have computed, and waited for a processor.
+/// How long the threads of a process have computed, and waited for a processor. `None` if the
+/// kernel does not keep these statistics.
 #[cfg(target_os = "linux")]
-pub(super) fn busy_time(pid: Pid) -> [Duration; 2] {
-    let folder = format!("/proc/{}/task", pid.as_raw_nonzero());
-    let tasks = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    tasks.fold([Duration::ZERO; 2], |[computed, queued], task| {
-        let [more, longer] = schedule(&task.path().join("schedstat"));
-        [computed + more, queued + longer]
-    })
+pub(super) fn busy_time(pid: Pid) -> Option<[Duration; 2]> {
+    let tasks = std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).ok()?.flatten();
+    let times = tasks.filter_map(|task| schedule(&task.path().join("schedstat")));
+    times.reduce(|[computed, queued], [more, longer]| [computed + more, queued + longer])
 }
 
 /// How long this thread has waited for a processor.
 #[cfg(target_os = "linux")]
 pub(super) fn own_queue_time() -> Duration {
-    schedule(std::path::Path::new("/proc/thread-self/schedstat"))[1]
+    schedule(std::path::Path::new("/proc/thread-self/schedstat")).unwrap_or_default()[1]
 }
 
 #[cfg(target_os = "linux")]
-fn schedule(path: &std::path::Path) -> [Duration; 2] {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
+fn schedule(path: &std::path::Path) -> Option<[Duration; 2]> {
+    let text = std::fs::read_to_string(path).ok()?;
     let mut numbers = text.split(' ').map_while(|number| number.trim().parse::<u64>().ok());
-    [(); 2].map(|()| Duration::from_nanos(numbers.next().unwrap_or(0)))
+    Some([(); 2].map(|()| Duration::from_nanos(numbers.next().unwrap_or(0))))
 }
 
-/// Elsewhere nobody knows, and nothing counts as sleep.
 #[cfg(not(target_os = "linux"))]
-pub(super) fn busy_time(_: Pid) -> [Duration; 2] {
-    [Duration::MAX / 2; 2]
+pub(super) fn busy_time(_: Pid) -> Option<[Duration; 2]> {
+    None
 }
 
 #[cfg(not(target_os = "linux"))]

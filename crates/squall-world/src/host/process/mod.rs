@@ -38,6 +38,7 @@ mod refusal;
 mod room;
 mod shim;
 mod start;
+mod tear;
 mod timer;
 mod together;
 mod turns;
@@ -117,6 +118,8 @@ pub struct ProcessHost {
     watch: Watch,
     /// In virtual time: how far it is with what it was told.
     turns: Option<Turns>,
+    /// The node's files before a step whose write is to be torn.
+    files: Option<tear::Snapshot>,
     line: Vec<u8>,
     body: Vec<u8>,
     /// What has to live as long as this host.
@@ -156,6 +159,7 @@ impl Processes {
             dying: None,
             watch: Watch::default(),
             turns: None,
+            files: None,
             line: Vec::new(),
             body: Vec::new(),
             _kept: None,
@@ -403,6 +407,15 @@ impl Host for ProcessHost {
         }
         self.translate(&mut out.list[first..]);
         self.progress()
+    }
+
+    fn watch_files(&mut self) {
+        // In real time the end of a step is unknown, so the fault is a plain kill.
+        self.files = self.turns.as_ref().and_then(|_| tear::Snapshot::take(&self.spec.data).ok());
+    }
+
+    fn tear_write(&mut self, key: u64) -> bool {
+        self.files.take().is_some_and(|files| files.tear(key).unwrap_or(false))
     }
 
     fn has_unread_input(&self) -> bool {

@@ -152,14 +152,16 @@ impl Turns {
         let Some((waited, used)) = &mut self.waited else {
             // Until now it was starting, which several do at once.
             together::join(process.group());
-            self.waited = Some((Duration::ZERO, awake_time(process)));
+            self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
             return;
         };
         *waited += took;
         if took < SLOW {
             return;
         }
-        let slept = waited.saturating_sub(awake_time(process).saturating_sub(*used));
+        // Without scheduler statistics, sleeping cannot be told from computing.
+        let Some(awake) = awake_time(process) else { return };
+        let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > SLEPT_MAX && slept > *waited / 2 {
             let own = format!("it waited for {} ms while it handled messages", slept.as_millis());
             self.keeps_time(speaker, &own, out);
@@ -217,14 +219,14 @@ impl Turns {
 
 /// How long a process has computed, or waited for a processor; and how long this thread has waited
 /// for one, while the process may have been done already.
-fn awake_time(process: &Process) -> Duration {
-    let [computed, queued] = busy_time(process.group());
-    computed + queued + own_queue_time()
+fn awake_time(process: &Process) -> Option<Duration> {
+    let [computed, queued] = busy_time(process.group())?;
+    Some(computed + queued + own_queue_time())
 }
 
 /// How long a process may take for one turn.
 fn patience(process: &Process) -> Duration {
-    let [_, queued] = busy_time(process.group());
+    let [_, queued] = busy_time(process.group()).unwrap_or([BUSY_MACHINE_MAX; 2]);
     (TURN_MAX + queued).min(BUSY_MACHINE_MAX)
 }
 
