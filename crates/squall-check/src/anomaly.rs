@@ -53,6 +53,9 @@ classes! {
     NO_PROGRESS: "no-progress", 4,
         "A node answers nothing although every fault is over and there was time to recover.",
         "look at what the node waits for: a leader, a majority, or an answer that was lost";
+    MOSTLY_REFUSED: "mostly-refused", 4,
+        "Every node refused most requests although no fault was in force.",
+        "look at the condition under which the handler returns an error";
     REQUEST_MISMATCH: "request-mismatch", 4,
         "A reply does not belong to its request.",
         "compare the reply with its request: the answer belongs to another one, or was changed";
@@ -224,6 +227,12 @@ classes! {
     TOO_MANY_ATTEMPTS: "too-many-attempts", 4,
         "A job was handed out more often than it may be tried.",
         "look at whether a lease that runs out counts as a failed attempt";
+    WRONGLY_REFUSED: "wrongly-refused", 4,
+        "A worker with a valid lease was refused, or a queue with free space claimed to be full.",
+        "look at how the token, the end of the lease and the queue's length are checked";
+    COMPLETED_AND_DEAD: "completed-and-dead", 4,
+        "A job that was completed is listed as a dead letter.",
+        "look at whether a successful last attempt is counted as a failed one";
     GIVEN_UP_EARLY: "given-up-early", 4,
         "A job became a dead letter although it may be tried more often.",
         "look at whether one failure can count twice";
@@ -278,6 +287,9 @@ classes! {
     WRONG_SENDER: "wrong-sender", 5,
         "A message has the name of somebody who has not said it.",
         "look at where the name of a message comes from";
+    COMMITTED_PHANTOM: "committed-phantom", 5,
+        "A listed offset is ahead of every commit, so a consumer that resumes skips messages.",
+        "look at whether the listing returns the committed offset or the end of the log";
     COMMITTED_REGRESSION: "committed-regression", 4,
         "A committed offset was forgotten, or replaced by a lower one.",
         "look at what orders the commits of two clients, and where they are kept";
@@ -318,7 +330,7 @@ classes! {
         "Far more keys than necessary move when a server is added.",
         "look at whether the place of a key depends on the number of servers";
     UNBALANCED: "unbalanced", 3,
-        "A server has far more keys than its share.",
+        "A server has far more or far fewer keys than its share.",
         "look at how many points on the ring each server has";
 }
 

@@ -10,9 +10,9 @@
 //!
 //! | class | rule |
 //! |---|---|
-//! | `inconsistent-offsets` | a number of a room has two messages, or an acknowledgement names another one |
+//! | `inconsistent-offsets` | a number of a room has two messages, or an acknowledgement names another one or a number below 1 |
 //! | `skipped-message` | a reader got a message, and not the one before it |
-//! | `duplicate` | a message has two numbers |
+//! | `duplicate` | a message has two numbers, in reads or in acknowledgements |
 //! | `repeated-message` | a reader got one that it had |
 //! | `phantom` | a reader got a message that nobody had said |
 //! | `wrong-sender` | a message has the name of somebody else |
@@ -83,6 +83,7 @@ pub fn check(history: &History) -> Outcome {
     for (name, room) in &rooms {
         sources(name, room, &mut found);
         places(name, room, &mut found);
+        acknowledgements(name, room, &mut found);
         order(name, room, &mut found);
         undecided += ends(name, room, &mut found);
         let is_acknowledged = |said: &&Vec<Said<'_>>| said.iter().any(|it| it.sequence.is_some());
@@ -187,6 +188,19 @@ fn read<'h>(
                 );
                 about(&INCONSISTENT_OFFSETS, title, name, [other, op])
             });
+        } else if got.user != user {
+            let (other, first) = (got.op, got.user);
+            found.add(&WRONG_SENDER, || {
+                let title = format!(
+                    "message {sequence} of room {} has the sender {} for {} and {} for {}",
+                    name.to_edn(),
+                    first.to_edn(),
+                    client(other),
+                    user.to_edn(),
+                    client(op)
+                );
+                about(&WRONG_SENDER, title, name, [other, op])
+            });
         }
     }
     Some(())
@@ -246,6 +260,33 @@ fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                 );
                 about(&INCONSISTENT_OFFSETS, title, name, [said.op, got.op])
             });
+        }
+    }
+}
+
+/// Acknowledgements that are impossible whatever the readers got.
+fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    for (text, said) in &room.said {
+        let mut numbered = said.iter().filter_map(|it| Some((it.sequence?, it.op)));
+        let Some((first, op)) = numbered.next() else { continue };
+        let text = text.to_edn();
+        if first < 1 {
+            found.add(&INCONSISTENT_OFFSETS, || {
+                let title = format!(
+                    "the text {text} was acknowledged as message {first}; numbers start at 1"
+                );
+                about(&INCONSISTENT_OFFSETS, title, name, [op])
+            });
+        } else if let Some((second, again)) = numbered.find(|(sequence, _)| *sequence != first) {
+            // If readers got both numbers, `sources` has reported them.
+            let is_read = |sequence| room.got.contains_key(&sequence);
+            if !is_read(first) || !is_read(second) {
+                found.add(&DUPLICATE, || {
+                    let title =
+                        format!("the text {text} was acknowledged as message {first} and {second}");
+                    about(&DUPLICATE, title, name, [op, again])
+                });
+            }
         }
     }
 }

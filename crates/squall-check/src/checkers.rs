@@ -235,6 +235,8 @@ impl Checker {
         if self.name == "register" {
             spellings::name_as_register(history);
         }
+        self.functions.contains(&"cas").then(|| crate::arguments::nest_cas(history));
+        crate::arguments::take_from_completions(history);
         outcomes::doubt_successes(history);
         spellings::unify_numbers(history);
         let is_sum = ["counter", "g-counter", "pn-counter"].contains(&self.name);
@@ -268,6 +270,7 @@ impl Checker {
                 spellings::pair_with_keys(history, true, Answers::Values);
                 if self.name == "kv-delete" {
                     spellings::answer_with_nothing(history);
+                    crate::arguments::empty_is_missing(history);
                 }
                 return;
             }

@@ -183,6 +183,30 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
+/// Adds to the outcome of a run without faults: most acknowledged letters must have arrived.
+#[must_use]
+pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
+    const POSTS_MIN: usize = 10;
+    let operations = history.operations();
+    let done = |f| operations.list.iter().filter(move |op| op.f() == f && op.outcome() == Kind::Ok);
+    let events = done("diary").filter_map(entries).flatten();
+    let arrived: BTreeSet<_> = events.filter(|it| !it.is_sent).map(|it| it.letter).collect();
+    let read: BTreeSet<_> = done("diary").filter(|op| op.is_final()).filter_map(node).collect();
+    let field = |op: &Operation<'_>, name| op.invocation.value.get(name).cloned();
+    let posts = done("post").filter(|op| field(op, "to").is_some_and(|to| read.contains(&to)));
+    let (delivered, lost): (Vec<_>, Vec<_>) =
+        posts.partition(|op| field(op, "letter").is_some_and(|it| arrived.contains(&it)));
+    let (mut found, count) = (Anomalies::default(), delivered.len() + lost.len());
+    if count >= POSTS_MIN && lost.len() > delivered.len() {
+        let title = format!(
+            "{} of {count} letters never arrived although no fault was in force",
+            lost.len()
+        );
+        found.add(&LOST, || Anomaly::new(&LOST, title, vec![OpRef::of(lost[0])]));
+    }
+    outcome.broken_by(found)
+}
+
 /// The node that was asked, if an event says so.
 pub(crate) fn node<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     let of = |event: &'h Event| event.other.iter().find(|(name, _)| name == "node");

@@ -378,8 +378,12 @@ impl<'h> Unwritten<'h> {
             _ => {
                 let steps = value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
                 let access = |step: &'h [Value]| match step {
-                    [f, key, value] if f.as_text() == Some("r") => Some((key, Some(value), None)),
-                    [f, key, value] if f.as_text() == Some("w") => Some((key, None, Some(value))),
+                    [f, key, value] if matches!(f.as_text(), Some("r" | "read")) => {
+                        Some((key, Some(value), None))
+                    }
+                    [f, key, value] if matches!(f.as_text(), Some("w" | "write")) => {
+                        Some((key, None, Some(value)))
+                    }
                     _ => None,
                 };
                 steps.filter_map(access).collect()

@@ -77,6 +77,8 @@ mod refusals;
 
 mod spellings;
 
+mod arguments;
+
 mod sight;
 
 mod phrases;
@@ -86,6 +88,8 @@ mod doubts;
 pub mod answers;
 
 pub mod progress;
+
+pub mod serving;
 
 pub mod echo;
 

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `two-places` | the same key and servers give the same server, whoever is asked |
 //! | `too-many-moved` | if one server is added to N, at most 1.5 / N of the keys get another one |
-//! | `unbalanced` | no server has more than 1.5 times its share of the keys |
+//! | `unbalanced` | no server has more than 1.5 times its share of the keys, or less than a third of it |
 //!
 //! The last two are about all keys there could be, and a history has a sample. So a limit counts as
 //! exceeded only by more than three standard deviations of any sample of that size: 1.5 √n keys.
@@ -52,7 +52,7 @@ pub fn check(history: &History) -> Outcome {
     }
     let (mut fullest, mut moved) = (0, 0);
     for (servers, answers) in &all {
-        fullest = fullest.max(judge_balance(servers.len(), answers, &mut found));
+        fullest = fullest.max(judge_balance(servers, answers, &mut found));
         let has_one_more =
             |more: &BTreeSet<&Value>| more.len() == servers.len() + 1 && more.is_superset(servers);
         for (_, after) in all.iter().filter(|(more, _)| has_one_more(more)) {
@@ -89,25 +89,32 @@ fn is_too_many(count: usize, keys: usize, servers: usize) -> bool {
     2 * count * servers > 3 * keys + 3 * (keys.isqrt() + 1) * servers
 }
 
+/// Whether `count` is more than three standard deviations below a third of a server's share.
+fn is_too_few(count: usize, keys: usize, servers: usize) -> bool {
+    let least = keys / (3 * servers);
+    count + 3 * least.isqrt() < least
+}
+
 /// Gives the percentage of the keys that the fullest server has.
-fn judge_balance(servers: usize, answers: &Answers<'_>, found: &mut Anomalies) -> usize {
-    let mut counts = BTreeMap::<&Value, usize>::new();
+fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut Anomalies) -> usize {
+    let mut counts: BTreeMap<&Value, usize> = names.iter().map(|name| (*name, 0)).collect();
     answers.values().for_each(|(server, _)| *counts.entry(server).or_default() += 1);
-    let Some((server, count)) = counts.into_iter().max_by_key(|(_, count)| *count) else {
-        return 0;
-    };
-    let keys = answers.len();
-    if is_too_many(count, keys, servers) {
+    let counts = || counts.iter().map(|(server, count)| (*server, *count));
+    let Some(fullest) = counts().max_by_key(|(_, count)| *count) else { return 0 };
+    let (keys, servers) = (answers.len(), names.len());
+    let overloaded = Some(fullest).filter(|(_, count)| is_too_many(*count, keys, servers));
+    let starved = || counts().find(|(_, count)| is_too_few(*count, keys, servers));
+    if let Some((server, count)) = overloaded.or_else(starved) {
         found.add(&UNBALANCED, || {
             let (which, share) = (name(server), keys / servers);
             let title = format!(
                 "server {which} has {count} of {keys} keys; its share among {servers} is {share}"
             );
-            let examples = answers.values().filter(|(it, _)| *it == server).map(|(_, op)| *op);
+            let examples = answers.values().filter(|(it, _)| *it == fullest.0).map(|(_, op)| *op);
             Anomaly::about(&UNBALANCED, title, ("server", server), examples.take(2))
         });
     }
-    100 * count / keys
+    100 * fullest.1 / keys
 }
 
 /// Gives the percentage of the keys that move when one server is added to so many.

@@ -8,7 +8,7 @@
 //! | class | rule |
 //! |---|---|
 //! | `not-shown` | somebody said less than [`ONLINE_NS`] ago to be there, and is not shown |
-//! | `ghost` | somebody has said nothing for [`OFFLINE_NS`], and is still shown |
+//! | `ghost` | somebody has said nothing for [`OFFLINE_NS`], or ever, and is shown |
 //!
 //! Between the two, both answers are right. News may take [`Options::spread_ns`] from node to node.
 //! Nothing is judged that a fault may have disturbed, nor anybody whose last request has no answer.
@@ -77,9 +77,21 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let reads = operations.list.iter().filter(|op| op.f() == "online" && op.outcome() == Kind::Ok);
     for op in reads {
         match op.value().as_list() {
-            Some(shown) => signs.iter().for_each(|(user, signs)| {
-                tally.look(op, shown.contains(user), (user, signs), options);
-            }),
+            Some(shown) => {
+                for (user, signs) in &signs {
+                    tally.look(op, shown.contains(user), (user, signs), options);
+                }
+                let has_come = |user: &&Value| {
+                    signs.get(*user).is_some_and(|signs| Some(signs[0].op.start) < op.end)
+                };
+                for user in shown.iter().filter(|user| !has_come(user)) {
+                    tally.found.add(&GHOST, || {
+                        let (reader, who) = (client(op), name(user));
+                        let title = format!("{reader} saw {who}, who had never been online");
+                        about(&GHOST, title, user, [op])
+                    });
+                }
+            }
             None => problems.push(op.misfit(EXPECTED)),
         }
     }
@@ -135,13 +147,12 @@ impl Tally {
             }
         } else if is_gone(signs, op, options) {
             self.gone_count += 1;
-            if is_shown {
-                let last = signs.iter().rev().find(|sign| sign.begin_ns < asked_ns);
+            let last = signs.iter().rev().find(|sign| sign.begin_ns < asked_ns);
+            if let Some(last) = last.filter(|_| is_shown) {
                 self.found.add(&GHOST, || {
-                    let last_ns = last.map_or(0, |sign| sign.begin_ns);
-                    let (who, ago) = (name(user), seconds(asked_ns - last_ns));
+                    let (who, ago) = (name(user), seconds(asked_ns - last.begin_ns));
                     let title = format!("{} saw {who}, who was silent for {ago} s", client(op));
-                    about(&GHOST, title, user, last.map(|sign| sign.op).into_iter().chain([op]))
+                    about(&GHOST, title, user, [last.op, op])
                 });
             }
         }

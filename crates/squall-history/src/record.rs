@@ -232,6 +232,7 @@ impl Fields {
             self.process = self.other.remove(at).1;
         }
         if self.seen & Key::F.bit() == 0 {
+            self.unnest_input();
             self.find_function();
         }
         if self.seen & Key::Time.bit() == 0 && !self.other.is_empty() {
@@ -291,6 +292,43 @@ impl Fields {
         if let Some(time) = time {
             self.time = time;
             self.other.remove(at);
+        }
+    }
+
+    /// Flattens a `porcupine.Operation`, whose function, key and value are members of `Input`.
+    fn unnest_input(&mut self) {
+        let members = |object: &Value| -> Option<Vec<(Name, Value)>> {
+            let Value::Map(pairs) = object else { return None };
+            let member =
+                |(name, value): &(Value, Value)| Some((in_words(name.as_text()?), value.clone()));
+            pairs.iter().map(member).collect()
+        };
+        let Some(at) = self.other.iter().position(|(name, _)| name == "input") else { return };
+        let Some(input) = members(&self.other[at].1) else { return };
+        let is_function = |(name, value): &(Name, Value)| {
+            (FUNCTIONS.contains(&&**name) || matches!(&**name, "f" | "type" | "kind"))
+                && value.as_text().is_some()
+        };
+        // A nested object other than the value means a request format that is not known here.
+        let is_nested =
+            |(name, value): &(Name, Value)| name != "value" && matches!(value, Value::Map(_));
+        let Some(function) = input.iter().position(is_function) else { return };
+        if input.iter().any(is_nested) {
+            return;
+        }
+        self.other.remove(at);
+        for (at, (member, value)) in input.into_iter().enumerate() {
+            match &*member {
+                _ if at == function => self.other.push((name("op"), value)),
+                "value" if self.seen & Key::Value.bit() == 0 => self.set(Key::Value, value),
+                _ => self.other.push((member, value)),
+            }
+        }
+        if let Some((_, output)) = self.other.iter_mut().find(|(name, _)| name == "output")
+            && let Some(members) = members(output)
+        {
+            *output =
+                Value::map(members.into_iter().map(|(name, value)| (Value::str(&*name), value)));
         }
     }
 

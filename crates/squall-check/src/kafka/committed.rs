@@ -3,8 +3,9 @@
 //! The committed offset of a key and group is a register that clients may also set back. A listing
 //! of it may return what the last commit before it set, or any that was under way at the same time
 //! as that or as the listing. A listing that returns less than all of these is a **regression**; so
-//! is one without an offset, once a commit has succeeded. More than all of these is not looked for.
-
+//! is one without an offset, once a commit has succeeded. A listing beyond every offset that any
+//! client had tried to commit is a **phantom**. It may be 0 before the first commit, and one past a
+//! commit, since both name the next message to read.
 //!
 //! Both may be operations of their own, `commit_offsets` and `list_committed_offsets`. In the
 //! workload `kafka` they are parts of others: a poll commits what it has brought, and who assigns
@@ -68,6 +69,41 @@ pub(super) fn regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression
     found
 }
 
+/// A listing that is ahead of every commit.
+pub(super) struct Phantom<'h> {
+    pub key: &'h Value,
+    pub listed: u64,
+    /// The highest offset that a client of any group had tried to commit.
+    pub highest: Option<u64>,
+    pub listing: &'h Operation<'h>,
+}
+
+/// Finds the listings that are ahead of every commit.
+pub(super) fn phantoms<'h>(operations: &'h [Operation<'h>]) -> Vec<Phantom<'h>> {
+    let moment = |op: &'h Operation<'h>| match act(op)? {
+        (Act::Commit, offsets) => Some((op.start, Act::Commit, offsets, op)),
+        (Act::List, offsets) if op.outcome() == Kind::Ok => Some((op.end?, Act::List, offsets, op)),
+        (Act::List, _) => None,
+    };
+    let mut moments: Vec<_> = operations.iter().filter_map(moment).collect();
+    moments.sort_by_key(|(place, ..)| *place);
+    let (mut commits, mut found) = (BTreeMap::<&Value, u64>::new(), Vec::new());
+    for (_, act, offsets, listing) in moments {
+        for (key, value) in offsets {
+            let Some(offset) = value.as_int().and_then(|it| u64::try_from(it).ok()) else {
+                continue;
+            };
+            let highest = commits.get(key).copied();
+            if act == Act::Commit {
+                commits.insert(key, offset.max(highest.unwrap_or(0)));
+            } else if offset > highest.map_or(0, |highest| highest + 1) {
+                found.push(Phantom { key, listed: offset, highest, listing });
+            }
+        }
+    }
+    found
+}
+
 /// Ties listings that are excused to the commits of their keys.
 pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
     let name = |op: &Operation<'_>| {
@@ -81,8 +117,16 @@ pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
     for (op, traffic) in operations.iter().zip(all) {
         let keys = excused.get(&op.invocation.index).into_iter().flatten();
         keys.for_each(|key| traffic.meet(&name(op), key));
-        if let Some((Act::Commit, offsets)) = act(op) {
-            offsets.into_iter().for_each(|(key, _)| traffic.put(&name(op), key));
+        let Some((act, offsets)) = act(op) else { continue };
+        // Without its commit, a listed offset would become a phantom.
+        let source = |key: &Value| Value::list([Value::from("offset"), key.clone()]);
+        for (key, offset) in offsets {
+            if act == Act::Commit {
+                traffic.put(&name(op), key);
+                traffic.put(&source(key), &Value::Nil);
+            } else if offset.as_int() > Some(0) {
+                traffic.meet(&source(key), &Value::Nil);
+            }
         }
     }
 }

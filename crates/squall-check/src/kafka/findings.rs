@@ -8,7 +8,7 @@ use super::orders::{Entry, Orders};
 use super::report::{Findings, Teller};
 use super::walks::{self, Along, Jump, Jumps};
 use crate::anomaly::{
-    Anomaly, COMMITTED_REGRESSION, Class, DUPLICATE, G1A, INCONSISTENT_OFFSETS,
+    Anomaly, COMMITTED_PHANTOM, COMMITTED_REGRESSION, Class, DUPLICATE, G1A, INCONSISTENT_OFFSETS,
     INT_NONMONOTONIC_POLL, INT_NONMONOTONIC_SEND, INT_POLL_SKIP, INT_SEND_SKIP, LOST_WRITE,
     NONMONOTONIC_POLL, NONMONOTONIC_SEND, OpRef, PHANTOM, POLL_SKIP, PRECOMMITTED_READ,
     REQUEST_MISMATCH, UNSEEN,
@@ -37,6 +37,7 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings)
     teller.movements(found);
     teller.unseen(found);
     teller.regressions(found);
+    teller.phantom_commits(found);
 }
 
 impl Teller<'_, '_> {
@@ -309,6 +310,22 @@ impl Teller<'_, '_> {
                 ("listed", regression.listed.map_or(Value::Nil, Value::uint)),
             ]);
             Anomaly::new(&COMMITTED_REGRESSION, title, ops.to_vec()).with_details(details)
+        });
+    }
+
+    fn phantom_commits(&self, found: &mut Findings) {
+        found.tell(&COMMITTED_PHANTOM, &committed::phantoms(&self.columns.ops), |phantom| {
+            let truth = match phantom.highest {
+                Some(highest) => format!("the highest commit was {highest}"),
+                None => "nothing had been committed".to_owned(),
+            };
+            let title = format!(
+                "{} got committed offset {} for key {}, but {truth}",
+                crate::anomaly::client(phantom.listing),
+                phantom.listed,
+                phantom.key.to_edn()
+            );
+            Anomaly::about(&COMMITTED_PHANTOM, title, ("key", phantom.key), [phantom.listing])
         });
     }
 

@@ -24,6 +24,7 @@
 //! | `G0`, `G0-process`, `G0-realtime` | cycles of sends, with [`Options::ww_deps`] | 4 |
 //! | `unseen` | acknowledged, and never polled by the end | 5 |
 //! | `committed-regression` | a committed offset is forgotten (`committed.rs`) | |
+//! | `committed-phantom` | a listed offset is ahead of every commit (`committed.rs`) | |
 //!
 //! 1: told, and not broken, if somebody subscribed: keys may then come and go. 2: a gap within a
 //! send is told, and not broken. 3: told, and not broken, with [`Options::ww_deps`]. 4: told, and
@@ -66,8 +67,8 @@ use std::collections::BTreeSet;
 use squall_history::{History, Value};
 
 use crate::anomaly::{
-    COMMITTED_REGRESSION, Class, G0, G0_PROCESS, G0_REALTIME, G1C, G1C_PROCESS, G1C_REALTIME,
-    INT_SEND_SKIP, LOST_WRITE, NONMONOTONIC_POLL, POLL_SKIP, UNSEEN,
+    COMMITTED_PHANTOM, COMMITTED_REGRESSION, Class, G0, G0_PROCESS, G0_REALTIME, G1C, G1C_PROCESS,
+    G1C_REALTIME, INT_SEND_SKIP, LOST_WRITE, NONMONOTONIC_POLL, POLL_SKIP, UNSEEN,
 };
 use crate::isolation::Fate;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -138,7 +139,9 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
         class if [&G1C, &G1C_PROCESS, &G1C_REALTIME].contains(&class) => !options.ww_deps,
         class if [&POLL_SKIP, &NONMONOTONIC_POLL].contains(&class) => !is_subscribed,
         // Nobody knows what the polls have brought, and committed, that were still under way.
-        class if [&LOST_WRITE, &COMMITTED_REGRESSION].contains(&class) => is_whole,
+        class if [&LOST_WRITE, &COMMITTED_REGRESSION, &COMMITTED_PHANTOM].contains(&class) => {
+            is_whole
+        }
         class => *class != UNSEEN || has_end,
     };
     let is_broken = found.rows.iter().any(|(class, ..)| is_bad(class));

@@ -187,6 +187,9 @@ impl Ties {
                 }
             }
         }
+        // An operation can stand in several rows.
+        found.sort_unstable();
+        found.dedup();
         found
     }
 
@@ -246,12 +249,19 @@ impl Ties {
     /// if nobody else does.
     pub(crate) fn rested_on(&self, ops: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
+        // For each name, the time up to which its putters have been added.
+        let mut reached = vec![0; self.putters.len()];
         let mut work = ops.to_vec();
+        ops.iter().for_each(|&op| is_in[op] = true);
         while let Some(op) = work.pop() {
-            if !std::mem::replace(&mut is_in[op], true) {
-                let end = self.spans[op].1;
-                let putters = self.meets[op].iter().flat_map(|&name| &self.putters[name]);
-                work.extend(putters.copied().filter(|&other| self.spans[other].0 < end));
+            let end = self.spans[op].1;
+            for &name in &self.meets[op] {
+                if reached[name] >= end {
+                    continue;
+                }
+                reached[name] = end;
+                let putters = self.putters[name].iter().filter(|&&it| self.spans[it].0 < end);
+                work.extend(putters.filter(|&&it| !std::mem::replace(&mut is_in[it], true)));
             }
         }
         let all: Vec<usize> = (0..is_in.len()).collect();

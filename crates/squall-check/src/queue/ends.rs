@@ -1,11 +1,14 @@
 //! Where jobs come from, and what becomes of them.
 
+use std::collections::BTreeSet;
+
 use squall_history::{Kind, Operation, Value};
 
 use super::jobs::{Deed, Grant, Job, Jobs, end_ns};
 use super::{LATE_MS, about};
 use crate::anomaly::{
-    Anomalies, DUPLICATE, GIVEN_UP_EARLY, LOST_JOB, PHANTOM, TOO_MANY_ATTEMPTS, client,
+    Anomalies, COMPLETED_AND_DEAD, DUPLICATE, GIVEN_UP_EARLY, LOST_JOB, PHANTOM, TOO_MANY_ATTEMPTS,
+    client,
 };
 
 /// Operations of one job that an anomaly shows.
@@ -77,6 +80,35 @@ pub(super) fn attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, found: &mu
             let grants = job.grants.iter().map(|grant| grant.op);
             about(&GIVEN_UP_EARLY, title, value, grants.chain(lists(value, jobs)))
         });
+    }
+}
+
+/// Dead letters that were never enqueued, are listed twice, or had been completed.
+pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
+    let mut reported = BTreeSet::new();
+    for &list in &jobs.lists {
+        let mut listed = BTreeSet::new();
+        for value in list.value().as_list().unwrap_or_default() {
+            let job = jobs.by_value.get(value).filter(|job| !job.puts.is_empty());
+            let is_one = job.is_some_and(|job| {
+                job.puts.len() == 1 || job.puts.iter().all(|it| it.key.is_some())
+            });
+            let is_done =
+                |op: &&Operation<'_>| op.outcome() == Kind::Ok && op.end < Some(list.start);
+            let done = job.and_then(|job| job.deeds(Deed::Complete).find(is_done));
+            let (class, what) = match (job, listed.insert(value)) {
+                (None, _) => (&PHANTOM, "is a dead letter, but was never enqueued"),
+                (_, false) if is_one => (&DUPLICATE, "is listed twice as a dead letter"),
+                _ if is_one && done.is_some() => {
+                    (&COMPLETED_AND_DEAD, "was completed, and is also a dead letter")
+                }
+                _ => continue,
+            };
+            if reported.insert(value) {
+                let title = || format!("job {} {what}", value.to_edn());
+                found.add(class, || about(class, title(), value, done.into_iter().chain([list])));
+            }
+        }
     }
 }
 

@@ -14,6 +14,8 @@ pub(super) struct Jobs<'h> {
     /// Workers that found nothing to do in the final phase, and lists of dead letters there.
     pub(super) idle: Vec<&'h Operation<'h>>,
     pub(super) lists: Vec<&'h Operation<'h>>,
+    /// Requests that failed because the queue was full or the lease was over.
+    pub(super) refused: Vec<&'h Operation<'h>>,
     /// When the final phase began, ns.
     pub(super) final_ns: Option<u64>,
     /// The longest lease that one of them may have got, ns.
@@ -78,6 +80,7 @@ impl<'h> Jobs<'h> {
             unanswered: Vec::new(),
             idle: Vec::new(),
             lists: Vec::new(),
+            refused: Vec::new(),
             final_ns: operations.iter().find(is_final).map(|op| op.invocation.time),
             lease_ns: 0,
             late_count: 0,
@@ -104,6 +107,9 @@ impl<'h> Jobs<'h> {
         let number = |name: &str| value.get(name).and_then(Value::as_int);
         let amount = |name: &str| number(name).and_then(|number| u64::try_from(number).ok());
         let outcome = op.outcome();
+        if outcome == Kind::Fail && error(op) == Some("precondition-failed") {
+            self.refused.push(op);
+        }
         match op.f() {
             "enqueue" if outcome != Kind::Fail => {
                 let put = Put {

@@ -14,7 +14,7 @@
 //! | class | rule |
 //! |---|---|
 //! | `lost-job` | a job was accepted, and in the end it was neither done, nor to be had, nor a dead letter |
-//! | `phantom` | a worker got a job that nobody had enqueued |
+//! | `phantom` | a worker got a job that nobody had enqueued, or it is a dead letter |
 //! | `duplicate` | a job was handed out after it was done, or is two jobs although it has a key |
 //! | `two-workers` | a job was handed out while the lease of another worker was certainly valid |
 //! | `late-worker` | a worker was obeyed although another one had already got its job |
@@ -24,6 +24,8 @@
 //! | `too-early` | a delayed job was handed out before its time |
 //! | `wrong-priority`, `order` | a job was handed out while a better, or an older one was certainly ready |
 //! | `overfull` | a job was accepted while certainly as many waited as may |
+//! | `wrongly-refused` | before any fault, a valid lease or a job for a queue with space was refused |
+//! | `completed-and-dead` | a completed job is listed as a dead letter |
 //!
 //! A `dequeue` without an answer may have taken any job. So each of these can excuse one job that
 //! seemed to be passed over, and one attempt of every job. Clocks may run a tenth too fast. What is
@@ -37,6 +39,7 @@
 mod ends;
 mod jobs;
 mod leases;
+mod refusals;
 mod waiting;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
@@ -44,6 +47,7 @@ use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 use self::jobs::{Deed, Job, Jobs};
 use crate::anomaly::{
     Anomalies, Anomaly, Class, LOST_JOB, ORDER, OVERFULL, TOO_EARLY, TWO_WORKERS, WRONG_PRIORITY,
+    WRONGLY_REFUSED,
 };
 use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -53,8 +57,8 @@ use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 pub const LATE_MS: u64 = 2_000;
 
 /// Classes that are about leases and delays, and mean nothing without times.
-const TIMED: [&Class; 6] =
-    [&LOST_JOB, &TWO_WORKERS, &TOO_EARLY, &WRONG_PRIORITY, &ORDER, &OVERFULL];
+const TIMED: [&Class; 7] =
+    [&WRONGLY_REFUSED, &LOST_JOB, &TWO_WORKERS, &TOO_EARLY, &WRONG_PRIORITY, &ORDER, &OVERFULL];
 
 /// Judges a history of producers and workers.
 #[must_use]
@@ -77,6 +81,9 @@ pub fn check(history: &History) -> Outcome {
         undecided += u64::from(!ends::is_accounted_for(value, job, &jobs, &mut anomalies));
     }
     waiting::sweep(&jobs, &mut anomalies);
+    ends::dead_letters(&jobs, &mut anomalies);
+    let first_fault = history.events.iter().find(|event| !event.process.is_client());
+    refusals::check(&jobs, first_fault.map_or(u64::MAX, |event| event.time), &mut anomalies);
     let is_done = |job: &&Job<'_>| job.deeds(Deed::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
@@ -127,7 +134,20 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
         let mut traffic = Traffic::default();
         traffic.meet(&all, &all);
         match (op.f(), op.value().get("job")) {
-            (_, Some(job)) => traffic.share(&all, &Value::list([job.clone()])),
+            (f, Some(job)) => {
+                traffic.share(&all, &Value::list([job.clone()]));
+                // A refusal by a full queue is justified by the other jobs.
+                match (f, op.outcome()) {
+                    ("enqueue", Kind::Fail) => traffic.meet(&all, &Value::from("full")),
+                    ("enqueue", _) => traffic.put(&all, &Value::from("full")),
+                    _ => {}
+                }
+            }
+            ("dead_letters", None) => {
+                for job in op.value().as_list().unwrap_or_default() {
+                    traffic.meet(&all, &Value::list([job.clone()]));
+                }
+            }
             ("dequeue", None) if op.outcome() == Kind::Info => traffic.put(&all, &all),
             _ => {}
         }

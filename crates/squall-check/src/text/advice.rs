@@ -133,8 +133,8 @@ impl Advice {
                 "messages came twice: look at whether the second one changes anything"
             }
             Self::NeedMajority => {
-                "nodes were partitioned: look at whether a node that reaches no majority still \
-                 answers"
+                "nodes were partitioned: look at whether a node answers without asking a \
+                 majority first"
             }
             Self::CheckAfterPause => {
                 "nodes were paused: look at whether one that goes on makes sure that it still leads"

@@ -9,7 +9,7 @@
 mod advice;
 mod story;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Value};
 
@@ -86,13 +86,25 @@ pub fn anomalies(
     others_in: &str,
     show: &dyn Fn(Tone, &str) -> String,
 ) -> Vec<String> {
+    anomalies_at(anomalies, others_in, show, &BTreeMap::new())
+}
+
+/// Like [`anomalies`], and names the node that each operation was sent to. `nodes` is keyed by the
+/// index of the invocation.
+#[must_use]
+pub fn anomalies_at(
+    anomalies: &[Anomaly],
+    others_in: &str,
+    show: &dyn Fn(Tone, &str) -> String,
+    nodes: &BTreeMap<u64, String>,
+) -> Vec<String> {
     let Some((first, others)) = anomalies.split_first() else { return Vec::new() };
     let sentence = |anomaly: &Anomaly| {
         let class = show(Tone::Class, anomaly.class.name);
         format!("{class}: {}", show(Tone::Plain, &anomaly.title))
     };
     let mut lines = vec![sentence(first)];
-    lines.extend(proof(first, show).into_iter().map(|line| format!("  {line}")));
+    lines.extend(proof(first, show, nodes).into_iter().map(|line| format!("  {line}")));
     lines.extend(others_than(first, others, others_in, &|anomaly| {
         sentence(anomaly) + &legend(anomaly)
     }));
@@ -111,7 +123,15 @@ fn others_than(
     let told: Vec<&Anomaly> = news.take(OTHERS_MAX).collect();
     let rest = others.len() - told.len();
     let mut lines: Vec<String> = told.into_iter().map(sentence).collect();
-    if rest > 0 {
+    // An outcome carries only the first few anomalies of each class, and counts all.
+    let all = || std::iter::once(first).chain(others);
+    let carried = |class: &str| all().filter(|it| it.class.name == class).count() as u64;
+    let totals: BTreeMap<_, _> = all().map(|it| (it.class.name, it.count)).collect();
+    if totals.iter().any(|(class, count)| *count > carried(class)) {
+        let totals: Vec<_> =
+            totals.iter().map(|(class, count)| format!("{count} {class}")).collect();
+        lines.push(format!("… {} in all; the first ones are in {others_in}", totals.join(", ")));
+    } else if rest > 0 {
         let anomalies = if rest == 1 { "anomaly" } else { "anomalies" };
         lines.push(format!("… and {rest} more {anomalies} in {others_in}"));
     }
@@ -159,22 +179,32 @@ pub fn models(outcome: &Outcome) -> Vec<String> {
 }
 
 /// The operations that prove it, and why.
-fn proof(anomaly: &Anomaly, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
+fn proof(
+    anomaly: &Anomaly,
+    show: &dyn Fn(Tone, &str) -> String,
+    nodes: &BTreeMap<u64, String>,
+) -> Vec<String> {
     let shown = shown(anomaly);
     let mut ends: Vec<u64> = shown.iter().flat_map(|op| [op.invoke, op.index]).collect();
     ends.sort_unstable();
     ends.dedup();
     let texts: Vec<String> = shown.iter().map(|op| text(op, TEXT_MAX, show)).collect();
     let width = texts.iter().map(|text| text.chars().count()).max().unwrap_or(0);
+    let who = |op: &OpRef| match nodes.get(&op.invoke) {
+        Some(node) => format!("{} → {}  ", op.process.to_edn(), show(Tone::Plain, node)),
+        None => op.process.to_edn(),
+    };
+    let named = shown.iter().filter(|op| nodes.contains_key(&op.invoke));
+    let who_width = named.map(|op| who(op).chars().count()).max().unwrap_or(3);
     let mut lines = Vec::new();
     for (op, text) in shown.iter().zip(&texts) {
-        let process = op.process.to_edn();
+        let process = who(op);
         let name = name(anomaly, op);
         let end = (op.outcome != Kind::Info).then_some(op.index);
         let bar = show(Tone::Faint, &bar((op.invoke, end), &ends, OPERATION, 2));
         let index = op.index;
         lines.push(format!(
-            "{name}client {process:<3} {text:<width$}  {bar}  (history index {index})"
+            "{name}client {process:<who_width$} {text:<width$}  {bar}  (history index {index})"
         ));
     }
     lines.extend(steps(anomaly, show));

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `start` and `end`, `call` and `return`, … | an `invoke` and a completion, in this order |
 //! | no `type` | `ok`; with an `error` `info`, or `fail` if it only reads |
-//! | an end that is null | it was never answered |
+//! | an end that is null, -1 or the largest 64-bit integer | it was never answered |
 //!
 //! Only the order of the times counts, so their unit does not matter as long as it is the same
 //! everywhere. Of two things at one moment the beginning comes first: they count as concurrent,
@@ -76,6 +76,8 @@ const UNITS: [&str; 12] = [
     "sec",
     "seconds",
 ];
+/// An end from here on stands for a timeout: Porcupine's users write the largest `int64`.
+const NEVER: i64 = 9_000_000_000_000_000_000;
 /// Functions for which it matters which client calls them.
 const OWNED: [&str; 3] = ["acquire", "release", "try-acquire"];
 
@@ -353,6 +355,9 @@ impl Names {
         };
         let (begin, end) = (time(&self.begin)?, time(&self.end)?);
         let begin = begin.ok_or_else(|| format!("`{}` is missing", self.begin))?;
+        let never =
+            |end: &Value| *end >= Value::Int(NEVER) || *end == Value::Int(-1) && *end < begin;
+        let end = end.filter(|end| !never(end));
         if end.as_ref().is_some_and(|end| *end < begin) {
             return Err(format!("`{}` is before `{}`", self.end, self.begin));
         }
