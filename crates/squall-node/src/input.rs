@@ -162,7 +162,8 @@ pub enum DiskEvent {
 pub enum PeerHint {
     /// Its connection was closed or reset.
     Disconnected,
-    /// It refuses connections.
+    /// It refuses connections. For a client: it has closed its sending side, so its requests are
+    /// still answered but must not block.
     Refused,
     /// It said so.
     Left,

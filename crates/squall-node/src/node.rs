@@ -27,6 +27,11 @@ pub trait Node: Sized {
     fn view(&self, out: &mut View) {
         let _: &mut View = out;
     }
+
+    /// Sets the size of the node's data above which it should refuse writes.
+    fn limit_memory(&mut self, bytes: usize) {
+        let _: usize = bytes;
+    }
 }
 
 /// A type without values, for nodes without timers or without calls.

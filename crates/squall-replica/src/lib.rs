@@ -63,9 +63,12 @@ mod sessions;
 mod shown;
 
 pub use message::{Message, Wish, describe};
-pub use node::{Alarm, Options, Pending, Replicated, SHUFFLES, TOPICS_MAX, WAIT_MAX, WAITS_MAX};
+pub use node::{
+    Alarm, OUT_OF_MEMORY, Options, Pending, Replicated, SHUFFLES, TOPICS_MAX, WAIT_MAX, WAITS_MAX,
+    is_disk_full,
+};
 pub use record::{Departure, Forward};
-pub use service::{Ask, Service};
+pub use service::{Ask, Service, Urgency};
 pub use sessions::SESSIONS_MAX;
 pub use shown::summary;
 pub use squall_raft::{Config, RULES, Rule, Timer};

@@ -23,9 +23,20 @@ pub trait Service {
     fn ask(request: &Self::Message) -> Result<Ask<Self::State>, Refusal>;
 
     /// Whether a request may make the state smaller. Only such ones are still taken when most
-    /// members have nothing but a reserve of space left.
+    /// members have only a reserve of disk space left, or the memory limit is reached.
     fn may_free_space(_request: &Self::Message) -> bool {
         true
+    }
+
+    /// How a request is treated while disks are nearly full.
+    fn urgency(_request: &Self::Message) -> Urgency {
+        Urgency::Normal
+    }
+
+    /// Whether the group's clock stops while disks are nearly full. Deadlines then do not pass at a
+    /// time when clients cannot act on them.
+    fn pauses_when_full() -> bool {
+        false
     }
 
     /// The answer to a command that is the same whatever the state is, if this is such a one. A
@@ -36,6 +47,18 @@ pub trait Service {
 
     /// The state's answer in words of clients.
     fn answer(answer: <Self::State as State>::Answer) -> Self::Message;
+}
+
+/// How a request is treated while disks are nearly full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Urgency {
+    /// It starts work whose result might not be stored, so it is refused.
+    Deferrable,
+    /// It is tried occasionally; see [`Service::may_free_space`].
+    Normal,
+    /// It finishes work that was started, so it may use the reserve.
+    Urgent,
 }
 
 /// What a request asks of the state.

@@ -83,6 +83,25 @@ pub trait State: Sized {
         false
     }
 
+    /// The approximate size of the state in memory, which the memory limit applies to.
+    fn bytes(&self) -> usize {
+        0
+    }
+
+    /// An upper estimate of the memory that a command may allocate beyond its own size.
+    fn growth(&self, _command: &Self::Command) -> usize {
+        0
+    }
+
+    /// Lets the leader adjust a command before proposing it. Entries that are not yet applied may
+    /// still precede the command.
+    fn prepare(&self, _command: &mut Self::Command) {}
+
+    /// The approximate size of an answer to a query, if answers can be large.
+    fn answer_bytes(_answer: &Self::Answer) -> usize {
+        0
+    }
+
     /// When [`State::tick`] is to be called, in milliseconds of the group's clock, if the state
     /// [has deadlines](State::HAS_DEADLINES). It may be late, as while there is no leader, and is
     /// never early.

@@ -80,4 +80,14 @@ pub trait System: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
 
     /// What clients can ask for over HTTP, at any member.
     fn routes(group: Group<Self>) -> Router;
+
+    /// An estimate of the state's memory, for `--max-memory`. The default leaves it unlimited.
+    fn memory_bytes(&self) -> usize {
+        0
+    }
+
+    /// Whether a command may shrink the state. Other commands are refused at the memory limit.
+    fn may_free_space(_command: &Self::Command) -> bool {
+        true
+    }
 }

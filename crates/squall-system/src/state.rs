@@ -129,6 +129,10 @@ impl<S: System> State for Kept<S> {
     fn digest(&self) -> u64 {
         hash_bytes(&written(&*self.0))
     }
+
+    fn bytes(&self) -> usize {
+        self.0.memory_bytes()
+    }
 }
 
 fn written(state: &impl Serialize) -> Vec<u8> {
@@ -155,6 +159,11 @@ impl<S: System> Service for Clients<S> {
             Word::Look => Ok(Ask::Read(())),
             Word::Answer(_) => Err(refused("an answer, but nothing was asked".to_owned())),
         }
+    }
+
+    fn may_free_space(request: &Word) -> bool {
+        let Word::Change(text) = request else { return true };
+        serde_json::from_slice(text).ok().is_none_or(|command| S::may_free_space(&command))
     }
 
     fn answer(answer: Word) -> Word {

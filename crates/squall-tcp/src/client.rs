@@ -34,6 +34,8 @@ pub(crate) struct Client<C> {
     pub(crate) ends: bool,
     /// The node knows that nothing more will come.
     pub(crate) is_gone: bool,
+    /// The last request for which the node was told not to block.
+    pub(crate) hurried: u64,
     /// The id of its last request.
     asked: u64,
     open: VecDeque<Open>,
@@ -76,6 +78,7 @@ impl<C: Default> Client<C> {
             is_late: false,
             ends: false,
             is_gone: false,
+            hurried: asked,
             asked,
             open: VecDeque::new(),
             asking: 0,
@@ -94,6 +97,11 @@ impl<C> Client<C> {
     /// Whether its next request may be taken.
     pub(crate) fn may_ask(&self, connection: &Connection) -> bool {
         self.open.len() < self.window && self.unheard(connection) < UNHEARD_BYTES_MAX
+    }
+
+    /// Whether its requests are held because it does not read the replies.
+    pub(crate) fn is_backed_up(&self, connection: &Connection) -> bool {
+        connection.waiting() > 0 && self.unheard(connection) >= UNHEARD_BYTES_MAX
     }
 
     /// Bytes that wait for it to read them.

@@ -52,6 +52,24 @@ pub trait Door {
     /// What somebody hears who is not let in, as there are too many.
     fn full(&self) -> Vec<u8>;
 
+    /// The error for a client that is disconnected because it keeps sending without reading.
+    fn overflow(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Whether a client that has closed its sending side is still served while the door
+    /// [takes](Door::takes) its next request later. The node is then told
+    /// [`PeerHint::Refused`](squall_node::PeerHint::Refused), and must answer without blocking.
+    fn serves_half_closed(&self) -> bool {
+        false
+    }
+
+    /// A client has closed its sending side. Returns whether the node must count it as present
+    /// until its requests are answered; otherwise the node hears at once that it has left.
+    fn half_close(&self, _client: &mut Self::Client) -> bool {
+        false
+    }
+
     /// What people should know of the node, in one sentence. It is reported whenever it changes.
     fn summary(&self, _node: &View) -> Option<String> {
         None

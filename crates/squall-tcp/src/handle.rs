@@ -37,6 +37,7 @@ pub(crate) enum Request {
     Follow,
     Deafen(Vec<String>),
     Secure(Security),
+    LimitMemory(usize),
 }
 
 /// The member's end of its handles.
@@ -98,6 +99,12 @@ impl Handle {
     pub fn secure(&self, security: Security) {
         // A member that has ended connects to nobody.
         self.ask(Request::Secure(security));
+    }
+
+    /// Makes the node refuse writes once its data takes this many bytes.
+    pub fn limit_memory(&self, bytes: usize) {
+        // A member that has ended takes no writes.
+        self.ask(Request::LimitMemory(bytes));
     }
 
     fn ask(&self, request: Request) -> Option<()> {

@@ -34,4 +34,12 @@ impl System for Poll {
         let votes = async move || Ok::<_, Error>(Json(group.look().await?));
         Router::new().route("/vote/{choice}", post(vote)).route("/votes", get(votes))
     }
+
+    fn memory_bytes(&self) -> usize {
+        self.0.keys().map(|choice| choice.len() + 64).sum()
+    }
+
+    fn may_free_space(_: &String) -> bool {
+        false
+    }
 }

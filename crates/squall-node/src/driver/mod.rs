@@ -195,6 +195,11 @@ impl<N: Node> Driver<N> {
         &self.node
     }
 
+    /// The node, for changes that need no effects.
+    pub fn node_mut(&mut self) -> &mut N {
+        &mut self.node
+    }
+
     /// How many outputs wait for a sync.
     #[must_use]
     pub fn held_count(&self) -> usize {

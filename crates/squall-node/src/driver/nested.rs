@@ -62,6 +62,11 @@ impl<N: Node> Nested<N> {
         self.driver.node()
     }
 
+    /// The node, for changes that need no effects.
+    pub fn node_mut(&mut self) -> &mut N {
+        self.driver.node_mut()
+    }
+
     /// Its named values.
     #[must_use]
     pub fn view(&self) -> View {

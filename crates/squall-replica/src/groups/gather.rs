@@ -49,10 +49,11 @@ impl<S: Spread> Groups<S> {
                 }
             }
         }
+        let request = self.widen_scan(request, &mut groups, ctx.now());
         if groups.is_empty() {
             return ctx.reply(from, &Message::Client(S::together(&request, Vec::new())));
         }
-        let signed = Self::signed(ctx, from, request.clone());
+        let signed = Self::signed(ctx, from, S::for_one_group(&request));
         self.asked += 1;
         let (number, missing) = (self.asked, groups.len());
         let (answers, refusal) = (Vec::with_capacity(missing), None);

@@ -6,6 +6,7 @@
 //! of its group serves it, or the copies without one.
 
 mod gather;
+mod lanes;
 mod layout;
 mod level;
 mod message;
@@ -15,6 +16,7 @@ mod pending;
 mod places;
 mod quorums;
 mod relay;
+mod scan;
 mod versions;
 
 use alloc::borrow::ToOwned;
@@ -31,6 +33,7 @@ use squall_node::{
 use squall_raft::Term;
 
 use self::gather::Gathering;
+use self::lanes::Lanes;
 pub use self::layout::{Layout, SLOTS};
 pub use self::level::{Level, Levels};
 pub use self::message::{Carried, Message, News};
@@ -41,7 +44,7 @@ use self::quorums::Quorums;
 use self::relay::Relayed;
 pub use self::versions::{Access, Exchange, Place, Version, Versioned};
 use crate::message::Message as Word;
-use crate::node::{Options, Replicated};
+use crate::node::{Limit, Options, Replicated};
 use crate::record::Forward;
 use crate::service::{Ask, Service};
 
@@ -112,6 +115,22 @@ pub trait Spread: Service {
     /// The request that gives a key this, unless it has the same version or a newer one.
     fn merge(key: &[u8], new: Versioned) -> Self::Message;
 
+    /// For one page of a scan over all keys, the groups that its cursor covers, one bit each (none
+    /// on the first page). `None` for any other request.
+    fn scanned_groups(_request: &Self::Message) -> Option<u64> {
+        None
+    }
+
+    /// The first page of the same scan, over these groups.
+    fn restart_scan(request: Self::Message, _groups: u64) -> Self::Message {
+        request
+    }
+
+    /// The request that each group gets for a request about all keys.
+    fn for_one_group(request: &Self::Message) -> Self::Message {
+        request.clone()
+    }
+
     /// Whether clients may call the member of this name so.
     fn is_called(name: &str, so: &str) -> bool {
         name == so
@@ -152,6 +171,12 @@ pub struct Groups<S: Spread> {
     others: BTreeMap<ActorId, Other>,
     gathering: BTreeMap<u64, Gathering<S::Message>>,
     relayed: BTreeMap<u64, Relayed>,
+    lanes: Lanes<S::Message>,
+    /// When this member last led each group while that group had keys.
+    last_led: BTreeMap<u16, Instant>,
+    /// The time of the last periodic check.
+    checked: Instant,
+    memory_limit: Option<Limit>,
     levels: Levels,
     quorums: Quorums<S::Message>,
     pending: Pending,
@@ -183,6 +208,10 @@ impl<S: Spread> Groups<S> {
             others: BTreeMap::new(),
             gathering: BTreeMap::new(),
             relayed: BTreeMap::new(),
+            lanes: Lanes::new(),
+            last_led: BTreeMap::new(),
+            checked: Instant(0),
+            memory_limit: None,
             levels: Levels::new(),
             quorums: Quorums::new(),
             pending: Pending::new(),
@@ -251,10 +280,22 @@ impl<S: Spread> Groups<S> {
             Err(refusal) => return ctx.refuse(from, refusal.code, refusal.text),
         };
         let group = self.layout.group(slot);
+        if let Level::Quorums { read, write } = level
+            && !S::keys(&request).is_empty()
+        {
+            return self.ask_quorums(ctx, (from, request), group, (read, write));
+        }
+        self.ask_in_order(ctx, group, (from, request, level));
+    }
+
+    /// Passes a request to this member's replica of the group, or to a member that has one.
+    fn dispatch(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        group: u16,
+        (from, request, level): (Sender, S::Message, Level),
+    ) {
         let word = match level {
-            Level::Quorums { read, write } if !S::keys(&request).is_empty() => {
-                return self.ask_quorums(ctx, (from, request), group, (read, write));
-            }
             Level::Stale if matches!(S::ask(&request), Ok(Ask::Read(_))) => Word::Anyway(request),
             Level::Async if S::answer_in_advance(&request).is_some() => {
                 Word::Proxy(Forward { is_async: true, ..Self::signed(ctx, from, request) })
@@ -269,11 +310,43 @@ impl<S: Spread> Groups<S> {
         };
         // Nobody would tell another member that a client who waits has left.
         if matches!(S::ask(&request), Ok(Ask::Wait { .. } | Ask::Follow { .. })) {
-            let text = self.elsewhere(slot).unwrap_or_else(|| UNKNOWN_PLACE.to_owned());
-            return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, text);
+            return self.redirect(ctx, from, &request);
         }
         let request = Self::signed(ctx, from, request);
         self.relay(ctx, from, group, request);
+    }
+
+    /// Tells a client to send its blocking request to the leader of its key.
+    fn redirect(&self, ctx: &mut Ctx<'_, Self>, from: Sender, request: &S::Message) {
+        let moved = S::slot(request).ok().flatten().and_then(|slot| self.elsewhere(slot));
+        let text = moved.unwrap_or_else(|| UNKNOWN_PLACE.to_owned());
+        ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, text);
+    }
+
+    /// Redirects the clients that are blocked in a group which has moved away. With `all`, also
+    /// ends the requests whose outcome is still unknown.
+    fn redirect_blocked(&mut self, ctx: &mut Ctx<'_, Self>, group: u16, all: bool) {
+        let Some(kept) = self.kept.get_mut(&group) else { return };
+        for (from, request, is_unsure) in kept.node_mut().take_blocked(all) {
+            if is_unsure {
+                ctx.refuse(from, code::TIMEOUT, "the key has moved to other members");
+            } else {
+                self.redirect(ctx, from, &request);
+            }
+        }
+    }
+
+    /// Whether this member has recently heard from a member, or is that member.
+    fn reaches(&self, member: ActorId, now: Instant) -> bool {
+        member == self.me || self.others.get(&member).is_some_and(|other| other.is_heard(now))
+    }
+
+    /// Whether this member reaches at most half of a group's voters.
+    fn is_cut_off(&self, group: u16, now: Instant) -> bool {
+        self.places.members(group).is_none_or(|members| {
+            let reached = members.voters.iter().filter(|voter| self.reaches(**voter, now));
+            2 * reached.count() <= members.voters.len()
+        })
     }
 
     /// Tells the others what this member knows.
@@ -404,7 +477,10 @@ impl<S: Spread> Node for Groups<S> {
                 self.ask(ctx, from, request, level);
             }
             Input::Message { from, body: Message::Anyway(question) } => {
-                self.ask(ctx, from, question, Level::Stale);
+                let group = S::slot(&question).ok().flatten().map(|slot| self.layout.group(slot));
+                let is_cut_off = group.is_some_and(|group| self.is_cut_off(group, ctx.now()));
+                let level = if is_cut_off { Level::Stale } else { self.level_of(&question) };
+                self.ask(ctx, from, question, level);
             }
             Input::Message { from, body: Message::At(level, request) } => {
                 self.ask(ctx, from, request, level);
@@ -436,7 +512,9 @@ impl<S: Spread> Node for Groups<S> {
                 }
             }
             Input::Timer(Alarm::News) => {
+                self.checked = ctx.now();
                 self.look(ctx);
+                self.note_led_groups(ctx.now());
                 self.stir(ctx);
                 self.even_out(ctx);
                 self.let_go(ctx);
@@ -458,6 +536,15 @@ impl<S: Spread> Node for Groups<S> {
         if !self.gathering.is_empty() {
             self.gather(ctx);
         }
+        self.release_held(ctx);
+    }
+
+    fn limit_memory(&mut self, bytes: usize) {
+        let limit = Limit::new(bytes);
+        for kept in self.kept.values_mut() {
+            kept.node_mut().share_memory_limit(limit.clone());
+        }
+        self.memory_limit = Some(limit);
     }
 
     fn view(&self, out: &mut View) {
@@ -481,6 +568,13 @@ impl<S: Spread> Node for Groups<S> {
                 out.set("recovering", recovering.max(1) as u64);
             }
             out.set("cluster", self.cluster());
+            let silent = self.names.iter().filter(|(id, _)| !self.reaches(**id, self.checked));
+            out.set("unreachable", silent.map(|(_, name)| &**name).collect::<Vec<_>>().join(" "));
+            let is_down = |group: &u16| self.is_cut_off(*group, self.checked);
+            out.set(
+                "groups_without_majority",
+                (0..self.layout.groups).filter(is_down).count() as u64,
+            );
         }
     }
 }
@@ -516,6 +610,10 @@ where
             others: self.others.clone(),
             gathering: self.gathering.clone(),
             relayed: self.relayed.clone(),
+            lanes: self.lanes.clone(),
+            last_led: self.last_led.clone(),
+            checked: self.checked,
+            memory_limit: self.memory_limit.clone(),
             levels: self.levels.clone(),
             quorums: self.quorums.clone(),
             pending: self.pending.clone(),

@@ -86,7 +86,10 @@ impl<S: Spread> Groups<S> {
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).founded_by(founders);
         // Clients of a cluster listen at all members, and must hear everything once.
-        let node = node.announcing_as_leader();
+        let mut node = node.announcing_as_leader();
+        if let Some(limit) = &self.memory_limit {
+            node.share_memory_limit(limit.clone());
+        }
         let mut node = Nested::new(node, group, identity);
         ctx.start_inner(&mut node);
         self.kept.insert(group, node);
@@ -97,6 +100,9 @@ impl<S: Spread> Groups<S> {
         let (now, most) = (ctx.now(), self.options.patience + FAREWELL);
         let is_over = |(_, since): &(&u16, &squall_node::Instant)| now.since(**since) >= most;
         let over: Vec<u16> = self.leaving.iter().filter(is_over).map(|(group, _)| *group).collect();
+        for group in self.leaving.keys().copied().collect::<Vec<_>>() {
+            self.redirect_blocked(ctx, group, over.contains(&group));
+        }
         for group in over {
             self.leaving.remove(&group);
             if let Some(mut kept) = self.kept.remove(&group) {

@@ -83,6 +83,12 @@ impl<S: Spread> Groups<S> {
             );
             return ctx.refuse(from, code::PRECONDITION_FAILED, text);
         };
+        if let (Some(limit), Some(Access::Write(_, Some(value)))) =
+            (&self.memory_limit, S::access(&request))
+            && !limit.has_room_for(value.len())
+        {
+            return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, crate::OUT_OF_MEMORY);
+        }
         let copies = self.copies_of(group).len();
         if copies == 0 || self.quorums.open.len() >= OPEN_MAX {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "too much waits: try again");

@@ -1,7 +1,8 @@
 //! Requests about groups that this member does not keep.
 //!
 //! They are handed to members that do, to one after the other until there is an answer: the state
-//! knows a request again, so it takes effect once.
+//! knows a request again, so it takes effect once. Pipelined requests are not retried, since that
+//! could reorder them (`lanes.rs`).
 
 use alloc::format;
 use alloc::string::String;
@@ -80,21 +81,30 @@ impl<S: Spread> Groups<S> {
         let word = Carried { msg_id, in_reply_to, name: word.name(), form, body };
         let (since, said) = (ctx.now(), ctx.now());
         let mut new = Relayed { from, group, word, changes, since, to: None, said, times: 0 };
+        // This member's own requests are independent of each other.
+        if from.actor != self.me {
+            self.lanes.open((from.actor, group), changes);
+        }
         self.hand_on(ctx, &mut new);
         self.relayed.insert(self.asked, new);
     }
 
-    /// Says a request to the next member: to the leader first, and only to those that are heard.
-    fn hand_on(&self, ctx: &mut Ctx<'_, Self>, it: &mut Relayed) {
-        let now = ctx.now();
-        let is_heard =
-            |member: &ActorId| self.others.get(member).is_some_and(|other| other.is_heard(now));
-        let leader = self.leader(it.group);
-        let others = self.places.members(it.group).into_iter().flat_map(|it| &it.voters);
+    /// The reachable members that have a replica of a group, the leader first.
+    pub(super) fn relay_targets(&self, group: u16, now: Instant) -> Vec<ActorId> {
+        let is_heard = |member: &ActorId| *member != self.me && self.reaches(*member, now);
+        let leader = self.leader(group);
+        let others = self.places.members(group).into_iter().flat_map(|it| &it.voters);
         let others = others.copied().filter(|member| leader != Some(*member));
-        let places: Vec<_> = leader.into_iter().chain(others).filter(is_heard).collect();
+        leader.into_iter().chain(others).filter(is_heard).collect()
+    }
+
+    /// Sends a request to the next target.
+    fn hand_on(&mut self, ctx: &mut Ctx<'_, Self>, it: &mut Relayed) {
+        let now = ctx.now();
+        let places = self.relay_targets(it.group, now);
         it.said = now;
         it.to = places.get(it.times % places.len().max(1)).copied();
+        self.lanes.sent((it.from.actor, it.group), it.to);
         if let Some(to) = it.to {
             it.times += 1;
             ctx.send_early(to, &Message::Within { group: it.group, word: it.word.clone() });
@@ -111,14 +121,21 @@ impl<S: Spread> Groups<S> {
         let mut relayed = core::mem::take(&mut self.relayed);
         for (number, it) in &mut relayed {
             let is_in_vain = it.to.is_none() && now.since(it.since) >= AGAIN_EVERY;
+            let is_lost = gone.is_some() && it.to == gone;
+            let is_due = is_lost || now.since(it.said) >= AGAIN_EVERY;
             if is_in_vain || now.since(it.since) >= self.options.patience {
                 over.push(*number);
-            } else if now.since(it.said) >= AGAIN_EVERY || gone.is_some() && it.to == gone {
+            } else if is_due && !self.lanes.forbids_retry((it.from.actor, it.group)) {
                 ctx.reached("groups: a request is handed to another member");
                 self.hand_on(ctx, it);
+            } else if is_lost
+                || is_due && it.to != self.relay_targets(it.group, now).first().copied()
+            {
+                over.push(*number);
             }
         }
         for it in over.into_iter().filter_map(|number| relayed.remove(&number)) {
+            self.lanes.close((it.from.actor, it.group));
             let text = "the members that keep this key have not answered";
             // Nobody knows what has become of a change, unless nobody has heard of it.
             let is_lost = it.changes && it.times > 0;
@@ -132,6 +149,7 @@ impl<S: Spread> Groups<S> {
     pub(super) fn answered(&mut self, ctx: &mut Ctx<'_, Self>, word: &Carried) {
         let relayed = word.in_reply_to.and_then(|number| self.relayed.remove(&number));
         let Some(it) = relayed else { return };
+        self.lanes.close((it.from.actor, it.group));
         let answer = read::<S::Message>(&word.name, word.form, &word.body);
         // Who has refused it may not know of another copy: one that was said to another member, or
         // that the network has made.

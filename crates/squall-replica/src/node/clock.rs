@@ -45,6 +45,8 @@ impl fmt::Debug for Alarm {
 pub(super) struct Clock {
     shown: (u64, Instant),
     is_running: bool,
+    /// The leader has stopped the clock because disks are full.
+    is_paused: bool,
     /// The last tick: its entry, the deadline that it was for, and when it was proposed.
     ticked: Option<(Index, u64, Instant)>,
     /// The last tick that reads have waited for: its entry, and its time.
@@ -66,7 +68,17 @@ impl Clock {
         let (heard, last_term) = ((Term(0), 0), Term(0));
         let (is_running, told) = (!has_deadlines, now);
         let (ticked, read_at, alarm) = (None, None, None);
-        Self { shown: (0, now), is_running, ticked, read_at, alarm, heard, told, last_term }
+        Self {
+            shown: (0, now),
+            is_running,
+            is_paused: false,
+            ticked,
+            read_at,
+            alarm,
+            heard,
+            told,
+            last_term,
+        }
     }
 
     /// A leader tells the time.
@@ -89,7 +101,7 @@ impl Clock {
 
     fn time_ms(&self, now: Instant) -> u64 {
         let (time_ms, then) = self.shown;
-        time_ms + now.since(then).as_millis()
+        if self.is_paused { time_ms } else { time_ms + now.since(then).as_millis() }
     }
 
     /// When it will show this, if it runs on. `None`: never.
@@ -120,6 +132,10 @@ impl<S: Service> Group<S> {
         if !S::State::HAS_DEADLINES {
             return;
         }
+        let pauses = S::pauses_when_full() && self.is_short_of_space();
+        if pauses != self.clock.is_paused {
+            (self.clock.shown, self.clock.is_paused) = ((self.time_ms(now), now), pauses);
+        }
         if !leads {
             self.clock.last_term = self.raft.status().last.term;
         }
@@ -141,6 +157,9 @@ impl<S: Service> Group<S> {
             return;
         }
         let Some(due) = self.state.state.deadline() else { return };
+        if self.clock.is_paused {
+            self.probe_space(ctx);
+        }
         let (now, time_ms) = (ctx.now(), self.time_ms(ctx.now()));
         if now.since(self.clock.told) >= TELL_EVERY {
             self.clock.told = now;
@@ -186,7 +205,7 @@ impl<S: Service> Group<S> {
         index.unwrap_or(Index::ZERO)
     }
 
-    fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, time_ms: u64) -> Option<Index> {
+    pub(super) fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, time_ms: u64) -> Option<Index> {
         let tick: Record<<S::State as State>::Command> = Record { time_ms, event: Event::Tick };
         self.raft.propose(ctx, &tick.encode()).ok().map(|placed| placed.index)
     }

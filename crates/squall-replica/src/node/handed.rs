@@ -123,7 +123,10 @@ impl<S: Service> Group<S> {
             self.cut = Some(ctx.now());
         }
         match self.handed.remove(&number) {
-            Some(waiting) if is_once => drop(self.waiting.insert(number, waiting)),
+            Some(waiting) if is_once => {
+                self.requeue_reads_after(&waiting.forward.id);
+                self.waiting.insert(number, waiting);
+            }
             Some(Waiting { from, .. }) => {
                 self.answer(ctx, from, Err(unknown("the leader has changed")));
             }

@@ -4,6 +4,8 @@ mod clients;
 mod clock;
 mod handed;
 mod keeping;
+mod memory;
+mod order;
 mod reads;
 mod space;
 mod waits;
@@ -16,18 +18,22 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Position, Refusal, Sender, View,
-    WireError, code, hash_text,
+    ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Refusal, Sender, View, WireError, code,
+    hash_text,
 };
-use squall_raft::{Config, Denied, Entry, EntryId, Index, Kind, Members, Raft, Term};
+use squall_raft::{Config, Entry, EntryId, Index, Kind, Members, Raft, Term};
 
 use self::clients::Clients;
 pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
 use self::clock::Clock;
-use self::handed::{NO_ANSWER, NO_LEADER, Waiting, try_again};
+use self::handed::{NO_ANSWER, Waiting, try_again};
 use self::keeping::Keeping;
+pub(crate) use self::memory::Limit;
+use self::memory::Memory;
+pub use self::memory::OUT_OF_MEMORY;
 use self::reads::Reading;
+pub use self::space::is_disk_full;
 use self::waits::Waits;
 pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
 use self::writes::Writing;
@@ -119,6 +125,7 @@ pub struct Replicated<S: Service> {
     founders: Option<Members>,
     /// Whether it announces also while it does not lead.
     announces_always: bool,
+    memory_limit: Option<Limit>,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
 }
@@ -164,18 +171,28 @@ struct Group<S: Service> {
     full_since: Option<Instant>,
     /// When a command was last tried although the disk was full.
     tried: Instant,
+    /// When a tick was last written to look for space.
+    probed: Instant,
     clock: Clock,
     clients: Clients,
     waits: Waits<S>,
     /// When the leader has shuffled the members last.
     shuffled: Instant,
+    memory: Option<Memory>,
 }
 
 impl<S: Service> Replicated<S> {
     /// The node.
     #[must_use]
     pub const fn new(options: Options) -> Self {
-        Self { options, initial: S::initial, founders: None, announces_always: true, group: None }
+        Self {
+            options,
+            initial: S::initial,
+            founders: None,
+            announces_always: true,
+            memory_limit: None,
+            group: None,
+        }
     }
 
     /// The same with another state at the beginning: to see what becomes of one that leaves out a
@@ -233,6 +250,14 @@ impl<S: Service> Replicated<S> {
         Some((raft.status().term, raft.leader()?))
     }
 
+    /// Counts this group's state toward a limit that other groups may share.
+    pub(crate) fn share_memory_limit(&mut self, limit: Limit) {
+        if let Some(group) = &mut self.group {
+            group.memory = Some(Memory::new(limit.clone()));
+        }
+        self.memory_limit = Some(limit);
+    }
+
     /// Does what an input has made possible, and announces what that has changed.
     fn end_step(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(group) = &mut self.group else { return };
@@ -288,10 +313,12 @@ impl<S: Service> Replicated<S> {
             keeping: Keeping::new(ctx.now()),
             full_since: None,
             tried: ctx.now(),
+            probed: ctx.now(),
             clock: Clock::new(ctx.now(), S::State::HAS_DEADLINES),
             clients: Clients::new(ctx.incarnation(), ctx.now()),
             waits: Waits::new(),
             shuffled: ctx.now(),
+            memory: self.memory_limit.clone().map(Memory::new),
         };
         if group.raft.snapshot().last != EntryId::default() {
             group.restore(ctx, self.options.raft.append_bytes);
@@ -361,6 +388,9 @@ impl<S: Service> Node for Replicated<S> {
             Input::Message { body: Message::Time { term, time_ms }, .. } => {
                 group.clock.hear(term, time_ms);
             }
+            Input::PeerGone { peer, hint: PeerHint::Refused } if !ctx.members().contains(&peer) => {
+                group.waits.expire(peer, ctx.now());
+            }
             // Clients have left, here or at another member.
             Input::PeerGone { peer, hint } if !ctx.members().contains(&peer) => {
                 group.client_gone(ctx, peer, hint);
@@ -377,6 +407,10 @@ impl<S: Service> Node for Replicated<S> {
             Input::Start | Input::Quorum { .. } | Input::Disk(_) | Input::Stop => {}
         }
         self.end_step(ctx);
+    }
+
+    fn limit_memory(&mut self, bytes: usize) {
+        self.share_memory_limit(Limit::new(bytes));
     }
 
     fn view(&self, out: &mut View) {
@@ -438,6 +472,9 @@ impl<S: Service> Group<S> {
         if patience.is_some_and(|patience| ctx.now().since(since) >= patience) {
             return self.answer(ctx, from, Err(try_again(NO_ANSWER)));
         }
+        if patience.is_some() && self.must_queue(&asked) {
+            return self.wait_for_leader(asked);
+        }
         let turn = asked.forward.seat.map_or(Turn::Once, |seat| seat.turn);
         let is_new = turn == Turn::Once && patience.is_some() && from.msg_id.is_some();
         let command = match S::ask(&asked.forward.request) {
@@ -456,46 +493,7 @@ impl<S: Service> Group<S> {
             Ok(Ask::Change(command) | Ask::Wait { command, .. }) => command,
             Err(refusal) => return self.answer(ctx, from, Err(refusal)),
         };
-        let forward = asked.forward;
-        if S::State::KNOWS_OWNERS && patience.is_some() {
-            self.clients.changes(from.actor);
-        }
-        let (id, may_free) = (forward.id.clone(), S::may_free_space(&forward.request));
-        let event = Event::Command { id, seat: forward.seat, command };
-        let record = Record { time_ms: self.time_ms(ctx.now()), event };
-        let record = record.encode();
-        if let Some(refusal) = self.lacks_space(ctx, record.len(), may_free) {
-            return self.answer(ctx, from, Err(try_again(refusal)));
-        }
-        let placed = self.raft.propose(ctx, &record);
-        let refusal = match placed {
-            Ok(placed) => return self.note_write(ctx, (from, &forward), placed),
-            Err(Denied::NotLeader(_)) => match (self.leader(ctx.me()), patience) {
-                (Some(leader), Some(patience)) if leader != ctx.me() => {
-                    let left = since + patience;
-                    let (number, forward) = self.ask(ctx, leader, forward, left);
-                    let written = ctx.position();
-                    self.handed.insert(number, Waiting { from, forward, since, written });
-                    return;
-                }
-                (_, Some(_)) if self.may_hear_soon(ctx.now()) => {
-                    return self.wait_for_leader(Waiting::new(from, forward, since));
-                }
-                (_, Some(_)) => NO_LEADER,
-                (_, None) => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
-            },
-            Err(Denied::Transferring) if self.waits_for_heirs => match patience {
-                Some(_) => return self.wait_for_leader(Waiting::new(from, forward, since)),
-                None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
-            },
-            Err(Denied::Transferring) => "the leader is handing over: try again",
-            Err(Denied::Full) => {
-                self.has_no_space(ctx);
-                space::OWN_DISK
-            }
-            Err(_) => "too much waits: try again later",
-        };
-        self.answer(ctx, from, Err(try_again(refusal)));
+        self.write(ctx, asked, command, patience);
     }
 
     /// Does what is good for all groups, if it can be done now. Else it is wished for again.
@@ -542,6 +540,9 @@ impl<S: Service> Group<S> {
         if self.applied < self.raft.commit() && !self.keeping.is_reading() {
             self.apply(ctx);
             self.touch(ctx);
+        }
+        if let Some(memory) = &mut self.memory {
+            memory.update(self.applied, self.state.state.bytes());
         }
         self.maybe_tick(ctx, options.raft.beat);
         self.serve_waits(ctx, options);
@@ -698,7 +699,8 @@ where
 {
     fn clone(&self) -> Self {
         let (options, founders) = (self.options.clone(), self.founders.clone());
-        Self { options, founders, group: self.group.clone(), ..*self }
+        let memory_limit = self.memory_limit.clone();
+        Self { options, founders, memory_limit, group: self.group.clone(), ..*self }
     }
 }
 
@@ -729,10 +731,12 @@ where
             keeping: self.keeping.clone(),
             full_since: self.full_since,
             tried: self.tried,
+            probed: self.probed,
             clock: self.clock,
             clients: self.clients.clone(),
             waits: self.waits.clone(),
             shuffled: self.shuffled,
+            memory: self.memory.clone(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Reads: the leader says how far they must see, and whoever has so much answers.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
@@ -11,6 +12,12 @@ use crate::message::Message;
 use crate::record::Forward;
 use crate::service::{Ask, Service};
 use crate::state::State;
+
+/// Maximum size of the answers produced for one client in one step. Its further reads are refused,
+/// so that a short pipeline of large reads cannot exhaust the member's memory.
+const ANSWERS_BYTES_MAX: usize = 128 << 20;
+const TOO_MUCH: &str = "too many large replies are pending: try again";
+const OVERTAKEN: &str = "a later write on this connection was applied first: try again";
 
 /// A read.
 pub(super) struct Reading<S: Service> {
@@ -134,14 +141,22 @@ impl<S: Service> Group<S> {
         if numbers.is_empty() {
             return;
         }
-        let mut view = None;
+        let (mut view, mut sizes) = (None, BTreeMap::<u64, usize>::new());
         for number in numbers {
-            let Some(Reading { from, is_handed, query, .. }) = self.take_reading(number) else {
-                continue;
-            };
+            let Some(reading) = self.take_reading(number) else { continue };
+            let Reading { from, is_handed, client, query, forward: Forward { id, .. }, .. } =
+                reading;
             if let Some(query) = query {
-                let view = view.get_or_insert_with(|| self.state.state.view());
-                let answer = S::State::query(view, &query);
+                let size = sizes.entry(client).or_default();
+                let answer = if *size > ANSWERS_BYTES_MAX {
+                    Err(try_again(TOO_MUCH))
+                } else if id.number.is_some_and(|read| self.state.last_of(&id.owner.client) > read)
+                {
+                    Err(try_again(OVERTAKEN))
+                } else {
+                    S::State::query(view.get_or_insert_with(|| self.state.state.view()), &query)
+                };
+                *size += answer.as_ref().map_or(0, S::State::answer_bytes);
                 self.reply(ctx, from, answer);
             } else if is_handed {
                 let (index, is_there) = (self.applied, self.raft.has(from.actor, self.applied));

@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use squall_node::{Ctx, Duration};
+use squall_node::{Ctx, Duration, Refusal};
 use squall_raft::{Index, Room};
 
 use super::{Group, Replicated};
-use crate::service::Service;
+use crate::service::{Service, Urgency};
 
 /// While the disk is full, so often it is tried to make space; and a leader that cannot for twice
 /// as long hands over to somebody who may have some.
@@ -17,21 +17,32 @@ const SHORT_BYTES: usize = 4 << 10;
 pub(super) const OWN_DISK: &str = "the disk of the leader is full";
 const OTHER_DISKS: &str = "the disks of too many members are full";
 
+/// Whether a request was refused, or given up, because disks are full.
+#[must_use]
+pub fn is_disk_full(refusal: &Refusal) -> bool {
+    [OWN_DISK, OTHER_DISKS].iter().any(|reason| refusal.text.ends_with(reason))
+}
+
 impl<S: Service> Group<S> {
+    /// Whether this member leads, and its own disk or a majority's is nearly full.
+    pub(super) fn is_short_of_space(&self) -> bool {
+        self.raft.is_leader() && (self.raft.is_full() || self.raft.room() != Room::Enough)
+    }
+
     /// Why a command of this size must not be tried. The last space is for what makes some: one
-    /// command now and then is tried all the same, as it may remove something. `may_free` says so.
+    /// command now and then is tried all the same, as it may remove something.
     /// But none is tried that most members could not store: nobody could say what becomes of it.
     pub(super) fn lacks_space(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         bytes: usize,
-        may_free: bool,
+        request: &S::Message,
     ) -> Option<&'static str> {
         if !self.raft.is_leader() {
             return None;
         }
         let room = self.raft.room();
-        let is_helpful = may_free && bytes <= SHORT_BYTES;
+        let is_helpful = S::may_free_space(request) && bytes <= SHORT_BYTES;
         if room == Room::None || room == Room::Reserve && !is_helpful {
             ctx.reached("replica: a command is refused as most disks are full");
             if room == Room::None && self.raft.commit() < self.raft.status().last.index {
@@ -42,6 +53,14 @@ impl<S: Service> Group<S> {
             return Some(OTHER_DISKS);
         }
         let is_scarce = room == Room::Reserve || self.raft.is_full();
+        match S::urgency(request) {
+            Urgency::Urgent => return None,
+            Urgency::Deferrable if is_scarce => {
+                self.probe_space(ctx);
+                return Some(if self.raft.is_full() { OWN_DISK } else { OTHER_DISKS });
+            }
+            Urgency::Deferrable | Urgency::Normal => {}
+        }
         if !is_scarce || ctx.now().since(self.tried) >= RELIEF_EVERY {
             self.tried = if is_scarce { ctx.now() } else { self.tried };
             return None;
@@ -51,6 +70,16 @@ impl<S: Service> Group<S> {
         }
         self.has_no_space(ctx);
         Some(OWN_DISK)
+    }
+
+    /// Occasionally writes a tick, since only a write shows that there is space again.
+    pub(super) fn probe_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.raft.room() != Room::None && ctx.now().since(self.probed) >= RELIEF_EVERY {
+            self.probed = ctx.now();
+            if self.tick(ctx, self.time_ms(ctx.now())).is_none() {
+                self.has_no_space(ctx);
+            }
+        }
     }
 
     /// A leader without space hands over, if a snapshot has not made some.

@@ -139,11 +139,20 @@ impl<S: Service> Waits<S> {
 
     /// The client has gone: it waits for nothing any more.
     pub(super) fn leave(&mut self, actor: ActorId, now: Instant) {
+        self.shorten(actor, |wait| (wait.has_left, wait.until) = (true, now));
+    }
+
+    /// Lets the client's requests time out now, after one try.
+    pub(super) fn expire(&mut self, actor: ActorId, now: Instant) {
+        self.shorten(actor, |wait| wait.until = wait.until.min(now));
+    }
+
+    fn shorten(&mut self, actor: ActorId, change: impl Fn(&mut Wait<S>)) {
         let all = Sender { actor, msg_id: None }..=Sender { actor, msg_id: Some(u64::MAX) };
         let numbers: Vec<u64> = self.by_sender.range(all).map(|(_, &number)| number).collect();
         for number in numbers {
             let Some(wait) = self.all.get_mut(&number) else { continue };
-            (wait.has_left, wait.until) = (true, now);
+            change(wait);
             if wait.due.is_some() {
                 self.wake(number);
             }
@@ -241,6 +250,25 @@ impl<S: Service> Waits<S> {
     fn is_outdated(&self, wait: &Wait<S>) -> bool {
         let touched = |topic| self.topics.get(topic).is_some_and(|it| it.touched > wait.asked_at);
         wait.topics.iter().any(touched)
+    }
+}
+
+impl<S: Service> Replicated<S> {
+    /// Removes blocking requests for the caller to answer, each with whether it may have taken
+    /// effect. Unless `all` is set, requests with an attempt in progress stay.
+    pub(crate) fn take_blocked(&mut self, all: bool) -> Vec<(Sender, S::Message, bool)> {
+        let Some(Group { waits, .. }) = &mut self.group else { return Vec::new() };
+        let taken = waits.all.iter().filter_map(|(&number, wait)| {
+            let is_unsure = wait.is_unsure || wait.due.is_none();
+            (all || !is_unsure)
+                .then(|| (number, (wait.from, wait.forward.request.clone(), is_unsure)))
+        });
+        let (numbers, taken): (Vec<_>, Vec<_>) = taken.unzip();
+        for number in numbers {
+            waits.wake(number);
+            waits.end(number, true);
+        }
+        taken
     }
 }
 

@@ -1,13 +1,15 @@
 //! Commands that this member has put into the log as leader, and whose clients wait.
 
-use squall_node::{Ctx, Duration, Instant, Refusal, Sender, code, hash_text};
-use squall_raft::{EntryId, Index};
+use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
+use squall_raft::{Denied, EntryId, Index};
 
-use super::{Group, Replicated};
+use super::handed::{NO_LEADER, Waiting, try_again};
+use super::{Group, OUT_OF_MEMORY, Replicated, space};
 use crate::message::Message;
-use crate::record::Forward;
+use crate::record::{Event, Forward, Record, RequestId};
 use crate::service::Service;
 use crate::sessions::unknown;
+use crate::state::State;
 
 /// A command whose entry is under way, and who has asked.
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +20,74 @@ pub(super) struct Writing {
 }
 
 impl<S: Service> Group<S> {
+    /// Proposes a command as leader, or forwards its request to the leader.
+    pub(super) fn write(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        asked: Waiting<S>,
+        mut command: <S::State as State>::Command,
+        patience: Option<Duration>,
+    ) {
+        let (from, since) = (asked.from, asked.since);
+        let forward = asked.forward;
+        if S::State::KNOWS_OWNERS && patience.is_some() {
+            self.clients.changes(from.actor);
+        }
+        let (id, may_free) = (forward.id.clone(), S::may_free_space(&forward.request));
+        let is_limited = self.raft.is_leader() && self.memory.is_some() && !may_free;
+        let growth = if is_limited { self.state.state.growth(&command) } else { 0 };
+        if self.raft.is_leader() {
+            self.state.state.prepare(&mut command);
+        }
+        let event = Event::Command { id, seat: forward.seat, command };
+        let record = Record { time_ms: self.time_ms(ctx.now()), event };
+        let record = record.encode();
+        if let Some(refusal) = self.lacks_space(ctx, record.len(), &forward.request) {
+            return self.answer(ctx, from, Err(try_again(refusal)));
+        }
+        let growth = growth.saturating_add(record.len());
+        let memory = self.memory.as_mut().filter(|_| is_limited);
+        // A retried write may have been applied already, and must get its first answer.
+        let RequestId { owner, number } = &forward.id;
+        if memory.as_ref().is_some_and(|memory| !memory.has_room_for(growth))
+            && self.state.outcome_of(&owner.client, number.unwrap_or(0)).is_none()
+        {
+            return self.answer(ctx, from, Err(try_again(OUT_OF_MEMORY)));
+        }
+        let placed = self.raft.propose(ctx, &record);
+        if let (Some(memory), Ok(placed)) = (memory, &placed) {
+            memory.reserve(placed.index, growth);
+        }
+        let refusal = match placed {
+            Ok(placed) => return self.note_write(ctx, (from, &forward), placed),
+            Err(Denied::NotLeader(_)) => match (self.leader(ctx.me()), patience) {
+                (Some(leader), Some(patience)) if leader != ctx.me() => {
+                    let left = since + patience;
+                    let (number, forward) = self.ask(ctx, leader, forward, left);
+                    let written = ctx.position();
+                    self.handed.insert(number, Waiting { from, forward, since, written });
+                    return;
+                }
+                (_, Some(_)) if self.may_hear_soon(ctx.now()) => {
+                    return self.wait_for_leader(Waiting::new(from, forward, since));
+                }
+                (_, Some(_)) => NO_LEADER,
+                (_, None) => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
+            },
+            Err(Denied::Transferring) if self.waits_for_heirs => match patience {
+                Some(_) => return self.wait_for_leader(Waiting::new(from, forward, since)),
+                None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
+            },
+            Err(Denied::Transferring) => "the leader is handing over: try again",
+            Err(Denied::Full) => {
+                self.has_no_space(ctx);
+                space::OWN_DISK
+            }
+            Err(_) => "too much waits: try again later",
+        };
+        self.answer(ctx, from, Err(try_again(refusal)));
+    }
+
     /// A command has got its place. Its client waits for that entry, unless it has chosen not to.
     pub(super) fn note_write(
         &mut self,

@@ -139,6 +139,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             return self.leave(guest);
         }
         if let Role::Client(client) = &mut guest.role {
+            if client.is_backed_up(&guest.connection) {
+                self.watch_stall(token);
+            }
             let has_more = client.is_held && self.door.takes(&client.state) == Takes::Next;
             if has_more && client.may_ask(&guest.connection) && !self.held.contains(&token) {
                 self.unread.insert(token);
@@ -158,6 +161,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
         }
         self.guests.insert(token, guest);
+    }
+
+    /// Closes a guest's connection.
+    pub(super) fn disconnect(&mut self, token: Token) {
+        if let Some(guest) = self.guests.remove(&token) {
+            self.leave(guest);
+        }
     }
 
     /// A guest is gone.
@@ -363,10 +373,21 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         // Nothing is read before all that was is understood: the rest waits in the socket.
         let mut has_more = client.stage == Stage::Talks;
         for _ in 0..STEPS_MAX {
-            let takes_next = self.door.takes(&client.state) == Takes::Next;
+            let takes = self.door.takes(&client.state);
+            let takes_next = takes == Takes::Next;
             if !takes_next && client.ends {
-                // Nobody waits for the answer any more.
-                return Err(String::new());
+                if takes == Takes::Nothing || !self.door.serves_half_closed() {
+                    return Err(String::new());
+                }
+                // The client may be gone, so nothing may block on its behalf.
+                self.door.half_close(&mut client.state);
+                let last = client.asked();
+                if std::mem::replace(&mut client.hurried, last) != last {
+                    self.step(DriverInput::PeerGone {
+                        peer: client.actor,
+                        hint: PeerHint::Refused,
+                    });
+                }
             }
             if !takes_next || !client.may_ask(connection) {
                 client.is_held = true;
@@ -378,7 +399,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             match self.door.decode(&mut client.state, connection.unread()) {
                 Step::More if has_more => has_more = self.read(client, connection)?,
                 Step::More => {
-                    if client.stage == Stage::HasEnded {
+                    if client.stage == Stage::HasEnded && !self.door.half_close(&mut client.state) {
                         self.say_gone(client);
                     }
                     return Ok(());
@@ -507,9 +528,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
         for token in slow {
             self.remark("a client that does not read what it has subscribed to is let go".into());
-            if let Some(guest) = self.guests.remove(&token) {
-                self.leave(guest);
-            }
+            self.disconnect(token);
         }
     }
 

@@ -3,6 +3,7 @@
 mod callers;
 mod guests;
 mod reports;
+mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -124,6 +125,7 @@ pub struct Member<N: Node, D: Door> {
     buffer: Vec<u8>,
     /// Clients to whom something was said in this turn.
     told: BTreeSet<Token>,
+    stalls: BTreeMap<Token, stalls::Stall>,
 }
 
 impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
@@ -206,8 +208,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let recorder = options.trace.as_deref().map(recorder).transpose()?;
         let mut roster = Roster::new();
         let ids: Vec<ActorId> = names.iter().map(|name| roster.add(name)).collect();
-        let me = ids[options.me];
-        let cluster = hash_text(&names[..founders].join(","));
+        let (me, cluster) = (ids[options.me], hash_text(&names[..founders].join(",")));
         let link = |(at, peer): (usize, &Peer)| {
             let hello = directory.hello(cluster, at);
             (at != options.me).then(|| Link::new(peer.address.clone(), Token(LINKS + at), hello))
@@ -264,6 +265,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             held: BTreeSet::new(),
             buffer: vec![0; READ_BYTES],
             told: BTreeSet::new(),
+            stalls: BTreeMap::new(),
             poll,
             options,
         })
@@ -327,6 +329,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 self.event(token);
             }
             self.hear_in_turn();
+            self.relieve_stalled(now);
             self.hear_callers();
             self.hear_syncer();
             // Only those that were due before all this was heard: a member that was busy must not
@@ -371,6 +374,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 // Who has asked may have gone.
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::Follow => self.handles.is_followed = true,
+                Request::LimitMemory(bytes) => self.driver.node_mut().limit_memory(bytes),
                 Request::Secure(security) => {
                     self.links.iter_mut().flatten().for_each(|link| link.secure(security.clone()));
                     self.handles.security = Some(security);

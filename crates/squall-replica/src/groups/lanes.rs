@@ -1,0 +1,104 @@
+//! Keeps the pipelined requests of one client to one group in order.
+//!
+//! Requests stay in order as long as they take the same route: this member's own replica, or one
+//! other member. When the route changes, new requests are held until the old route has answered
+//! all earlier ones.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+use squall_node::{ActorId, Ctx, Instant, Sender};
+
+use super::{Groups, Level, Spread};
+
+/// A client and a group.
+pub(super) type Key = (ActorId, u16);
+
+/// The unanswered requests of all clients. Their number is bounded by the clients' windows.
+#[derive(Clone, Debug)]
+pub(super) struct Lanes<M> {
+    relayed: BTreeMap<Key, Lane>,
+    held: BTreeMap<Key, VecDeque<(Sender, M, Level)>>,
+}
+
+/// The requests that were relayed since the lane was last empty.
+#[derive(Clone, Copy, Debug, Default)]
+struct Lane {
+    /// Where the last one was sent.
+    to: Option<ActorId>,
+    open: usize,
+    is_pipelined: bool,
+    has_write: bool,
+}
+
+impl<M> Lanes<M> {
+    pub(super) const fn new() -> Self {
+        Self { relayed: BTreeMap::new(), held: BTreeMap::new() }
+    }
+
+    pub(super) fn open(&mut self, key: Key, is_write: bool) {
+        let lane = self.relayed.entry(key).or_default();
+        lane.is_pipelined |= lane.open > 0;
+        lane.has_write |= is_write;
+        lane.open += 1;
+    }
+
+    pub(super) fn sent(&mut self, key: Key, to: Option<ActorId>) {
+        if let Some(lane) = self.relayed.get_mut(&key) {
+            lane.to = to;
+        }
+    }
+
+    pub(super) fn close(&mut self, key: Key) {
+        let Some(lane) = self.relayed.get_mut(&key) else { return };
+        lane.open -= 1;
+        if lane.open == 0 {
+            self.relayed.remove(&key);
+        }
+    }
+
+    /// Whether sending one of the lane's requests again could reorder a read and a write.
+    pub(super) fn forbids_retry(&self, key: Key) -> bool {
+        self.relayed.get(&key).is_some_and(|lane| lane.is_pipelined && lane.has_write)
+    }
+}
+
+impl<S: Spread> Groups<S> {
+    /// Dispatches a request now, or holds it behind earlier ones.
+    pub(super) fn ask_in_order(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        group: u16,
+        request: (Sender, S::Message, Level),
+    ) {
+        let key = (request.0.actor, group);
+        if self.lanes.held.contains_key(&key) || self.has_other_route(key, ctx.now()) {
+            ctx.reached("groups: a request waits for earlier ones on another route");
+            self.lanes.held.entry(key).or_default().push_back(request);
+        } else {
+            self.dispatch(ctx, group, request);
+        }
+    }
+
+    /// Dispatches the held requests whose predecessors have been answered.
+    pub(super) fn release_held(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let keys = self.lanes.held.keys().copied();
+        let free: Vec<Key> = keys.filter(|key| !self.has_other_route(*key, ctx.now())).collect();
+        for key in free {
+            for request in self.lanes.held.remove(&key).unwrap_or_default() {
+                self.dispatch(ctx, key.1, request);
+            }
+        }
+    }
+
+    /// Whether an unanswered request took another route than a new one would.
+    fn has_other_route(&self, key @ (client, group): Key, now: Instant) -> bool {
+        let relayed = self.lanes.relayed.get(&key);
+        let kept = self.kept.get(&group);
+        if kept.is_some() && self.votes_in(group) {
+            return relayed.is_some();
+        }
+        relayed.is_some_and(|lane| lane.to != self.relay_targets(group, now).first().copied())
+            || kept.is_some_and(|kept| kept.node().is_serving(client))
+    }
+}

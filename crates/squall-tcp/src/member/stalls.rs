@@ -1,0 +1,83 @@
+//! Clients that send a whole pipeline before they read any reply.
+//!
+//! Normally a member stops reading from a client whose replies pile up. If that client is itself
+//! blocked in a write, both would wait forever. So the input of a client that has stopped reading
+//! is buffered, without being executed, until it reads again or the buffer is full.
+
+use mio::Token;
+use squall_node::{Duration, Instant, Node};
+
+use super::Member;
+use super::guests::{Guest, Role};
+use crate::client::Stage;
+use crate::connection::Filled;
+use crate::door::Door;
+
+/// How long a client must have read nothing before its input is buffered.
+const STALLED_AFTER: Duration = Duration::from_millis(200);
+/// Maximum buffered input of all stalled clients. A client that adds more is sent an error, and the
+/// rest of its input is discarded.
+const INPUT_BYTES_MAX: usize = 256 << 20;
+/// Maximum unread replies of one client; beyond it, the connection is closed.
+const OUTPUT_BYTES_MAX: usize = 256 << 20;
+
+/// A client whose replies pile up.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    /// When it last read something.
+    since: Instant,
+    /// Unsent output and unprocessed input at the last check.
+    output: usize,
+    input: usize,
+}
+
+impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+    /// Starts watching a client whose replies pile up.
+    pub(super) fn watch_stall(&mut self, token: Token) {
+        let since = self.now();
+        self.stalls.entry(token).or_insert(Stall { since, output: 0, input: 0 });
+    }
+
+    /// Reads from the stalled clients.
+    pub(super) fn relieve_stalled(&mut self, now: Instant) {
+        let mut buffered: usize = self.stalls.values().map(|stall| stall.input).sum();
+        for (token, mut stall) in std::mem::take(&mut self.stalls) {
+            let Some(Guest { connection, role: Role::Client(client) }) =
+                self.guests.get_mut(&token)
+            else {
+                continue;
+            };
+            if !client.is_backed_up(connection) {
+                continue;
+            }
+            if client.unheard(connection) > OUTPUT_BYTES_MAX {
+                self.remark("disconnected a client that does not read its replies".to_owned());
+                self.disconnect(token);
+                continue;
+            }
+            if connection.waiting() < stall.output {
+                stall.since = now;
+            }
+            let mut may_read = now.since(stall.since) >= STALLED_AFTER;
+            while may_read {
+                let before = connection.unread().len();
+                may_read = matches!(connection.fill(&mut self.buffer), Ok(Filled::More));
+                let added = connection.unread().len() - before;
+                buffered += added;
+                if client.stage == Stage::Talks && added > 0 && buffered > INPUT_BYTES_MAX {
+                    client.say(self.door.overflow());
+                    client.tell(connection);
+                    client.stage = Stage::Leaves;
+                }
+                if client.stage == Stage::Leaves {
+                    connection.take(connection.unread().len());
+                    // One portion per turn, so that an endless sender cannot hold up the member.
+                    self.unread.extend(may_read.then_some(token));
+                    break;
+                }
+            }
+            (stall.output, stall.input) = (connection.waiting(), connection.unread().len());
+            self.stalls.insert(token, stall);
+        }
+    }
+}

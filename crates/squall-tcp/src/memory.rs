@@ -1,0 +1,75 @@
+//! How much memory this process may use.
+
+use std::fs;
+use std::path::Path;
+
+use rustix::process::{Resource, getrlimit};
+
+/// The smallest of the machine's memory, the limits of the process's cgroups, and what is left of
+/// its `ulimit -v` and `ulimit -d`, in bytes. `None` if none of these is known.
+#[must_use]
+pub fn available_memory() -> Option<u64> {
+    let left = |resource, field| {
+        let used = kibibytes("/proc/self/status", field).unwrap_or(0);
+        Some(getrlimit(resource).current?.saturating_sub(used))
+    };
+    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let cgroup = cgroup_limit(Path::new("/sys/fs/cgroup"), &groups);
+    let limits =
+        [machine(), cgroup, left(Resource::As, "VmSize:"), left(Resource::Data, "VmData:")];
+    limits.into_iter().flatten().min()
+}
+
+fn machine() -> Option<u64> {
+    kibibytes("/proc/meminfo", "MemTotal:").or_else(|| {
+        let sysctl = std::process::Command::new("sysctl").args(["-n", "hw.memsize"]).output();
+        String::from_utf8(sysctl.ok()?.stdout).ok()?.trim().parse().ok()
+    })
+}
+
+/// Reads a line such as `MemTotal:  1024 kB`, in bytes.
+fn kibibytes(path: &str, field: &str) -> Option<u64> {
+    let text = fs::read_to_string(path).ok()?;
+    let value = text.lines().find_map(|line| line.strip_prefix(field))?;
+    value.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
+}
+
+/// The lowest limit of the cgroups (version 1 or 2) that `/proc/self/cgroup` lists, or of their
+/// ancestors.
+fn cgroup_limit(mount: &Path, groups: &str) -> Option<u64> {
+    let of_line = |line: &str| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
+        let (root, file) = match controllers {
+            "" => (mount.to_owned(), "memory.max"),
+            "memory" => (mount.join("memory"), "memory.limit_in_bytes"),
+            _ => return None,
+        };
+        let read = |group: &Path| {
+            fs::read_to_string(root.join(group).join(file)).ok()?.trim().parse().ok()
+        };
+        Path::new(path.trim_start_matches('/')).ancestors().filter_map(read).min()
+    };
+    groups.lines().filter_map(of_line).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_limit_of_a_cgroup_and_its_ancestors_counts() {
+        let mount = std::env::temp_dir().join(format!("squall-cgroup-{}", std::process::id()));
+        for (file, limit) in [
+            ("app/member/memory.max", "max\n"),
+            ("app/memory.max", "5000\n"),
+            ("memory/memory.limit_in_bytes", "3000\n"),
+        ] {
+            fs::create_dir_all(mount.join(file).parent().unwrap()).unwrap();
+            fs::write(mount.join(file), limit).unwrap();
+        }
+        assert_eq!(cgroup_limit(&mount, "0::/app/member\n"), Some(5000));
+        assert_eq!(cgroup_limit(&mount, "3:cpu:/app\n4:memory:/docker/1\n"), Some(3000));
+        assert_eq!(cgroup_limit(&mount, "0::/other\n"), None);
+        fs::remove_dir_all(&mount).unwrap();
+    }
+}
