@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use crate::Error;
+use crate::{Error, Warnings};
 
 /// A body that has not come completely after so long is given up.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -32,7 +32,7 @@ impl Default for Limits {
 }
 
 /// A body as a value. Its `Content-Type` does not matter: `curl -d` sends another one. No body at
-/// all is an empty object. What a function returns in it is sent as JSON.
+/// all is an empty object, and unknown fields become [`Warnings`]. A response is sent as JSON.
 #[derive(Clone, Copy, Debug)]
 pub struct Json<T>(pub T);
 
@@ -41,12 +41,20 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Error> {
         let limits = request.extensions().get().copied().unwrap_or_default();
+        let warnings: Warnings = request.extensions().get().cloned().unwrap_or_default();
         let bytes = match timeout(BODY_TIME_MAX, read(request.into_body(), limits)).await {
             Ok(bytes) => bytes?,
             Err(_) => return Err(Error::new(StatusCode::REQUEST_TIMEOUT, "Body too slow")),
         };
-        let text = if bytes.is_empty() { &b"{}"[..] } else { &bytes };
-        serde_json::from_slice(text).map(Self).map_err(|error| {
+        if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+            let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid JSON");
+            return Err(wrong.with("detail", "the body is UTF-16; send it as UTF-8"));
+        }
+        let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).trim_ascii();
+        let mut json =
+            serde_json::Deserializer::from_slice(if text.is_empty() { b"{}" } else { text });
+        let value = warnings.read(&mut json);
+        value.and_then(|value| json.end().map(|()| Self(value))).map_err(|error| {
             let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid JSON");
             // The shape is wrong, not the syntax: that has an explanation.
             if error.is_data() { wrong.with("detail", error.to_string()) } else { wrong }

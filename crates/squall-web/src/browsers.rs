@@ -23,13 +23,16 @@ pub(crate) async fn only_own_pages(
 ) -> Response {
     let headers = request.headers();
     let origin = headers.get(ORIGIN).map(|origin| origin.to_str().unwrap_or_default());
-    let is_known = |origin| others.is_some_and(|others| others(origin));
+    let is_known = |origin: &str| others.as_ref().is_some_and(|others| others(origin));
     if origin.is_some_and(|origin| !is_from_us(headers) && !is_known(origin)) {
         return Error::new(StatusCode::FORBIDDEN, "Pages of other servers may not ask here")
             .into_response();
     }
-    if is_local && !names_us(headers, "localhost") {
-        let text = "This server is known by its address, such as 127.0.0.1";
+    // A reverse proxy passes on the public name.
+    let is_announced = || host(headers).is_some_and(|host| is_known(&format!("http://{host}")));
+    if is_local && !names_us(headers, "localhost") && !is_announced() {
+        let text = "This server is known by its address, such as 127.0.0.1; behind a reverse \
+                    proxy, start it with --announce HOST:PORT";
         return Error::new(StatusCode::MISDIRECTED_REQUEST, text).into_response();
     }
     next.run(request).await

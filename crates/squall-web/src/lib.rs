@@ -15,6 +15,7 @@ mod error;
 
 mod body;
 mod query;
+mod warnings;
 
 mod entry;
 
@@ -26,3 +27,4 @@ pub use entry::{Entry, Knows, Pages, Tls};
 pub use error::Error;
 pub use query::Query;
 pub use server::{Running, start, start_api, start_tunnel};
+pub use warnings::Warnings;

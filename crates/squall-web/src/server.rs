@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use axum::extract::DefaultBodyLimit;
+use axum::extract::{DefaultBodyLimit, Request};
 use axum::{Extension, Router, middleware};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -82,8 +82,22 @@ pub fn start_api(
     }
     let router = router
         .layer(middleware::from_fn_with_state((is_local, entry.pages), only_own_pages))
+        .layer(middleware::from_fn(crate::warnings::attach))
         .layer(Extension(limits));
+    // Layers run after routing, so the path is changed in an outer router.
+    let router = Router::new().fallback_service(router).layer(middleware::map_request(trim_slash));
     run(listener, Talk::Http(router), entry.tls)
+}
+
+/// Makes `/task/` mean `/task`. A longer path keeps its slash, which may be part of a key.
+async fn trim_slash(mut request: Request) -> Request {
+    let uri = request.uri();
+    let path = uri.path().strip_suffix('/').filter(|path| path.rfind('/') == Some(0));
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    if let Some(uri) = path.and_then(|path| format!("{path}{query}").parse().ok()) {
+        *request.uri_mut() = uri;
+    }
+    request
 }
 
 /// Passes what comes over TLS on to an address of this machine, and back: for servers that speak

@@ -264,7 +264,10 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     const known = rooms.get(name);
     if (known && to < known.last) begin(name, known);
   },
-  message: (data) => take(data.room, data),
+  message(data) {
+    // Sequence 0 is the server's prompt for a name, which a slow browser can still receive.
+    if (data.sequence !== 0) take(data.room, data);
+  },
   private({ from, content, timestamp, sequence }) {
     lastPrivate[user] = sequence;
     const made = line({ user: from, content, timestamp, sequence }, 'to you alone');

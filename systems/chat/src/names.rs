@@ -10,6 +10,13 @@ pub(crate) const GUEST: &str = "user_";
 /// What private messages are in: a room with this and the name of their receiver.
 pub(crate) const PRIVATE: char = '@';
 
+/// The first edition that stores tokens as SHA-256 digests.
+pub(crate) const DIGEST_EDITION: u64 = 3;
+/// Separates a name from the digest of its token, in a claim and in [`Names::secrets`].
+pub(crate) const DIGEST: char = '\0';
+/// The secret of a name whose token is stored as a digest, in a second entry.
+pub(crate) const HAS_DIGEST: u64 = u64::MAX;
+
 /// A guest that is away for so long loses its name, and the private messages with it.
 pub const GUEST_MS: u64 = 24 * 60 * 60 * 1_000;
 /// So often is looked which guests are there, all of them at once.
@@ -32,6 +39,37 @@ pub(crate) struct Names {
 impl Names {
     pub(crate) fn secret(&self, name: &str) -> Option<u64> {
         self.secrets.get(name).map(|(_, secret)| *secret)
+    }
+
+    /// Whether this 64-bit secret is the name's, or the name was free and is now taken.
+    pub(crate) fn claim(&mut self, name: &str, secret: u64, is_return: bool) -> bool {
+        let known = self.secret(name);
+        if known.is_none() && !is_return {
+            self.secrets.insert(name.into(), secret);
+        }
+        known.map_or(!is_return, |known| known == secret)
+    }
+
+    /// Like [`Names::claim`] for the digest of a token. A name with a 64-bit secret is converted if
+    /// `legacy` is that secret; 0 matches none.
+    pub(crate) fn claim_with_digest(
+        &mut self,
+        name: &str,
+        digest: &str,
+        legacy: u64,
+        is_return: bool,
+    ) -> bool {
+        let entry = format!("{name}{DIGEST}{digest}");
+        let is_granted = match self.secret(name) {
+            Some(HAS_DIGEST) => return self.secret(&entry).is_some(),
+            Some(known) => known != 0 && known == legacy,
+            None => !is_return,
+        };
+        if is_granted {
+            self.secrets.insert(name.into(), HAS_DIGEST);
+            self.secrets.insert(entry.into(), HAS_DIGEST);
+        }
+        is_granted
     }
 
     /// A guest is there.
@@ -63,6 +101,11 @@ impl Names {
         for name in &gone {
             self.guests.remove(&name[..]);
             self.secrets.remove(&name[..]);
+            let prefix = format!("{name}{DIGEST}");
+            let next = self.secrets.range_from(&prefix[..]).next().map(|(it, _)| Arc::clone(it));
+            if let Some(digest) = next.filter(|entry| entry.starts_with(&prefix)) {
+                self.secrets.remove(&digest[..]);
+            }
         }
         gone
     }

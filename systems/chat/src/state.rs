@@ -8,7 +8,7 @@ use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{Applied, Source, State, Table, not_yet};
 
-use crate::names::{GUEST, Names, PRIVATE};
+use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, Names, PRIVATE};
 use crate::room::{KeptRoom, Manner, Room, seats, weight};
 use crate::rules::Rule;
 use crate::space::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, share};
@@ -36,7 +36,13 @@ const ROOMS_ENDED: usize = ROOMS_MAX / 16;
 /// the message `b/1` of `a` is the message `1` of `a/b`. All members must do the same with the same
 /// log, so a new edition begins with the entry by which the last member that is there has said that
 /// it knows it. A member with old data finds that entry in its log, too.
-pub const EDITION: u64 = 2;
+///
+/// From edition 3 on, tokens are stored as SHA-256 digests. That edition also waits for members
+/// that are down, since they could not apply its entries.
+pub const EDITION: u64 = 3;
+/// A server announces the size of its group in the bits of its edition from here up. Older versions
+/// take that for a high edition, which is true.
+pub(crate) const GROUP_SIZE_SHIFT: u32 = 32;
 
 /// The chat of a group. A copy is cheap, and shares what later changes leave alone.
 #[derive(Clone, Debug, Default)]
@@ -139,7 +145,11 @@ impl Chat {
 
     /// Does more from now on if every member that is there knows how.
     fn advance(&mut self, at: Applied) {
-        let known = self.servers.values().map(|server| server.edition).min().unwrap_or(0);
+        let announced = || self.servers.values().map(|server| server.edition);
+        let known = announced().map(|it| it % (1 << GROUP_SIZE_SHIFT)).min().unwrap_or(0);
+        let size = announced().map(|it| it >> GROUP_SIZE_SHIFT).max().unwrap_or(0);
+        let is_complete = announced().count() as u64 >= size;
+        let known = if is_complete { known } else { known.min(DIGEST_EDITION - 1) };
         let before = self.manner.edition;
         if known.min(EDITION) <= before {
             return;
@@ -208,15 +218,17 @@ impl Chat {
         secret: u64,
         is_return: bool,
     ) -> Result<Answer, Refusal> {
-        let known = self.names.secret(user);
-        if known.map_or(is_return, |known| known != secret) {
+        let digested = user.rsplit_once(DIGEST).filter(|_| self.manner.edition >= DIGEST_EDITION);
+        let is_granted = match digested {
+            Some((name, digest)) => self.names.claim_with_digest(name, digest, secret, is_return),
+            None if secret == HAS_DIGEST && self.manner.edition >= DIGEST_EDITION => false,
+            None => self.names.claim(user, secret, is_return),
+        };
+        if !is_granted {
             let text = "this name belongs to somebody else";
             return Err(refused(code::PRECONDITION_FAILED, text));
         }
-        let user: Arc<str> = user.into();
-        if known.is_none() {
-            self.names.secrets.insert(Arc::clone(&user), secret);
-        }
+        let user: Arc<str> = digested.map_or(user, |(name, _)| name).into();
         if self.manner.edition > 0 && user.starts_with(GUEST) {
             self.names.meet(&user, at.time_ms);
         }
@@ -273,6 +285,9 @@ impl Chat {
         }
     }
 }
+
+/// Estimated memory of a room or a name, apart from messages.
+const ENTRY_BYTES: usize = 256;
 
 impl State for Chat {
     type Command = Command;
@@ -464,6 +479,11 @@ impl State for Chat {
             state.rooms.insert(name, Arc::new(room));
         }
         Ok(Some(cursor + 1))
+    }
+
+    fn bytes(&self) -> usize {
+        let entries = self.rooms.len() + self.names.secrets.len();
+        usize::try_from(self.bytes).unwrap_or(usize::MAX).saturating_add(entries * ENTRY_BYTES)
     }
 
     fn digest(&self) -> u64 {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use squall_node::{Form, Refusal, Wire, WireError, code};
-use squall_replica::{Ask, Service};
+use squall_replica::{Ask, Service, Urgency};
 
 use crate::code::{Code, choice, whole};
 use crate::{Answer, Command, Query, Queue, Reserve, job_topic, kind_topic, tube_topic};
@@ -96,6 +96,28 @@ impl Service for Doors {
 
     fn may_free_space(request: &Word) -> bool {
         !matches!(request, Word::Command(Command::Put(_)))
+    }
+
+    fn urgency(request: &Word) -> Urgency {
+        match request {
+            Word::Wait { .. } | Word::Command(Command::Reserve(_) | Command::ReserveJob { .. }) => {
+                Urgency::Deferrable
+            }
+            Word::Command(
+                Command::Complete { .. }
+                | Command::Delete { .. }
+                | Command::Fail { .. }
+                | Command::Release { .. }
+                | Command::Bury { .. }
+                | Command::Touch { .. },
+            ) => Urgency::Urgent,
+            _ => Urgency::Normal,
+        }
+    }
+
+    /// A lease must not run out while its worker cannot report.
+    fn pauses_when_full() -> bool {
+        true
     }
 
     fn answer(answer: Answer) -> Word {

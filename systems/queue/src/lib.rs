@@ -30,6 +30,8 @@ pub mod jobs;
 pub mod beanstalk;
 
 #[cfg(feature = "doors")]
+mod fingerprint;
+#[cfg(feature = "doors")]
 pub mod http;
 
 #[cfg(feature = "doors")]

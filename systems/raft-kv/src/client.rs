@@ -5,10 +5,35 @@ use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use rustls::ClientConnection;
+
 /// One connection. Requests are answered in their order.
 #[derive(Debug)]
 pub struct Client {
-    reader: BufReader<TcpStream>,
+    reader: BufReader<Stream>,
+}
+
+#[derive(Debug)]
+struct Stream {
+    socket: TcpStream,
+    tls: Option<Box<ClientConnection>>,
+}
+
+impl Read for Stream {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match &mut self.tls {
+            Some(tls) => rustls::Stream::new(&mut **tls, &mut self.socket).read(buffer),
+            None => self.socket.read(buffer),
+        }
+    }
+}
+
+impl Stream {
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let Some(tls) = &mut self.tls else { return self.socket.write_all(bytes) };
+        let mut stream = rustls::Stream::new(&mut **tls, &mut self.socket);
+        stream.write_all(bytes).and_then(|()| stream.flush())
+    }
 }
 
 /// An answer.
@@ -32,16 +57,25 @@ impl Client {
     /// # Errors
     /// If nobody is there.
     pub fn connect(address: SocketAddr, patience: Duration) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, patience)?;
-        stream.set_read_timeout(Some(patience))?;
-        stream.set_nodelay(true)?;
-        Ok(Self { reader: BufReader::new(stream) })
+        Self::connect_with(address, patience, None)
+    }
+
+    pub(crate) fn connect_with(
+        address: SocketAddr,
+        patience: Duration,
+        tls: Option<ClientConnection>,
+    ) -> io::Result<Self> {
+        let socket = TcpStream::connect_timeout(&address, patience)?;
+        socket.set_read_timeout(Some(patience))?;
+        socket.set_write_timeout(Some(patience))?;
+        socket.set_nodelay(true)?;
+        Ok(Self { reader: BufReader::new(Stream { socket, tls: tls.map(Box::new) }) })
     }
 
     /// Whether the member has not closed the connection, as far as can be known.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        let stream = self.reader.get_ref();
+        let stream = &self.reader.get_ref().socket;
         let seen = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
         let is_silent = matches!(seen, Err(error) if error.kind() == ErrorKind::WouldBlock);
         is_silent && stream.set_nonblocking(false).is_ok()
@@ -82,7 +116,9 @@ impl Client {
 
     fn answer(&mut self) -> io::Result<Answer> {
         let mut line = String::new();
-        if self.reader.read_line(&mut line)? == 0 {
+        self.reader.read_line(&mut line)?;
+        // A connection that breaks inside a line must not yield a shorter number or text.
+        if !line.ends_with('\n') {
             return Err(ErrorKind::UnexpectedEof.into());
         }
         let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();

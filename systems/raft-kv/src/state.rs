@@ -4,7 +4,7 @@ use squall_node::{Refusal, WireError};
 use squall_replica::{Applied, Ask, Service, Source, State};
 
 use crate::message::Word;
-use crate::store::{no_request, waits};
+use crate::store::{no_request, only_removes, waits};
 use crate::words::{Change, Question};
 
 pub use crate::store::{Store, VALUE_BYTES_MAX};
@@ -31,12 +31,7 @@ impl Service for Kv {
     }
 
     fn may_free_space(request: &Word) -> bool {
-        matches!(
-            request,
-            Word::Del(_)
-                | Word::DelIfEq { .. }
-                | Word::Change(Change::GetDel(_) | Change::FlushAll | Change::Ttl { .. })
-        )
+        only_removes(request)
     }
 
     fn ask(request: &Word) -> Result<Ask<Store>, Refusal> {

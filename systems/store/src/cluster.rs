@@ -11,23 +11,35 @@ const BUS: u16 = 10_000;
 /// A member as clients know it.
 struct Peer<'v> {
     name: &'v str,
+    /// As the member announces it: an IPv6 host is in brackets.
+    address: &'v str,
+    is_reachable: bool,
     host: &'v str,
     port: u16,
     /// First and last slot of each part that it leads.
     slots: Vec<(u16, u16)>,
 }
 
+/// A field of the node's view.
+fn field<'v>(node: &'v View, wanted: &str) -> Option<&'v Field> {
+    node.fields.iter().find(|(name, _)| name == wanted).map(|(_, field)| field)
+}
+
+fn text<'v>(node: &'v View, name: &str) -> &'v str {
+    if let Some(Field::Text(text)) = field(node, name) { text } else { "" }
+}
+
+fn count(node: &View, name: &str) -> u64 {
+    if let Some(Field::Count(count)) = field(node, name) { *count } else { 0 }
+}
+
 /// The members that are known, from what the node shows.
 fn peers(node: &View) -> Vec<Peer<'_>> {
-    let lines = node.fields.iter().find_map(|(name, field)| match field {
-        Field::Text(text) if name == "cluster" => Some(text.as_str()),
-        _ => None,
-    });
-    lines.unwrap_or_default().lines().filter_map(peer).collect()
+    text(node, "cluster").lines().filter_map(|line| peer(line, text(node, "unreachable"))).collect()
 }
 
 /// `n1 127.0.0.1:7101 0-1365 5462-6826`
-fn peer(line: &str) -> Option<Peer<'_>> {
+fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     let mut words = line.split(' ');
     let (name, address) = (words.next()?, words.next()?);
     let (host, port) = address.rsplit_once(':')?;
@@ -36,7 +48,8 @@ fn peer(line: &str) -> Option<Peer<'_>> {
         Some((first.parse().ok()?, last.parse().ok()?))
     });
     let (host, port) = (host.trim_matches(['[', ']']), port.parse().ok()?);
-    Some(Peer { name, host, port, slots: slots.collect() })
+    let is_reachable = !unreachable.split(' ').any(|other| other == name);
+    Some(Peer { name, address, is_reachable, host, port, slots: slots.collect() })
 }
 
 /// What clients call a member: 40 digits that never change.
@@ -63,7 +76,7 @@ fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
         ("ip", Reply::Bulk(peer.host.as_bytes())),
         ("endpoint", Reply::Bulk(peer.host.as_bytes())),
         ("role", Reply::Bulk(b"master")),
-        ("health", Reply::Bulk(b"online")),
+        ("health", Reply::Bulk(if peer.is_reachable { b"online" } else { b"failed" })),
     ] {
         say(Reply::Bulk(name.as_bytes()));
         say(value);
@@ -74,7 +87,7 @@ fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
 pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_third: bool) {
     let peers = peers(node);
     let mut say = |reply: Reply<'_>| write_reply(out, reply, is_third);
-    let is_me = |peer: &&Peer<'_>| format!("{}:{}", peer.host, peer.port) == me;
+    let is_me = |peer: &&Peer<'_>| peer.address == me;
     let parts = || peers.iter().flat_map(|peer| peer.slots.iter().map(move |part| (peer, part)));
     match looks {
         Looks::Id => {
@@ -100,24 +113,25 @@ pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_th
         }
         Looks::Nodes => {
             let line = |peer: &Peer<'_>| {
-                let flags = if is_me(&peer) { "myself,master" } else { "master" };
+                let (flags, link) = match peer.is_reachable {
+                    _ if is_me(&peer) => ("myself,master", "connected"),
+                    true => ("master", "connected"),
+                    false => ("master,fail", "disconnected"),
+                };
                 let (id, bus) = (id(peer.name), peer.port.saturating_add(BUS));
                 let slots = peer.slots.iter().map(|(first, last)| format!(" {first}-{last}"));
                 let slots: String = slots.collect();
                 let at = format!("{}:{}@{bus}", peer.host, peer.port);
-                format!("{id} {at} {flags} - 0 0 1 connected{slots}\n")
+                format!("{id} {at} {flags} - 0 0 1 {link}{slots}\n")
             };
             say(Reply::Bulk(peers.iter().map(line).collect::<String>().as_bytes()));
         }
         Looks::Cluster => {
-            let known: u32 = parts().map(|(_, (first, last))| u32::from(last - first) + 1).sum();
-            let state = if known == u32::from(SLOTS) { "ok" } else { "fail" };
-            let count = peers.len();
-            let recovering = node.fields.iter().find_map(|(name, field)| match field {
-                Field::Count(count) if name == "recovering" => Some(*count),
-                _ => None,
-            });
-            let recovering = recovering.unwrap_or(0);
+            let served = parts().filter(|(peer, _)| peer.is_reachable);
+            let known: u32 = served.map(|(_, (first, last))| u32::from(last - first) + 1).sum();
+            let is_ok = known == u32::from(SLOTS) && count(node, "groups_without_majority") == 0;
+            let state = if is_ok { "ok" } else { "fail" };
+            let (recovering, count) = (count(node, "recovering"), peers.len());
             let text = format!(
                 "cluster_enabled:1\r\ncluster_state:{state}\r\ncluster_slots_assigned:{SLOTS}\r\n\
                  cluster_slots_ok:{known}\r\ncluster_known_nodes:{count}\r\n\

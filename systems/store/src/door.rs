@@ -26,15 +26,16 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
         match self.door.decode(client, bytes) {
             Step::More => Step::More,
             Step::Ask { used, request: squall_replica::Message::Client(word) } => {
+                // Commands on all groups take several routes, so they run alone.
+                if is_on_all_keys(&word) && !client.serialize() {
+                    return Step::Say { used: 0, bytes: Vec::new() };
+                }
                 let word = with_keys(client, word);
                 let request = match client.level() {
                     Some(level) => Message::At(level, word),
                     None => Message::Client(word),
                 };
                 Step::Ask { used, request }
-            }
-            Step::Ask { used, request: squall_replica::Message::Anyway(word) } => {
-                Step::Ask { used, request: Message::Anyway(word) }
             }
             Step::Ask { used, .. } => Step::Say { used, bytes: Vec::new() },
             Step::Say { used, bytes } => Step::Say { used, bytes },
@@ -64,9 +65,18 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
         answer: Result<Message<Word>, Refusal>,
         out: &mut Vec<u8>,
     ) -> Option<Message<Word>> {
-        let next = self.door.answer(client, number, inner(answer), out);
-        debug_assert!(next.is_none(), "this door asks for nothing else");
-        None
+        match self.door.answer(client, number, inner(answer), out)? {
+            squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
+            _ => unreachable!("the Redis port repeats only reads"),
+        }
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        self.door.serves_half_closed()
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        self.door.overflow()
     }
 
     fn takes(&self, client: &Dialect) -> Takes {
@@ -100,6 +110,14 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
             looks => cluster::show(out, looks, node, &self.address, client.is_third()),
         }
     }
+}
+
+const fn is_on_all_keys(word: &Word) -> bool {
+    matches!(
+        word,
+        Word::Ask(Question::DbSize | Question::Keys(_) | Question::Scan { .. })
+            | Word::Change(Change::FlushAll | Change::Announce(Some(_)))
+    )
 }
 
 /// Somebody who watches keys asks for the place from which on their changes count. Only its group

@@ -4,6 +4,7 @@
 //! `squall-replica`. Here is what keys have to do with slots, and what clients are told of both.
 
 mod keys;
+mod scan;
 
 mod node;
 

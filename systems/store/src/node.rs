@@ -1,6 +1,6 @@
 //! A member: some of the groups, and where the others are.
 
-use squall_node::{Refusal, code, hash_bytes};
+use squall_node::{Refusal, code};
 use squall_raft_kv::message::Word;
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
@@ -10,6 +10,7 @@ use squall_replica::{Ask, Service};
 
 use crate::cluster::id;
 use crate::keys::{About, about};
+use crate::scan;
 
 /// The node.
 pub type Node = Groups<Spreading>;
@@ -21,8 +22,6 @@ pub struct Spreading;
 /// What a client hears that names keys of several slots.
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 const NOT_TOGETHER: &str = "a transaction of a cluster has keys of one slot, and no command on all";
-/// Bits of a cursor of `SCAN`: it is the beginning of the hash of a key.
-const CURSOR_BITS: u32 = 53;
 
 impl Service for Spreading {
     type Message = Word;
@@ -81,7 +80,7 @@ impl Spread for Spreading {
                 });
                 Word::Values(keys.collect())
             }
-            Word::Ask(Question::Scan { .. }) => page(answers),
+            Word::Ask(Question::Scan { cursor, .. }) => scan::merge(*cursor, &answers),
             _ => Self::done(),
         }
     }
@@ -138,6 +137,18 @@ impl Spread for Spreading {
         Word::Change(Change::Merge { key: key.to_vec(), new })
     }
 
+    fn scanned_groups(request: &Word) -> Option<u64> {
+        scan::groups(request)
+    }
+
+    fn restart_scan(request: Word, groups: u64) -> Word {
+        scan::restart(request, groups)
+    }
+
+    fn for_one_group(request: &Word) -> Word {
+        scan::for_one_group(request.clone())
+    }
+
     fn is_called(name: &str, so: &str) -> bool {
         name == so || id(name) == so
     }
@@ -149,19 +160,4 @@ fn number(answer: &Word) -> i64 {
         Word::Changed(count) => i64::try_from(*count).unwrap_or(i64::MAX),
         _ => 0,
     }
-}
-
-/// Pages of several groups as one. All go on from the same place: what others have found behind it
-/// comes again.
-fn page(answers: Vec<Word>) -> Word {
-    let pages = || {
-        answers.iter().filter_map(|answer| match answer {
-            Word::Page { next, keys } => Some((*next, keys)),
-            _ => None,
-        })
-    };
-    let next = pages().map(|(next, _)| next).filter(|next| *next > 0).min().unwrap_or(0);
-    let place = |key: &Vec<u8>| hash_bytes(key) >> (u64::BITS - CURSOR_BITS);
-    let keys = pages().flat_map(|(_, keys)| keys).filter(|key| next == 0 || place(key) < next);
-    Word::Page { next, keys: keys.cloned().collect() }
 }

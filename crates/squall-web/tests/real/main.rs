@@ -173,7 +173,8 @@ fn whoever_asks_for_something_else_gets_json_that_says_why() {
             "Host: example.org\r\n",
             "",
             421,
-            "This server is known by its address, such as 127.0.0.1",
+            "This server is known by its address, such as 127.0.0.1; behind a reverse proxy, start \
+             it with --announce HOST:PORT",
         ),
     ] {
         assert_eq!(service.ask(what, headers, body), (status, error(text)), "{what}");

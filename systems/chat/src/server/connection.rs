@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
 use futures_util::SinkExt;
 use serde_json::{Value, json};
-use squall_node::{Refusal, code, hash_text};
+use squall_node::{Refusal, code};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use self::due::Due;
 use super::frames::{self, ANONYMOUS, GUEST, LOBBY, PRIVATE, People, Way, Wish};
 use super::hub::{Feed, Hub, News, PEOPLE_FEW, now_ms};
+use super::tokens;
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Query, Say};
 
@@ -77,12 +78,6 @@ struct Client {
     says: mpsc::UnboundedSender<Box<Said>>,
 }
 
-/// Random letters.
-pub(super) fn random() -> String {
-    let number = getrandom::u64().unwrap_or_default();
-    format!("{number:016x}")
-}
-
 /// What was wrong with the bytes of a client, unless it has just gone.
 fn why(error: axum::Error) -> Option<(u16, &'static str)> {
     match *error.into_inner().downcast().ok()? {
@@ -97,9 +92,8 @@ fn why(error: axum::Error) -> Option<(u16, &'static str)> {
 /// would each keep place for the longest of these.
 ///
 /// The client is made before the task, which would otherwise keep place for its socket twice.
-pub(super) fn run(hub: Arc<Hub>, socket: WebSocket) -> impl Future<Output = ()> {
+pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<Output = ()> {
     let (says, mut said) = mpsc::unbounded_channel();
-    let id = random();
     let mut client = Client {
         hub,
         socket,
@@ -365,14 +359,18 @@ impl Client {
         let is_owned = self.way == Way::Third || !token.is_empty();
         let name = user.trim().to_owned();
         let unfit = frames::name(&name, is_owned).err();
-        let token = if token.is_empty() { random() + &random() } else { token };
-        // 0: whoever says no secret shares the name with others like that.
-        let secret = if is_owned { hash_text(&token).max(1) } else { 0 };
+        let Ok(token) = (if token.is_empty() { tokens::random::<16>() } else { Ok(token) }) else {
+            return self.refuse("The server cannot generate a token", "unavailable").await;
+        };
         let is_return = unfit.is_some() || name.starts_with(GUEST) && *self.user != *name;
-        let claim = Command::Claim { user: name.clone(), secret, is_return };
         let own = format!("{PRIVATE}{name}");
-        let newest = match self.hub.change(claim).await {
-            Ok(_) => self.hub.part(&own, None, 0).await.map(|part| part.last),
+        let claim = async {
+            let part = self.hub.part(&own, None, 0).await?;
+            let owner = (&*name, is_owned.then_some(&*token));
+            tokens::claim(&self.hub, owner, is_return, part.edition).await.map(|_| part.last)
+        };
+        let newest = match claim.await {
+            Ok(newest) => Ok(newest),
             Err(refusal) if refusal.is_of_the_state() => {
                 let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
                 return self.refuse(why, code).await;

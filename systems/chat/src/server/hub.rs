@@ -38,7 +38,7 @@ pub(super) struct Hub {
     pub(super) name: String,
     node: MemberHandle<Word>,
     /// How many members there are, and when this one began.
-    members_count: usize,
+    pub(super) members_count: usize,
     begun: Instant,
     /// Where all members serve clients.
     servers: Mutex<Vec<String>>,

@@ -7,6 +7,7 @@ mod frames;
 mod connection;
 
 mod routes;
+mod tokens;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use squall_web::Entry;
 
 use self::hub::Hub;
 use crate::door::Doors;
+use crate::state::GROUP_SIZE_SHIFT;
 use crate::{Answer, Command, EDITION};
 
 /// The system whose files these are.
@@ -89,7 +91,9 @@ fn run(
     let hub = Arc::new(Hub::new(name, member.requests(), count));
     let known = Arc::clone(&hub);
     // A page goes on at another member when its own has died.
-    entry.pages = Some(Arc::new(move |origin| known.is_server(origin)));
+    let own = entry.pages.take();
+    let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
+    entry.pages = Some(Arc::new(move |origin| known.is_server(origin) || is_own(origin)));
     announce(Arc::clone(&hub), place.announced);
     serve_web(member, place.address, routes::routes(hub), entry, stop, ready)
 }
@@ -103,7 +107,8 @@ fn announce(hub: Arc<Hub>, address: String) {
             let mut is_new = true;
             loop {
                 let (server, address) = (hub.name.clone(), address.clone());
-                let serve = Command::Serve { server, address, is_new, edition: EDITION };
+                let edition = EDITION | (hub.members_count as u64) << GROUP_SIZE_SHIFT;
+                let serve = Command::Serve { server, address, is_new, edition };
                 match hub.change(serve).await {
                     Ok(answer) => {
                         is_new = false;

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName};
+use axum::http::header::{
+    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, SEC_WEBSOCKET_VERSION, UPGRADE,
+};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -72,14 +74,29 @@ async fn members(hub: &Hub, scheme: &str) -> String {
 /// of this group, and nobody else.
 async fn home(
     State(hub): State<Arc<Hub>>,
+    headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
+    let wants_socket =
+        headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
+    let Ok(id) = super::tokens::random::<8>() else {
+        return Error::new(StatusCode::SERVICE_UNAVAILABLE, "No random source").into_response();
+    };
     match upgrade {
         Ok(upgrade) => upgrade
             .max_message_size(FRAME_BYTES_MAX)
             .max_frame_size(FRAME_BYTES_MAX)
             .read_buffer_size(READ_BYTES)
-            .on_upgrade(move |socket| connection::run(hub, socket)),
+            .on_upgrade(move |socket| connection::run(hub, socket, id)),
+        // RFC 6455, section 4.2.2.
+        Err(WebSocketUpgradeRejection::InvalidWebSocketVersionHeader(_)) => {
+            let error = Error::new(StatusCode::UPGRADE_REQUIRED, "Unsupported WebSocket version");
+            ([(SEC_WEBSOCKET_VERSION, "13"), (UPGRADE, "websocket")], error).into_response()
+        }
+        Err(rejection) if wants_socket => {
+            let error = Error::new(StatusCode::BAD_REQUEST, "Invalid WebSocket handshake");
+            error.with("detail", rejection.body_text()).into_response()
+        }
         Err(_) => {
             let (sockets, frames) = (members(&hub, "ws").await, members(&hub, "http").await);
             let policy = format!(

@@ -107,6 +107,33 @@ fn a_member_that_was_silent_says_again_who_is_there() {
 }
 
 #[test]
+fn a_name_with_a_64_bit_secret_is_converted_to_a_digest_by_its_owner() {
+    let mut group = Group::default();
+    group.ask(&claim("ada", false)).unwrap();
+    group.ask(&serve(true)).unwrap();
+    let mut claim = |user: &str, secret| {
+        group.ask(&Command::Claim { user: user.into(), secret, is_return: false }).is_ok()
+    };
+    assert!(!claim("ada\0other", 0) && !claim("ada\0other", 8));
+    assert!(claim("ada\0own", 7));
+    assert!(claim("ada\0own", 0));
+    // From then on a collision of the weak hash proves nothing.
+    assert!(!claim("ada\0other", 7) && !claim("ada", 7));
+}
+
+#[test]
+fn digests_wait_for_a_member_that_is_down() {
+    let mut group = Group::default();
+    group.ask(&say("lobby", "hi")).unwrap();
+    for (server, edition) in [("n1", 2), ("n2", 2), ("n3", 3)] {
+        let (server, address) = (server.into(), String::new());
+        let of_three = EDITION | 3 << 32;
+        group.ask(&Command::Serve { server, address, is_new: true, edition: of_three }).unwrap();
+        assert_eq!(group.part(None).edition, edition);
+    }
+}
+
+#[test]
 fn a_name_belongs_to_its_first_secret() {
     let mut group = Group::default();
     let mut claim = |user: &str, secret, is_return| {

@@ -57,7 +57,7 @@ impl Beanstalk {
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "a port says how long it has been open")]
     pub fn new(limits: Limits) -> Self {
-        Self { limits, began: Instant::now(), shared: Shared::default() }
+        Self { limits, began: Instant::now(), shared: Shared::new() }
     }
 }
 
@@ -142,6 +142,20 @@ impl Door for Beanstalk {
 
     fn full(&self) -> Vec<u8> {
         b"OUT_OF_MEMORY\r\n".to_vec()
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        self.full()
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        true
+    }
+
+    fn half_close(&self, client: &mut Session) -> bool {
+        client.is_half_closed = true;
+        // A departure could overtake a forwarded request, which would then be refused.
+        true
     }
 
     fn summary(&self, node: &View) -> Option<String> {

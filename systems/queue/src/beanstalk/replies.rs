@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
 
+use nix::sys::resource::{UsageWho, getrusage};
 use squall_node::{Refusal, code};
 
 use super::Beanstalk;
 use super::server::{COUNTED, Users};
 use super::session::Expected;
 use crate::door::Word;
+use crate::fingerprint;
 use crate::{Answer, Job, LISTED_MAX, Query, Reason, Status, Tube};
 
 /// The release of the peer whose protocol this is.
@@ -78,6 +80,7 @@ fn word(refusal: &Refusal) -> &'static str {
     match Reason::of(refusal) {
         Some(Reason::NotFound | Reason::Stale) => "NOT_FOUND",
         Some(Reason::Full) => "OUT_OF_MEMORY",
+        _ if refusal.text == squall_replica::OUT_OF_MEMORY => "OUT_OF_MEMORY",
         _ if refusal.code == code::NOT_YET => "TIMED_OUT",
         _ => "INTERNAL_ERROR",
     }
@@ -105,8 +108,9 @@ fn line(out: &mut Vec<u8>, text: impl Display) {
 }
 
 fn put_job(out: &mut Vec<u8>, said: &str, job: &Job) {
-    line(out, format_args!("{said} {} {}", job.id, job.body.len()));
-    out.extend_from_slice(&job.body);
+    let body = if job.key.is_empty() { &job.body } else { fingerprint::strip(&job.body) };
+    line(out, format_args!("{said} {} {}", job.id, body.len()));
+    out.extend_from_slice(body);
     out.extend_from_slice(b"\r\n");
 }
 
@@ -217,8 +221,24 @@ fn of_all(total: &Tube, tubes: usize, port: &Beanstalk) -> String {
         put(&mut text, key, value);
     }
     put(&mut text, "version:", format_args!("\"{VERSION}\""));
+    let usage = getrusage(UsageWho::RUSAGE_SELF).ok();
+    let times = [usage.map(|it| it.user_time()), usage.map(|it| it.system_time())];
+    for (key, time) in ["rusage-utime:", "rusage-stime:"].into_iter().zip(times) {
+        let (seconds, micros) = time.map_or((0, 0), |time| (time.tv_sec(), time.tv_usec()));
+        put(&mut text, key, format_args!("{seconds}.{micros:06}"));
+    }
     put(&mut text, "uptime:", port.began.elapsed().as_secs());
+    // The Raft log takes the place of the binlog, so these read as when that is switched off.
+    for name in ["oldest-index", "current-index", "records-migrated", "records-written", "max-size"]
+    {
+        put(&mut text, &format!("binlog-{name}:"), 0);
+    }
     put(&mut text, "draining:", false);
+    // A new process of a member has another id.
+    let id = squall_node::hash_text(&format!("{} {:?}", std::process::id(), port.began));
+    put(&mut text, "id:", format_args!("{id:016x}"));
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    put(&mut text, "hostname:", format_args!("{:?}", host.to_string_lossy()));
     put(&mut text, "os:", format_args!("\"{}\"", std::env::consts::OS));
     put(&mut text, "platform:", format_args!("\"{}\"", std::env::consts::ARCH));
     put(&mut text, "squall-version:", format_args!("\"{}\"", env!("CARGO_PKG_VERSION")));

@@ -33,6 +33,9 @@ pub(super) const COUNTED: [&str; 22] = [
     "pause-tube",
 ];
 
+/// The tube that exists even when it is empty and unused.
+const DEFAULT_TUBE: &str = "default";
+
 /// What all connections of a member share.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shared(Arc<Mutex<Server>>);
@@ -57,6 +60,12 @@ pub(super) struct Users {
 }
 
 impl Shared {
+    pub(super) fn new() -> Self {
+        let shared = Self::default();
+        shared.lock().change(DEFAULT_TUBE, |_| {});
+        shared
+    }
+
     pub(super) fn lock(&self) -> MutexGuard<'_, Server> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -67,7 +76,7 @@ impl Server {
     pub(super) fn change(&mut self, tube: &str, change: impl FnOnce(&mut Users)) {
         let mut users = self.tubes.remove(tube).unwrap_or_default();
         change(&mut users);
-        if users.using + users.watching > 0 {
+        if users.using + users.watching > 0 || tube == DEFAULT_TUBE {
             self.tubes.insert(tube.to_owned(), users);
         }
     }

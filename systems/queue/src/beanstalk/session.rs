@@ -32,6 +32,8 @@ pub struct Session {
     open: VecDeque<(u64, Expected)>,
     is_waiting: bool,
     is_over: bool,
+    /// A `reserve` of such a client times out at once.
+    pub(super) is_half_closed: bool,
     is_producer: bool,
     is_worker: bool,
 }
@@ -245,7 +247,7 @@ impl Session {
         let (_, expected) = self.open.remove(place)?;
         let expected = match (expected, &answer) {
             (Expected::Reserved { is_patient: true }, Err(refusal))
-                if refusal.code == code::NOT_YET =>
+                if refusal.code == code::NOT_YET && !self.is_half_closed =>
             {
                 self.expect(Expected::Reserved { is_patient: true });
                 return Some(self.wanted(LONG_MS));

@@ -4,7 +4,7 @@
 //! POST /task              GET  /task/{id}         GET /stats       GET /status
 //! POST /dequeue           POST /heartbeat/{id}    POST /complete/{id}    POST /fail/{id}
 //! GET  /running           GET  /dlq               POST /dlq/{id}/requeue  GET /metrics
-//!                         DELETE /dlq/{id}
+//! DELETE /task/{id}       DELETE /dlq/{id}
 //! ```
 //!
 //! A task is a [`Job`] of the tube `default`, so workers of other protocols can take it, too.
@@ -12,15 +12,18 @@
 
 mod settings;
 
+mod fields;
 mod task;
 
 mod produce;
+mod reports;
 mod work;
 
 mod lists;
 
 mod figures;
 
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::Router;
@@ -28,6 +31,7 @@ use axum::routing::{delete, get, post};
 use squall_node::{Refusal, code};
 use squall_tcp::MemberHandle;
 use squall_web::Error;
+use tokio::sync::Semaphore;
 
 use crate::door::Word;
 use crate::{Answer, Command, Job, Query, Reason};
@@ -42,14 +46,16 @@ const TUBE: &str = "default";
 struct Shop {
     node: MemberHandle<Word>,
     settings: Settings,
+    /// One permit per byte of the reports that wait for disk space.
+    kept_reports: Arc<Semaphore>,
 }
 
 /// The routes, for a member's web server.
 pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
     Router::new()
         .route("/task", post(produce::add))
-        .route("/task/{id}", get(produce::look))
-        .route("/dequeue", get(work::take_next).post(work::take))
+        .route("/task/{id}", get(produce::look).delete(produce::cancel))
+        .route("/dequeue", get(work::take_next).head(work::refuse_head).post(work::take))
         .route("/heartbeat/{id}", post(work::heartbeat))
         .route("/complete/{id}", post(work::complete))
         .route("/fail/{id}", post(work::fail))
@@ -60,7 +66,11 @@ pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
         .route("/stats", get(figures::stats))
         .route("/status", get(figures::status))
         .route("/metrics", get(figures::metrics))
-        .with_state(Shop { node, settings })
+        .with_state(Shop {
+            node,
+            settings,
+            kept_reports: Arc::new(Semaphore::new(reports::KEPT_BYTES_MAX)),
+        })
 }
 
 impl Shop {

@@ -5,17 +5,22 @@ use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use squall_web::{Error, Json};
+use squall_node::Refusal;
+use squall_web::{Error, Json, Warnings};
 
+use super::fields::Whole;
 use super::figures::figures;
 use super::task::{self, Task};
 use super::{Shop, TUBE, job, now_ms, number, refused, wrong};
-use crate::{Answer, Command, Put, Query, Retry};
+use crate::{Answer, By, Command, Put, Query, Reason, Retry, Status, fingerprint};
 
 /// Attempts of a task that asks for no other number.
 const ATTEMPTS: u32 = 3;
 /// Maximum bytes of a type or an idempotency key.
 const NAME_BYTES_MAX: usize = 200;
+
+/// Values of `executeAt` that are recent dates in seconds, and dates of 1970 in milliseconds.
+const LIKE_SECONDS: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
 
 /// A task that somebody wants to be done.
 #[derive(Debug, Deserialize)]
@@ -25,18 +30,26 @@ pub(super) struct Wanted {
     kind: Value,
     payload: Option<Box<RawValue>>,
     priority: Option<String>,
-    execute_at: Option<u64>,
-    max_retries: Option<u32>,
+    #[serde(alias = "execute_at", alias = "execute-at")]
+    execute_at: Option<Whole>,
+    #[serde(alias = "max_retries", alias = "max-retries")]
+    max_retries: Option<Whole>,
+    #[serde(alias = "idempotency_key", alias = "idempotency-key")]
     idempotency_key: Option<String>,
 }
 
 pub(super) async fn add(
     State(shop): State<Shop>,
     headers: HeaderMap,
+    warnings: Warnings,
     Json(wanted): Json<Wanted>,
 ) -> Result<(StatusCode, Json<Value>), Error> {
+    let execute_at = wanted.execute_at.map(|Whole(at)| at);
+    if execute_at.is_some_and(|at| LIKE_SECONDS.contains(&at)) {
+        warnings.add("executeAt is in milliseconds, and this value is in 1970".to_owned());
+    }
     let put = wanted.put(&headers, &shop)?;
-    let answer = shop.change(Command::Put(Box::new(put))).await.map_err(refused)?;
+    let answer = submit(&shop, put, execute_at).await.map_err(refused)?;
     let Answer::Put { id, is_repeated } = answer else { return Err(wrong(&answer).into()) };
     // The task is there, whether or not anybody can say how many others are.
     let stats = shop.query(Query::Total).await.map_or(Value::Null, |answer| figures(&answer));
@@ -45,6 +58,21 @@ pub(super) async fn add(
         said["duplicate"] = true.into();
     }
     Ok((StatusCode::ACCEPTED, Json(said)))
+}
+
+/// Enqueues a task. With an idempotency key, only an identical task counts as a repetition.
+async fn submit(shop: &Shop, put: Put, execute_at: Option<u64>) -> Result<Answer, Refusal> {
+    if !put.key.is_empty() {
+        let options =
+            format!("{} {} {}", put.priority, put.retry.attempts_max, execute_at.unwrap_or(0));
+        let body = fingerprint::append(&put.body, &options).into();
+        match shop.change(Command::Put(Box::new(Put { body, ..put.clone() }))).await {
+            // An older version may have stored the key without a fingerprint.
+            Err(refusal) if Reason::of(&refusal) == Some(Reason::Conflict) => {}
+            answer => return answer,
+        }
+    }
+    shop.change(Command::Put(Box::new(put))).await
 }
 
 impl Wanted {
@@ -65,7 +93,8 @@ impl Wanted {
             return Err(wrong("type or idempotency key too long"));
         }
         let priority = self.priority.as_deref().unwrap_or("normal");
-        let attempts_max = self.max_retries.unwrap_or(ATTEMPTS);
+        let attempts_max =
+            self.max_retries.map_or(ATTEMPTS, |Whole(n)| u32::try_from(n).unwrap_or(u32::MAX));
         if attempts_max == 0 {
             return Err(wrong("maxRetries must be 1 or more: it counts all attempts"));
         }
@@ -74,7 +103,7 @@ impl Wanted {
             tube: TUBE.to_owned(),
             priority: task::priority(priority)
                 .ok_or_else(|| wrong("priority must be high, normal or low"))?,
-            delay_ms: self.execute_at.map_or(0, |at| at.saturating_sub(now_ms())),
+            delay_ms: self.execute_at.map_or(0, |Whole(at)| at.saturating_sub(now_ms())),
             lease_ms: settings.lease_ms,
             body: payload.get().as_bytes().into(),
             kind: self.kind.as_str().unwrap_or_default().to_owned(),
@@ -96,4 +125,23 @@ pub(super) async fn look(
 ) -> Result<Json<Task>, Error> {
     let answer = shop.look(Query::Job { id: number(&id)? }).await.map_err(refused)?;
     Ok(Json(Task::new(*job(answer)?, now_ms())))
+}
+
+/// `DELETE /task/{id}`: cancels a task that is waiting or scheduled, or deletes a dead letter.
+pub(super) async fn cancel(
+    State(shop): State<Shop>,
+    Path(id): Path<String>,
+) -> Result<Json<Value>, Error> {
+    let number = number(&id)?;
+    // No connection holds an HTTP task, so this leaves a running one alone.
+    match shop.change(Command::Delete { id: number, by: By::Connection }).await {
+        Ok(_) => Ok(Json(json!({ "taskId": id, "status": "deleted" }))),
+        Err(refusal) if Reason::of(&refusal) == Some(Reason::NotFound) => {
+            let status = job(shop.query(Query::Job { id: number }).await.map_err(refused)?)?.status;
+            let text =
+                if status == Status::Completed { "Task is completed" } else { "Task is running" };
+            Err(Error::new(StatusCode::CONFLICT, text))
+        }
+        Err(refusal) => Err(refused(refusal)),
+    }
 }

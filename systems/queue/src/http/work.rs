@@ -1,14 +1,18 @@
 //! Workers: they take tasks, and say how these ended.
 
+use std::collections::BTreeMap;
+
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::http::header::{ACCEPT, ALLOW};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use squall_node::code;
-use squall_web::{Error, Json};
+use squall_web::{Error, Json, Warnings};
 
+use super::fields::{Names, Whole};
 use super::task::{self, Task};
 use super::{Settings, Shop, TUBE, job, now_ms, number, refused, wrong};
 use crate::door::Word;
@@ -27,31 +31,68 @@ const ERROR_CHARS_MAX: usize = 1_000;
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Wanted {
+    #[serde(alias = "worker_id", alias = "worker-id", alias = "workerID")]
     worker_id: String,
-    types: Vec<String>,
-    lease_ms: u64,
-    wait_ms: u64,
+    types: Option<Names>,
+    #[serde(rename = "type")]
+    kind: Option<Names>,
+    #[serde(alias = "lease_ms", alias = "lease-ms")]
+    lease_ms: Whole,
+    #[serde(alias = "wait_ms", alias = "wait-ms")]
+    wait_ms: Whole,
 }
 
-/// `GET /dequeue`: whoever asks so gets the next task, and no name.
-pub(super) async fn take_next(state: State<Shop>) -> Result<Response, Error> {
-    take(state, Json(Wanted::default())).await
+/// `GET /dequeue`, with the fields of the body as query parameters. It changes the queue, so
+/// requests that a browser makes on its own are refused.
+pub(super) async fn take_next(
+    state: State<Shop>,
+    headers: HeaderMap,
+    warnings: Warnings,
+    squall_web::Query(query): squall_web::Query<Vec<(String, String)>>,
+) -> Result<Response, Error> {
+    let header = |name| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
+    if matches!(header("sec-fetch-site"), "cross-site" | "same-site")
+        || !matches!(header("sec-fetch-dest"), "" | "empty" | "document")
+        || ["sec-purpose", "purpose"].iter().any(|name| header(name).contains("prefetch"))
+        || header(ACCEPT.as_str()).starts_with("image/")
+    {
+        return Err(Error::new(StatusCode::FORBIDDEN, "Use POST /dequeue to take a task"));
+    }
+    let (mut fields, mut types) = (BTreeMap::new(), Vec::new());
+    for (name, value) in query {
+        match &*name {
+            "type" | "types" => types.extend(value.split(',').map(Value::from)),
+            _ => drop(fields.insert(name, Value::from(value))),
+        }
+    }
+    fields.insert("types".to_owned(), types.into());
+    let wanted = warnings.read(json!(fields)).map_err(|error| {
+        Error::new(StatusCode::BAD_REQUEST, "Invalid query").with("detail", error.to_string())
+    })?;
+    take(state, Json(wanted)).await
+}
+
+/// `HEAD /dequeue` would take a task and discard it.
+pub(super) async fn refuse_head() -> impl IntoResponse {
+    (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, POST")])
 }
 
 pub(super) async fn take(
     State(shop): State<Shop>,
     Json(wanted): Json<Wanted>,
 ) -> Result<Response, Error> {
-    if wanted.types.len() > TYPES_MAX {
+    let kinds: Vec<String> =
+        wanted.types.into_iter().chain(wanted.kind).flat_map(Vec::from).collect();
+    if kinds.len() > TYPES_MAX {
         return Err(Error::new(StatusCode::BAD_REQUEST, "Too many types"));
     }
     let reserve = Reserve {
         tubes: vec![TUBE.to_owned()],
-        kinds: wanted.types,
-        lease_ms: wanted.lease_ms.min(LEASE_MS_MAX),
+        kinds,
+        lease_ms: wanted.lease_ms.0.min(LEASE_MS_MAX),
         worker: Some(wanted.worker_id),
     };
-    let wait_ms = wanted.wait_ms.min(WAIT_MS_MAX);
+    let wait_ms = wanted.wait_ms.0.min(WAIT_MS_MAX);
     match shop.ask(Word::Wait { wanted: reserve, wait_ms, held: Vec::new() }).await {
         Ok(answer) => Ok(Json(Task::new(*job(answer)?, now_ms())).into_response()),
         Err(refusal) if refusal.code == code::NOT_YET => Ok(StatusCode::NO_CONTENT.into_response()),
@@ -65,6 +106,11 @@ pub(super) struct Report {
     /// The token of the lease, or the lease as it was given.
     #[serde(default)]
     lease: Value,
+    #[serde(default, alias = "leaseToken", alias = "lease_token")]
+    token: Value,
+    /// Workers often repeat their name. The lease identifies them.
+    #[serde(default, rename = "workerId", alias = "worker_id")]
+    _worker_id: Value,
     result: Option<Box<RawValue>>,
     #[serde(default)]
     error: Value,
@@ -72,9 +118,10 @@ pub(super) struct Report {
 
 impl Report {
     fn by(&self, shop: &Shop) -> Result<By, Error> {
-        let token = self.lease.get("token").unwrap_or(&self.lease);
-        match token.as_u64() {
-            Some(token) => Ok(By::Token(token)),
+        let lease = if self.lease.is_null() { &self.token } else { &self.lease };
+        let token = lease.get("token").unwrap_or(lease);
+        match Whole::of(token) {
+            Some(Whole(token)) => Ok(By::Token(token)),
             None if !token.is_null() => Err(Error::new(StatusCode::BAD_REQUEST, "Invalid lease")),
             None if shop.settings.requires_lease => {
                 Err(Error::new(StatusCode::PRECONDITION_REQUIRED, "Lease required"))
@@ -105,7 +152,7 @@ pub(super) async fn complete(
 ) -> Result<Json<Value>, Error> {
     let (number, by) = (number(&id)?, report.by(&shop)?);
     let result = report.result.as_ref().map_or("null", |result| result.get()).as_bytes().into();
-    shop.change(Command::Complete { id: number, by, result }).await.map_err(refused)?;
+    shop.complete(number, by, result).await?;
     Ok(Json(json!({ "taskId": id, "status": task::status(Status::Completed) })))
 }
 

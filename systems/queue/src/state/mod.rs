@@ -110,6 +110,9 @@ impl Queue {
     }
 }
 
+/// Estimated memory of a job, a key or a tube, apart from its body: the entry and its indexes.
+const ENTRY_BYTES: usize = 256;
+
 impl State for Queue {
     type Command = Command;
     type Answer = Answer;
@@ -130,6 +133,13 @@ impl State for Queue {
     ) -> Result<Answer, Refusal> {
         self.now_ms = at.time_ms;
         self.take(at, who, command)
+    }
+
+    fn bytes(&self) -> usize {
+        // Completed jobs have a limit of their own. If they counted, draining would free nothing.
+        let entries = self.jobs.len() - self.completed.len() + self.keys.len() + self.tubes.len();
+        let bytes = usize::try_from(self.bytes - self.completed_bytes).unwrap_or(usize::MAX);
+        bytes.saturating_add(entries * ENTRY_BYTES)
     }
 
     fn is_too_early(&self, who: &Owner, command: &Command) -> bool {

@@ -2,6 +2,7 @@
 
 mod commands;
 mod expiry;
+mod pipeline;
 mod replies;
 mod subscriptions;
 mod table;
@@ -21,6 +22,7 @@ use crate::script;
 use crate::slots::slot;
 use crate::words::Reply as Told;
 use commands::{NO_SCRIPTS, wrong_arity};
+use pipeline::{Followup, Pipeline};
 use subscriptions::Subscriptions;
 pub use table::keys_of;
 use transaction::{Heard, Session};
@@ -83,6 +85,14 @@ impl Door for Guarded {
         Redis.full()
     }
 
+    fn overflow(&self) -> Vec<u8> {
+        Redis.overflow()
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        Redis.serves_half_closed()
+    }
+
     fn summary(&self, node: &View) -> Option<String> {
         Redis.summary(node)
     }
@@ -100,7 +110,7 @@ pub struct Dialect {
     is_in_cluster: bool,
     looks: Looks,
     named: String,
-    /// It takes old answers rather than none.
+    /// The client accepts stale reads if no leader can be reached.
     takes_old: bool,
     /// How its requests are served, if it has chosen that.
     level: Option<Level>,
@@ -108,6 +118,7 @@ pub struct Dialect {
     /// It has said a password.
     is_known: bool,
     transaction: Session,
+    pipeline: Pipeline,
     partial: Partial,
 }
 
@@ -160,6 +171,7 @@ impl Door for Redis {
 
     fn asked(&self, client: &mut Dialect, number: u64) {
         client.transaction.asked(number);
+        client.pipeline.asked(number);
     }
 
     fn answer(
@@ -174,12 +186,34 @@ impl Door for Redis {
             _ => None,
         };
         client.transaction.answered(number, since);
-        self.encode(client, answer, out);
+        match (client.pipeline.answered(number), answer) {
+            (Some(Followup::Fallback(read)), Err(refusal))
+                if refusal.code == code::TEMPORARILY_UNAVAILABLE =>
+            {
+                return Some(Message::Anyway(read));
+            }
+            (Some(Followup::Merge(local)), Ok(Message::Client(Word::Results(Some(results))))) => {
+                replies::write_results(out, &results, &local, client.is_third);
+            }
+            (_, answer) => self.encode(client, answer, out),
+        }
         None
     }
 
     fn takes(&self, client: &Dialect) -> Takes {
-        if client.transaction.waits() { Takes::Later } else { Takes::Next }
+        let waits = client.transaction.waits() || client.pipeline.is_draining();
+        if waits { Takes::Later } else { Takes::Next }
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let text = "ERR the pipeline is too long: the remaining commands were not executed";
+        write_reply(&mut out, Reply::Error(text), false);
+        out
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        true
     }
 
     fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
@@ -287,6 +321,12 @@ impl Dialect {
         }
     }
 
+    /// Makes the request that was just decoded run alone. Returns `false` if earlier requests are
+    /// still open: the door must then leave the request to be decoded again.
+    pub const fn serialize(&mut self) -> bool {
+        self.pipeline.drain()
+    }
+
     /// The keys that it is about to watch.
     #[must_use]
     pub fn watching(&self) -> &[Vec<u8>] {
@@ -355,10 +395,18 @@ impl Dialect {
         if knows.is_some() && !self.is_known && !WITHOUT_PASSWORD.contains(&&*name) {
             return self.say(used, Reply::Error("NOAUTH Authentication required."));
         }
-        match self.transaction.hear(&name, args) {
+        match self.transaction.hear(&name, args, self.is_third) {
             Some(Heard::Reply(reply)) => return self.say(used, reply),
             Some(Heard::Error(text)) => return self.say(used, Reply::Error(&text)),
-            Some(Heard::Ask(word)) => return Step::Ask { used, request: Message::Client(word) },
+            Some(Heard::Local(local)) => {
+                let mut bytes = Vec::new();
+                replies::write_results(&mut bytes, &[], &local, self.is_third);
+                return Step::Say { used, bytes };
+            }
+            Some(Heard::Ask(word, local)) => {
+                self.pipeline.expect(true, (!local.is_empty()).then_some(Followup::Merge(local)));
+                return Step::Ask { used, request: Message::Client(word) };
+            }
             None => {}
         }
         if let Some(bytes) = self.subscriptions.hear(&name, args, self.is_third) {
@@ -369,12 +417,11 @@ impl Dialect {
                 if name.starts_with('b') {
                     self.transaction.wait();
                 }
-                let is_question = matches!(word, Word::Get(_) | Word::Ask(_));
-                let request = match self.takes_old && is_question {
-                    true => Message::Anyway(word),
-                    false => Message::Client(word),
-                };
-                Step::Ask { used, request }
+                let is_read = matches!(word, Word::Get(_) | Word::Ask(_));
+                let fallback =
+                    (self.takes_old && is_read).then(|| Followup::Fallback(word.clone()));
+                self.pipeline.expect(!is_read, fallback);
+                Step::Ask { used, request: Message::Client(word) }
             }
             Some(Err(text)) => self.say(used, Reply::Error(&text)),
             None => self.greet((used, knows), &name, &parts),
@@ -435,7 +482,8 @@ impl Dialect {
                 Err(text) => self.say(used, Reply::Error(text)),
             },
             ("reset", []) => {
-                *self = Self { is_in_cluster: self.is_in_cluster, ..Self::default() };
+                let pipeline = std::mem::take(&mut self.pipeline);
+                *self = Self { is_in_cluster: self.is_in_cluster, pipeline, ..Self::default() };
                 self.say(used, Reply::Simple("RESET"))
             }
             ("ping" | "echo" | "auth" | "reset" | "sq.level", _) => {

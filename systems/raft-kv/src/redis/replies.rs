@@ -33,18 +33,35 @@ pub(super) fn write(out: &mut Vec<u8>, answer: &Word, is_third: bool) {
         // A watched key has changed.
         Word::Results(None) if !is_third => return out.extend(b"*-1\r\n"),
         Word::Results(None) => Reply::Null,
-        Word::Results(Some(results)) => {
-            write_reply(out, Reply::Array(results.len()), is_third);
-            return results.iter().for_each(|result| match result {
-                Ok(word) => write(out, word, is_third),
-                Err(refusal) => write_reply(out, Reply::Error(&refused(refusal)), is_third),
-            });
-        }
+        Word::Results(Some(results)) => return write_results(out, results, &[], is_third),
         Word::Watched(_) => Reply::Simple("OK"),
         Word::Reply(reply) => return collection(out, reply, is_third),
         _ => Reply::Error("ERR the node has answered with something else"),
     };
     write_reply(out, reply, is_third);
+}
+
+/// Appends the reply to `EXEC`: the node's results, with the `local` replies at their positions.
+pub(super) fn write_results(
+    out: &mut Vec<u8>,
+    results: &[Result<Word, Refusal>],
+    local: &[(usize, Vec<u8>)],
+    is_third: bool,
+) {
+    let count = results.len() + local.len();
+    write_reply(out, Reply::Array(count), is_third);
+    let (mut results, mut local) = (results.iter(), local.iter().peekable());
+    for position in 0..count {
+        if let Some((_, bytes)) = local.next_if(|(at, _)| *at == position) {
+            out.extend(bytes);
+            continue;
+        }
+        match results.next() {
+            Some(Ok(word)) => write(out, word, is_third),
+            Some(Err(refusal)) => write_reply(out, Reply::Error(&refused(refusal)), is_third),
+            None => write_reply(out, Reply::Null, is_third),
+        }
+    }
 }
 
 /// Appends an answer about a collection.
@@ -108,6 +125,9 @@ pub(super) fn refused(refusal: &Refusal) -> String {
     let Refusal { code, text } = refusal;
     match *code {
         _ if text.starts_with("MOVED ") || text.starts_with("CROSSSLOT ") => text.clone(),
+        code::TEMPORARILY_UNAVAILABLE if text == squall_replica::OUT_OF_MEMORY => {
+            "OOM command not allowed when used memory > 'maxmemory'.".to_owned()
+        }
         code::TEMPORARILY_UNAVAILABLE | code::ABORT => format!("CLUSTERDOWN {text}"),
         _ if text.starts_with("WRONGTYPE ") => text.clone(),
         _ if refusal.is_definite() => format!("ERR {text}"),

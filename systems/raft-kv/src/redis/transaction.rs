@@ -1,8 +1,9 @@
 //! `MULTI`, `EXEC` and `WATCH` of one connection.
 
-use squall_wire::resp::{REQUEST_BYTES_MAX, Reply};
+use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::commands::{self, wrong_arity};
+use super::pipeline::LocalReplies;
 use crate::message::Word;
 use crate::words::{Change, Question, Transaction};
 
@@ -25,6 +26,7 @@ pub(super) struct Session {
 #[derive(Clone, Debug, Default)]
 struct Open {
     words: Vec<Word>,
+    local: LocalReplies,
     bytes: usize,
     /// One of them was refused: nothing will be done.
     is_refused: bool,
@@ -36,13 +38,15 @@ pub(super) enum Heard {
     Reply(Reply<'static>),
     /// The same, with an error.
     Error(String),
-    /// The node answers.
-    Ask(Word),
+    /// A transaction that needs no node.
+    Local(LocalReplies),
+    /// The node answers; the replies of a transaction are merged with these.
+    Ask(Word, LocalReplies),
 }
 
 impl Session {
     /// Takes a command that belongs to a transaction. `None`: it does not.
-    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]]) -> Option<Heard> {
+    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Heard> {
         let error = |text: &str| Some(Heard::Error(text.to_owned()));
         match (name, args) {
             ("quit" | "reset", _) => None,
@@ -58,7 +62,7 @@ impl Session {
             ("watch", _) if self.open.is_some() => error("ERR WATCH inside MULTI is not allowed"),
             ("watch", _) => {
                 self.asked = Some((args.iter().map(|key| key.to_vec()).collect(), None));
-                Some(Heard::Ask(Word::Change(Change::Watch)))
+                Some(Heard::Ask(Word::Change(Change::Watch), Vec::new()))
             }
             ("exec" | "discard", _) if self.open.is_none() => {
                 Some(Heard::Error(format!("ERR {} without MULTI", name.to_uppercase())))
@@ -68,7 +72,7 @@ impl Session {
                 Some(Heard::Reply(Reply::Simple("OK")))
             }
             ("exec", _) => Some(self.exec()),
-            _ if self.open.is_some() => Some(self.queue(name, args)),
+            _ if self.open.is_some() => Some(self.queue(name, args, is_third)),
             ("unwatch", _) => {
                 self.watched.clear();
                 Some(Heard::Reply(Reply::Simple("OK")))
@@ -85,20 +89,20 @@ impl Session {
 
     fn exec(&mut self) -> Heard {
         let Self { open, watched, .. } = std::mem::take(self);
-        let Open { words, is_refused, .. } = open.unwrap_or_default();
+        let Open { words, local, is_refused, .. } = open.unwrap_or_default();
         if is_refused {
             let text = "EXECABORT Transaction discarded because of previous errors.";
             return Heard::Error(text.to_owned());
         }
         if words.is_empty() && watched.is_empty() {
-            return Heard::Reply(Reply::Array(0));
+            return Heard::Local(local);
         }
-        Heard::Ask(Word::Exec(Transaction { watched, words }))
+        Heard::Ask(Word::Exec(Transaction { watched, words }), local)
     }
 
     /// A command that nobody knows, or that lacks arguments, ends the transaction: nothing of it
     /// will be done. Other mistakes are answered in their place, and the rest has its effect.
-    fn queue(&mut self, name: &str, args: &[&[u8]]) -> Heard {
+    fn queue(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Heard {
         let word = match commands::asked(name, args) {
             Some(Ok(
                 Word::Ask(Question::Keys(_) | Question::Scan { .. })
@@ -114,7 +118,14 @@ impl Session {
         let Some(open) = &mut self.open else { unreachable!("only a transaction has a queue") };
         let bytes: usize = args.iter().map(|arg| arg.len() + COMMAND_BYTES).sum();
         open.bytes += bytes + COMMAND_BYTES;
-        let is_long = open.bytes > REQUEST_BYTES_MAX || open.words.len() == COMMANDS_MAX;
+        let position = open.words.len() + open.local.len();
+        let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
+        if let Some(reply) = local_reply(name, args).filter(|_| !is_long) {
+            let mut bytes = Vec::new();
+            write_reply(&mut bytes, reply, is_third);
+            open.local.push((position, bytes));
+            return Heard::Reply(Reply::Simple("QUEUED"));
+        }
         match word {
             Ok(word) if !is_long => {
                 if !open.is_refused {
@@ -158,5 +169,15 @@ impl Session {
         {
             self.watched.extend(keys.into_iter().map(|key| (key, since)));
         }
+    }
+}
+
+/// The reply to a command that a transaction may contain and that needs no node.
+fn local_reply<'a>(name: &str, args: &[&'a [u8]]) -> Option<Reply<'a>> {
+    match (name, args) {
+        ("ping", []) => Some(Reply::Simple("PONG")),
+        ("ping" | "echo", [text]) => Some(Reply::Bulk(text)),
+        ("unwatch", []) | ("select", [b"0"]) => Some(Reply::Simple("OK")),
+        _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! What commands do. One that is refused has changed nothing.
 
-use squall_node::{Refusal, code, hash_bytes};
+use squall_node::{Refusal, code};
 use squall_replica::groups::Versioned;
 
 use super::deadlines::Deadline;
@@ -9,6 +9,10 @@ use super::questions::ANSWER_BYTES_MAX;
 use super::{Store, VALUE_BYTES_MAX, no_request, refused};
 use crate::message::Word;
 use crate::words::{Change, Classes, Expiry, Reply, Transaction, When};
+
+/// A transaction that adds more data than this is rolled back. The limit is the same on every
+/// replica, unlike the memory limit, so it can be enforced while the entry is applied.
+const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 
 impl Store {
     pub(super) fn obey(&mut self, command: &Word) -> Result<Word, Refusal> {
@@ -102,10 +106,11 @@ impl Store {
             }
             Change::Rename { key, to, only_new } => self.rename(key, to, *only_new),
             Change::FlushAll => {
-                self.pairs = squall_replica::Table::default();
+                let pairs = std::mem::take(&mut self.pairs);
+                self.text_bytes = 0;
                 self.collections.clear();
                 self.deadlines.clear();
-                self.watches.all_changed();
+                self.watches.all_changed(pairs.iter().map(|(pair, ())| pair.parts().0));
                 Ok(Word::Done(true))
             }
             Change::Expire { key, expiry, when } => Ok(self.expire(key, *expiry, *when)),
@@ -200,6 +205,10 @@ impl Store {
                 return Err(refused("the answers would be too long: nothing was done"));
             };
             left = rest;
+            if self.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX {
+                *self = before;
+                return Err(refused("the transaction adds more than 256 MiB: nothing was done"));
+            }
             results.push(result);
         }
         Ok(Word::Results(Some(results)))
@@ -240,7 +249,12 @@ impl Store {
     }
 
     fn add_float(&mut self, key: &[u8], by: &[u8]) -> Result<Word, Refusal> {
-        let sum = float::add(self.text(key)?.unwrap_or(b"0"), by);
+        let old = self.text(key)?.unwrap_or(b"0");
+        let is_number = |text| float::is_infinite(text) || float::add(b"0", text).is_ok();
+        if (float::is_infinite(old) || float::is_infinite(by)) && is_number(old) && is_number(by) {
+            return Err(refused(float::INFINITE));
+        }
+        let sum = float::add(old, by);
         let sum = sum.map_err(|wrong| match wrong {
             Wrong::NoNumber => refused("value is not a valid float"),
             Wrong::TooLong => refused("a number has more digits than INCRBYFLOAT knows"),
@@ -277,7 +291,7 @@ impl Store {
             self.set(to, &value, Expiry::Never);
             if let Some(head) = head {
                 self.collections.put_head(to, head);
-                self.touched.push(hash_bytes(to));
+                self.touch(to, head.kind);
             }
             if let Some(deadline) = deadline {
                 self.deadlines.put(to.into(), deadline);
@@ -296,7 +310,7 @@ impl Store {
 }
 
 /// About how long an answer is.
-fn answer_bytes(answer: &Word) -> usize {
+pub(super) fn answer_bytes(answer: &Word) -> usize {
     let length = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, Vec::len) + 5;
     match answer {
         Word::Value(value) => length(value),

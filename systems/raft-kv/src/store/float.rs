@@ -24,6 +24,15 @@ pub(super) enum Wrong {
     TooLong,
 }
 
+/// Redis's error for an infinite operand.
+pub(super) const INFINITE: &str = "increment would produce NaN or Infinity";
+
+/// Whether the text spells an infinity, as `strtold` accepts it.
+pub(super) fn is_infinite(text: &[u8]) -> bool {
+    let unsigned = text.strip_prefix(b"+").or_else(|| text.strip_prefix(b"-")).unwrap_or(text);
+    unsigned.eq_ignore_ascii_case(b"inf") || unsigned.eq_ignore_ascii_case(b"infinity")
+}
+
 /// The sum of two numbers, as text.
 pub(super) fn add(a: &[u8], b: &[u8]) -> Result<String, Wrong> {
     let (a, b) = (Float::read(a)?, Float::read(b)?);

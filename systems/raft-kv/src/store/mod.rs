@@ -6,6 +6,7 @@ mod pair;
 
 mod deadlines;
 mod events;
+mod usage;
 mod watches;
 
 mod changes;
@@ -23,7 +24,7 @@ use squall_replica::groups::{Version, Versioned};
 use squall_replica::{Applied, Source, State, Table};
 
 use crate::message::Word;
-use crate::words::{Expiry, Question};
+use crate::words::{Expiry, Kind, Question};
 pub(crate) use changes::integer;
 #[cfg(feature = "doors")]
 pub(crate) use collections::changes as collection_changes;
@@ -32,10 +33,10 @@ use collections::{Collections, wrong_type};
 use deadlines::Deadlines;
 use events::Events;
 #[cfg(feature = "doors")]
-pub(crate) use glob::matches;
+pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
 use pair::Pair;
-#[cfg(feature = "doors")]
-pub(crate) use questions::PATTERN_BYTES_MAX;
+use usage::ENTRY_BYTES;
+pub(crate) use usage::only_removes;
 use watches::Watches;
 
 /// A value has no more bytes.
@@ -45,14 +46,16 @@ pub const VALUE_BYTES_MAX: usize = 8 << 20;
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     pairs: Table<Pair, ()>,
+    /// The memory that `pairs` takes.
+    text_bytes: usize,
     collections: Collections,
     deadlines: Deadlines,
     watches: Watches,
     /// The versions of the keys that were ever written without a leader, removed ones included.
     versions: Table<Arc<[u8]>, Version>,
     events: Events,
-    /// Keys of collections that have changed since this was asked last, as numbers.
-    pub(crate) touched: Vec<u64>,
+    /// Keys of lists and sorted sets that have changed since this was last asked.
+    pub(crate) touched: Vec<Box<[u8]>>,
 }
 
 pub(crate) fn no_request() -> Refusal {
@@ -115,7 +118,21 @@ impl Store {
         self.collections.drop_head(key);
         self.changed(key);
         self.deadlines.change(key, expiry);
-        self.pairs.insert_hashed(Pair::new(key, value), ());
+        self.put_pair(Pair::new(key, value));
+    }
+
+    fn put_pair(&mut self, pair: Pair) {
+        self.text_bytes += pair.bytes.len() + ENTRY_BYTES;
+        if let Some((old, ())) = self.pairs.insert_hashed(pair, ()) {
+            self.text_bytes -= old.bytes.len() + ENTRY_BYTES;
+        }
+    }
+
+    /// Notes a change of a collection that blocked clients may be waiting for.
+    fn touch(&mut self, key: &[u8], kind: Kind) {
+        if matches!(kind, Kind::List | Kind::SortedSet) {
+            self.touched.push(key.into());
+        }
     }
 
     /// Whether there was such a key.
@@ -137,7 +154,9 @@ impl Store {
     fn discard(&mut self, key: &[u8]) -> bool {
         self.deadlines.change(key, Expiry::Never);
         self.collections.drop_head(key);
-        self.pairs.remove(&Pair::new(key, &[])).is_some()
+        let Some((old, ())) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
+        self.text_bytes -= old.bytes.len() + ENTRY_BYTES;
+        true
     }
 
     /// Tells those who watch a key, or listen to its events.
@@ -181,7 +200,29 @@ impl State for Store {
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
-        topics.append(&mut self.touched);
+        // A blocked client keeps waiting if its key is gone again, or has another type by now.
+        let keys = std::mem::take(&mut self.touched);
+        topics.extend(keys.iter().filter_map(|key| Some(collections::topic(key, self.kind(key)?))));
+    }
+
+    fn bytes(&self) -> usize {
+        self.data_bytes()
+    }
+
+    fn growth(&self, command: &Word) -> usize {
+        self.growth_by(command)
+    }
+
+    fn prepare(&self, command: &mut Word) {
+        if let Word::Exec(transaction) = command {
+            for (key, since) in &mut transaction.watched {
+                *since = self.watches.past_harmless_flush(key, *since);
+            }
+        }
+    }
+
+    fn answer_bytes(answer: &Word) -> usize {
+        changes::answer_bytes(answer)
     }
 
     fn announcement(&mut self) -> Option<Word> {

@@ -2,7 +2,7 @@
 
 use squall_node::Refusal;
 
-use super::glob::matches;
+use super::glob::Pattern;
 use super::{Pair, Store, refused};
 use crate::message::Word;
 use crate::words::{Kind, Only, Question, Reply};
@@ -15,10 +15,13 @@ const KEYS_MAX: usize = 1_000_000;
 const SCANNED_MAX: u64 = 10_000;
 /// And it ends when its answer has so many bytes.
 const PAGE_BYTES_MAX: usize = 1 << 20;
-/// A pattern has no more bytes: each key may take as many steps for each of its own.
-pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
 /// A cursor has so many bits of a key's number, as some clients keep it in a float.
 const CURSOR_BITS: u32 = 53;
+
+/// The refusal of a read from a collection whose reply would exceed [`ANSWER_BYTES_MAX`].
+pub(super) fn too_long() -> Refusal {
+    refused("the answer would be too long: ask for fewer parts")
+}
 
 impl Store {
     pub(super) fn answer(&self, question: &Question) -> Result<Word, Refusal> {
@@ -43,20 +46,21 @@ impl Store {
             Question::Call(words) => {
                 let reply = self.look(words)?;
                 if reply.size() > ANSWER_BYTES_MAX {
-                    return Err(refused("the answer would be too long: ask for fewer parts"));
+                    return Err(too_long());
                 }
                 Word::Reply(reply)
             }
             Question::Keys(pattern) => return self.keys(pattern),
             Question::Scan { cursor, pattern, count, kind } => {
-                let pattern = pattern.as_deref().unwrap_or(b"*");
-                check_pattern(pattern)?;
+                let pattern = Pattern::new(pattern.as_deref())?;
                 let is_of_kind = |key: &[u8]| match kind {
                     Only::None => false,
                     Only::All => true,
                     Only::Of(kind) => self.kind(key) == Some(*kind),
                 };
-                self.scan(*cursor, *count, |key| matches(pattern, key) && is_of_kind(key))
+                let page =
+                    self.scan(*cursor, *count, |key| pattern.matches(key) && is_of_kind(key));
+                pattern.finish(page)?
             }
             Question::ExpireTime(key) => {
                 let at_ms = self.expires_at(key);
@@ -92,7 +96,7 @@ impl Store {
     }
 
     fn keys(&self, pattern: &[u8]) -> Result<Word, Refusal> {
-        check_pattern(pattern)?;
+        let pattern = Pattern::new(Some(pattern))?;
         let too_many = || refused("there are too many keys for KEYS: use SCAN");
         if self.pairs.len() > KEYS_MAX {
             return Err(too_many());
@@ -100,12 +104,12 @@ impl Store {
         let (mut left, mut keys) = (ANSWER_BYTES_MAX, Vec::new());
         for (pair, ()) in self.pairs.iter() {
             let (key, _) = pair.parts();
-            if matches(pattern, key) && !self.deadlines.has_passed(key) {
+            if pattern.matches(key) && !self.deadlines.has_passed(key) {
                 left = left.checked_sub(key.len() + 5).ok_or_else(too_many)?;
                 keys.push(Some(key.to_vec()));
             }
         }
-        Ok(Word::Values(keys))
+        pattern.finish(Word::Values(keys))
     }
 
     /// Keys from the cursor on. It is the beginning of a key's number, which does not depend on
@@ -133,13 +137,6 @@ impl Store {
         }
         Word::Page { next: 0, keys }
     }
-}
-
-fn check_pattern(pattern: &[u8]) -> Result<(), Refusal> {
-    if pattern.len() > PATTERN_BYTES_MAX {
-        return Err(refused("the pattern is too long"));
-    }
-    Ok(())
 }
 
 /// Bytes from `first` to `last`. Negative places count from the end.

@@ -160,6 +160,6 @@ pub(super) fn read(
         return Ok(Some(cursor - 1));
     }
     let value = from.bytes()?;
-    state.pairs.insert(Pair::new(&key, &value), ());
+    state.put_pair(Pair::new(&key, &value));
     Ok(Some(cursor - 1).filter(|&left| left > 0))
 }

@@ -70,7 +70,6 @@ fn a_command_that_is_refused_ends_its_transaction() {
     for (refused, why) in [
         ("GET", "-ERR wrong number of arguments for 'get' command"),
         ("KEYS *", "-ERR 'keys' is not supported in a transaction"),
-        ("PING", "-ERR 'ping' is not supported in a transaction"),
         ("EXEC now", "-ERR wrong number of arguments for 'exec' command"),
     ] {
         let end = "-EXECABORT Transaction discarded because of previous errors.";

@@ -47,3 +47,13 @@ fn files_from_before_keys_could_expire_open_whole() {
     group.go(0);
     assert_ne!(group.ask(0, &["TTL", "n"]), Answer::Number(-1));
 }
+
+#[test]
+fn a_log_with_an_entry_that_crashed_an_older_version_opens() {
+    let mut group = Group::new("crashing-entry", &["n1"]);
+    unpack(include_str!("../data/crashing-entry.txt"), &group.data(0));
+    group.go(0);
+    for key in ["precious", "x"] {
+        assert_eq!(group.ask(0, &["GET", key]), Answer::Value(Some(b"1".to_vec())), "{key}");
+    }
+}

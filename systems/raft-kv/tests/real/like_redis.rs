@@ -118,6 +118,19 @@ fn events_of_keys_are_those_of_redis() {
     }
 }
 
+#[test]
+fn commands_of_the_connection_are_queued_in_a_transaction() {
+    let Some(peer) = RedisServer::start() else { return };
+    let group = Group::start("queued");
+    group.ask(0, &["SET", "all", "there"]);
+    for script in ["PING", "PING hi,SET k 1,ECHO x,GET k,PING", "UNWATCH,SELECT 0,INCR k"] {
+        let requests: Vec<_> = format!("MULTI,{script},EXEC").split(',').map(words).collect();
+        let ask = |address| Connection::open(address).ask(&requests).concat();
+        let [theirs, ours] = [peer.address, group.clients[1]].map(ask);
+        assert_eq!(ours.escape_ascii().to_string(), theirs.escape_ascii().to_string());
+    }
+}
+
 fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {
     random.pick(from).expect("there are some")
 }
@@ -345,6 +358,8 @@ const WRONG: &[&str] = &[
     "DECRBY K -9223372036854775808",
     "RENAME K",
     "GETDEL",
+    "LPOP K 1 1",
+    "RPOP K 1 1",
     "FLUSHALL now",
     "NOTHING K2 text",
 ];

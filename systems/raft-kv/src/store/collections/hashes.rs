@@ -59,6 +59,9 @@ impl Store {
                 Reply::Number(new)
             }
             ("hincrbyfloat", [field, by]) => {
+                if float::is_infinite(by) {
+                    return Err(refused("value is NaN or Infinity"));
+                }
                 float::add(b"0", by).map_err(|_| refused(super::NO_FLOAT))?;
                 let old = self.field(key, field)?.unwrap_or_else(|| b"0".to_vec());
                 let sum = float::add(&old, by).map_err(|wrong| match wrong {
@@ -68,7 +71,7 @@ impl Store {
                 self.set_field(key, field, sum.as_bytes())?;
                 Reply::Value(sum.into_bytes())
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(super::SYNTAX)),
         })
     }
 
@@ -93,7 +96,10 @@ impl Store {
         let all = || head.into_iter().flat_map(|head| self.collections.from(head, &[]));
         Ok(match (name, args) {
             ("hget", [field]) => reply(value(field)),
-            ("hmget", fields) => Reply::List(fields.iter().map(|it| reply(value(it))).collect()),
+            ("hmget", fields) => {
+                super::check_size(fields.iter().filter_map(value))?;
+                Reply::List(fields.iter().map(|it| reply(value(it))).collect())
+            }
             ("hexists", [field]) => flag(value(field).is_some()),
             ("hstrlen", [field]) => number(value(field).map_or(0, <[u8]>::len)),
             ("hlen", []) => Reply::Number(head.map_or(0, |head| head.count.cast_signed())),
@@ -109,12 +115,12 @@ impl Store {
             ("hscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[], options);
+                let (next, found) = self.collections.page(head, &[], options)?;
                 let found =
                     found.into_iter().flat_map(|(field, value)| [field.into(), value.into()]);
                 Reply::Page(next, found.collect())
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(super::SYNTAX)),
         })
     }
 }

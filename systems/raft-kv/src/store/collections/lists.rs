@@ -54,6 +54,9 @@ impl Store {
                 let value = self.popped(key, at_left, 1)?.and_then(|mut values| values.pop());
                 value.map_or(Reply::Nothing, Reply::Value)
             }
+            (name @ ("lpop" | "rpop"), [_, _, ..]) => {
+                return Err(refused(&format!("wrong number of arguments for '{name}' command")));
+            }
             ("lpop" | "rpop", [count]) => {
                 let count = integer(count).ok().and_then(|count| usize::try_from(count).ok());
                 let text = "value is out of range, must be positive";

@@ -12,13 +12,15 @@ mod waiting;
 mod commands;
 mod parts;
 
-use squall_node::{Refusal, hash_bytes};
+use squall_node::Refusal;
 
+use super::questions::{ANSWER_BYTES_MAX, too_long};
 use super::{Store, refused};
 use crate::words::{Expiry, Kind, Reply};
 #[cfg(feature = "doors")]
 pub(crate) use commands::changes;
 pub(super) use parts::{Collections, Head};
+pub(super) use waiting::topic;
 pub(crate) use waiting::waits;
 
 /// The arguments of a command, behind its name.
@@ -42,6 +44,12 @@ fn integer(text: &[u8]) -> Result<i64, Refusal> {
 fn float(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     text.parse().ok().filter(|number: &f64| !number.is_nan())
+}
+
+/// Refuses a reply with these values before it is built, if it would be too long.
+fn check_size<'v>(values: impl Iterator<Item = &'v [u8]>) -> Result<(), Refusal> {
+    let bytes = values.fold(0_usize, |sum, value| sum.saturating_add(value.len()));
+    if bytes > ANSWER_BYTES_MAX { Err(too_long()) } else { Ok(()) }
 }
 
 fn number(count: usize) -> Reply {
@@ -122,7 +130,7 @@ impl Store {
             self.set(key, &[], Expiry::Never);
         }
         self.changed(key);
-        self.touched.push(hash_bytes(key));
+        self.touch(key, head.kind);
         self.collections.put_head(key, head);
     }
 }

@@ -3,17 +3,21 @@
 use std::sync::Arc;
 
 use squall_node::binary::{put_bytes, put_u64};
-use squall_node::{WireError, hash_bytes, mix};
+use squall_node::{Refusal, WireError, hash_bytes, mix};
 use squall_replica::{Source, Table};
 
-use super::super::glob::matches;
+use super::super::glob::Pattern;
+use super::super::usage::{ENTRY_BYTES, Sizes};
 use crate::words::Kind;
 
 /// Parts of removed collections that are let go with each entry of the log, so that nobody waits
 /// for the end of a large one.
 const DROPPED_AT_ONCE: usize = 256;
-/// A scan of a collection ends after so many answers, as each looks at all parts.
+/// Each page of a scan looks at all parts, so it returns at least this fraction of them, as far as
+/// they fit.
 const PAGES_MAX: usize = 64;
+/// Maximum bytes of a page that has more than one part.
+const PAGE_MAX: usize = 8 << 20;
 /// A cursor has so many bits of a name's number, as some clients keep it in a float.
 const CURSOR_BITS: u32 = 53;
 
@@ -42,10 +46,17 @@ pub(in crate::store) struct Collections {
     pub(in crate::store) dropped: Table<u64, ()>,
     /// The number of the last collection.
     pub(in crate::store) last: u64,
+    /// The memory that the collections take, without those in `dropped`.
+    pub(in crate::store) sizes: Sizes,
 }
 
 fn name_of(number: u64, name: &[u8]) -> Vec<u8> {
     [&number.to_be_bytes()[..], name].concat()
+}
+
+/// The memory that a part takes.
+const fn size(name: &[u8], value: &[u8]) -> usize {
+    name.len() + value.len() + ENTRY_BYTES
 }
 
 impl Collections {
@@ -57,7 +68,7 @@ impl Collections {
         self.head(key).is_some()
     }
 
-    pub(super) fn head(&self, key: &[u8]) -> Option<Head> {
+    pub(in crate::store) fn head(&self, key: &[u8]) -> Option<Head> {
         if self.heads.is_empty() {
             return None;
         }
@@ -85,6 +96,7 @@ impl Collections {
     pub(in crate::store) fn drop_head(&mut self, key: &[u8]) {
         if let Some(head) = self.take(key) {
             self.dropped.insert(head.number, ());
+            self.sizes.change(head.number, 0, self.sizes.of(head.number));
         }
     }
 
@@ -123,11 +135,20 @@ impl Collections {
 
     /// Whether it is a new one.
     pub(super) fn put(&mut self, head: Head, name: &[u8], value: &[u8]) -> bool {
-        self.parts.insert(name_of(head.number, name).into(), value.into()).is_none()
+        // Sweeping keeps pace with insertions, so that dropped parts cannot pile up.
+        if self.parts.len().is_multiple_of(DROPPED_AT_ONCE / 2) {
+            self.sweep();
+        }
+        let old = self.parts.insert(name_of(head.number, name).into(), value.into());
+        let removed = old.as_ref().map_or(0, |(_, old)| size(name, old));
+        self.sizes.change(head.number, size(name, value), removed);
+        old.is_none()
     }
 
     pub(super) fn remove(&mut self, head: Head, name: &[u8]) -> Option<Arc<[u8]>> {
-        self.parts.remove(&name_of(head.number, name)[..]).map(|(_, value)| value)
+        let (_, value) = self.parts.remove(&name_of(head.number, name)[..])?;
+        self.sizes.change(head.number, 0, size(name, &value));
+        Some(value)
     }
 
     /// Names and values from this name on, in order.
@@ -149,7 +170,8 @@ impl Collections {
         head: Head,
         begin: &[u8],
         (cursor, pattern, count): (u64, Option<Vec<u8>>, usize),
-    ) -> (u64, Vec<Part<'_>>) {
+    ) -> Result<(u64, Vec<Part<'_>>), Refusal> {
+        let pattern = Pattern::new(pattern.as_deref())?;
         let place = |name: &[u8]| hash_bytes(name) >> (u64::BITS - CURSOR_BITS);
         let count = count.max(usize::try_from(head.count).unwrap_or(usize::MAX) / PAGES_MAX);
         let parts = self.from(head, begin).take_while(|(name, _)| name.starts_with(begin));
@@ -157,17 +179,22 @@ impl Collections {
         let mut parts: Vec<_> = parts.map(|part| (place(part.0), part)).collect();
         parts.retain(|(place, _)| *place >= cursor);
         let mut next = 0;
-        if parts.len() > count {
+        let bytes = |(_, (name, value)): &(u64, Part<'_>)| name.len() + value.len();
+        if parts.len() > count || parts.iter().map(bytes).sum::<usize>() > PAGE_MAX {
             parts.sort_unstable_by_key(|(place, _)| *place);
+            let sums = parts.iter().take(count).scan(0, |sum, part| {
+                *sum += bytes(part);
+                Some(*sum)
+            });
+            let count = sums.take_while(|sum| *sum <= PAGE_MAX).count().max(1);
             // Those of the same place stay together.
             let last = parts[count - 1].0;
             let end = parts.partition_point(|(place, _)| *place <= last);
             next = parts.get(end).map_or(0, |(place, _)| *place);
             parts.truncate(end);
         }
-        let is_meant = |name: &[u8]| pattern.as_ref().is_none_or(|it| matches(it, name));
-        let found = parts.into_iter().map(|(_, part)| part).filter(|(name, _)| is_meant(name));
-        (next, found.collect())
+        let found = parts.into_iter().map(|(_, part)| part);
+        pattern.finish((next, found.filter(|(name, _)| pattern.matches(name)).collect()))
     }
 }
 
@@ -210,8 +237,14 @@ impl Collections {
         from: &mut Source<'_>,
     ) -> Result<Option<u64>, WireError> {
         let Some(left) = left.checked_sub(1) else { return Ok(None) };
-        let name = from.bytes()?;
-        self.parts.insert(name.into(), from.bytes()?.into());
+        let (name, value) = (from.bytes()?, from.bytes()?);
+        if let Some((number, name)) = name.split_first_chunk()
+            && let number = u64::from_be_bytes(*number)
+            && self.dropped.get(&number).is_none()
+        {
+            self.sizes.change(number, size(name, &value), 0);
+        }
+        self.parts.insert(name.into(), value.into());
         Ok(Some(left))
     }
 

@@ -8,6 +8,9 @@ use super::super::{Store, no_request, refused};
 use super::{Args, Head, flag, integer, number, scan_options};
 use crate::words::{Kind, Reply};
 
+/// Maximum magnitude of a negative count in `SRANDMEMBER`. No longer reply fits the size limit.
+const REPEATS_MAX: i64 = 2_600_000;
+
 /// What becomes of several sets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Joined {
@@ -115,7 +118,7 @@ impl Store {
                 }
                 number(members.len())
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(super::SYNTAX)),
         })
     }
 
@@ -142,7 +145,10 @@ impl Store {
 
     fn joined(&self, how: Joined, keys: &[Vec<u8>]) -> Result<BTreeSet<Vec<u8>>, Refusal> {
         let heads = keys.iter().map(|key| self.collection(key, Kind::Set));
-        let heads: Vec<Option<Head>> = heads.collect::<Result<_, _>>()?;
+        let mut heads: Vec<Option<Head>> = heads.collect::<Result<_, _>>()?;
+        // Naming a set again changes nothing, and must cost nothing.
+        let (mut seen, mut is_first) = (BTreeSet::new(), true);
+        heads.retain(|head| std::mem::take(&mut is_first) || seen.insert(head.map(|it| it.number)));
         let all = |head: &Option<Head>| head.map_or_else(Vec::new, |head| self.members(head));
         let has = |head: &Option<Head>, member: &[u8]| {
             head.is_some_and(|head| self.collections.get(head, member).is_some())
@@ -177,12 +183,18 @@ impl Store {
             ("smismember", members) => Reply::List(members.iter().map(has).collect()),
             ("smembers", []) => Reply::Set(all()),
             // The last word is a number by chance, which whoever asks has added.
-            ("srandmember", [count @ .., seed]) => {
-                let all = all();
+            ("srandmember", [count @ .., seed]) if count.len() <= 1 => {
                 let seed = integer(seed)?.cast_unsigned();
                 let wanted = count.first().map_or(Ok(1), |count| integer(count))?;
-                let found = chosen(seed, wanted, all.len()).into_iter();
-                let mut found = found.map(|at| Reply::Value(all[at].clone()));
+                let all = head.into_iter().flat_map(|head| self.collections.from(head, &[]));
+                let all: Vec<&[u8]> = all.map(|(member, _)| member).collect();
+                // A negative count allows repetitions, so the set does not bound the reply.
+                if wanted < -REPEATS_MAX && !all.is_empty() {
+                    return Err(refused("value is out of range"));
+                }
+                let found = chosen(seed, wanted, all.len());
+                super::check_size(found.iter().map(|at| all[*at]))?;
+                let mut found = found.into_iter().map(|at| Reply::Value(all[at].to_vec()));
                 match count {
                     [] => found.next().unwrap_or(Reply::Nothing),
                     _ => Reply::List(found.collect()),
@@ -191,10 +203,10 @@ impl Store {
             ("sscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[], options);
+                let (next, found) = self.collections.page(head, &[], options)?;
                 Reply::Page(next, found.into_iter().map(|(member, _)| member.into()).collect())
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(super::SYNTAX)),
         })
     }
 }

@@ -172,7 +172,7 @@ impl Store {
                 let found = self.between(Some(head), &span);
                 number(self.remove_members(key, head, found.iter().map(|(member, _)| member)))
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(SYNTAX)),
         })
     }
 
@@ -317,14 +317,14 @@ impl Store {
             ("zscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[BY_MEMBER], options);
+                let (next, found) = self.collections.page(head, &[BY_MEMBER], options)?;
                 let found = found.into_iter().flat_map(|(member, score)| {
                     let score = score.try_into().map(Score::of_bytes);
                     [member.to_vec(), score.map(Score::text).unwrap_or_default().into_bytes()]
                 });
                 Reply::Page(next, found.collect())
             }
-            _ => return Err(no_request()),
+            _ => return Err(refused(SYNTAX)),
         })
     }
 

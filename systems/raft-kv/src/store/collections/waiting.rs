@@ -29,7 +29,16 @@ pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusa
     let wait_ms = if seconds == 0.0 { WAIT_MS_MAX } else { (seconds * 1e3).ceil() };
     let wait_ms = std::time::Duration::from_secs_f64(wait_ms.min(WAIT_MS_MAX) / 1e3);
     let wait_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
-    Ok(Some((keys.iter().map(|key| hash_bytes(key)).collect(), wait_ms)))
+    Ok(Some((keys.iter().map(|key| topic(key, awaited(&name))).collect(), wait_ms)))
+}
+
+/// The topic of clients that wait for a key to hold this type.
+pub(in crate::store) fn topic(key: &[u8], kind: Kind) -> u64 {
+    hash_bytes(key) ^ hash_bytes(kind.name().as_bytes())
+}
+
+fn awaited(command: &str) -> Kind {
+    if command.starts_with("bz") { Kind::SortedSet } else { Kind::List }
 }
 
 /// Whether all words between the name and the time are keys.
@@ -51,7 +60,7 @@ impl Store {
             let words = [std::slice::from_ref(key), args].concat();
             return self.change_list(own, &words);
         }
-        let kind = if name.starts_with("bz") { Kind::SortedSet } else { Kind::List };
+        let kind = awaited(name);
         for key in args {
             if self.collection(key, kind)?.is_none() {
                 continue;

@@ -1,0 +1,49 @@
+//! The tokens that prove who owns a name.
+
+use std::fmt::Write;
+
+use sha2::{Digest, Sha256};
+use squall_node::{Refusal, code, hash_text};
+
+use super::hub::Hub;
+use crate::names::{DIGEST, DIGEST_EDITION};
+use crate::{Answer, Command};
+
+/// A random text with `N` bytes of entropy.
+pub(super) fn random<const N: usize>() -> Result<String, getrandom::Error> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map(|()| hex(&bytes))
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
+        text
+    })
+}
+
+/// Claims a name. Without a token, the name is shared with everyone who has none.
+pub(super) async fn claim(
+    hub: &Hub,
+    (name, token): (&str, Option<&str>),
+    is_return: bool,
+    edition: u64,
+) -> Result<Answer, Refusal> {
+    if name.contains(DIGEST) {
+        return Err(Refusal { code: code::PRECONDITION_FAILED, text: "invalid name".to_owned() });
+    }
+    let send = |user: &str, secret| {
+        hub.change(Command::Claim { user: user.to_owned(), secret, is_return })
+    };
+    let Some(token) = token else { return send(name, 0).await };
+    let legacy = hash_text(token).max(1);
+    if edition < DIGEST_EDITION {
+        return send(name, legacy).await;
+    }
+    let user = format!("{name}{DIGEST}{}", hex(&Sha256::digest(token)));
+    // The weak hash reaches the log only if the name may have been claimed with one.
+    match send(&user, 0).await {
+        Err(refusal) if refusal.is_of_the_state() => send(&user, legacy).await,
+        answer => answer,
+    }
+}

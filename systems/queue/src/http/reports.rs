@@ -1,0 +1,52 @@
+//! Results that workers report while the disks are full.
+//!
+//! The clock of the queue stands still then, so the lease stays valid. The member keeps the report
+//! and submits it once there is space, whether or not the worker tries again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_node::{Refusal, code};
+use squall_replica::is_disk_full;
+use squall_web::Error;
+
+use super::{Shop, refused};
+use crate::{Answer, By, Command};
+
+/// Maximum memory of the kept reports; beyond it, workers must repeat theirs.
+pub(super) const KEPT_BYTES_MAX: usize = 64 << 20;
+/// The memory of one report apart from its result.
+const REPORT_BYTES: usize = 4 << 10;
+const RETRY_EVERY: Duration = Duration::from_millis(250);
+
+impl Shop {
+    /// Completes a task, now or once there is space.
+    pub(super) async fn complete(
+        &self,
+        id: u64,
+        by: By,
+        result: Arc<[u8]>,
+    ) -> Result<Answer, Error> {
+        let size = u32::try_from(result.len() + REPORT_BYTES).unwrap_or(u32::MAX);
+        let command = Command::Complete { id, by, result };
+        let refusal = match self.change(command.clone()).await {
+            Err(refusal) if is_disk_full(&refusal) => refusal,
+            answer => return answer.map_err(refused),
+        };
+        let Ok(permit) = Arc::clone(&self.kept_reports).try_acquire_many_owned(size) else {
+            return Err(refused(refusal));
+        };
+        let shop = self.clone();
+        tokio::spawn(async move {
+            let may_pass = |refusal: Refusal| {
+                [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT].contains(&refusal.code)
+            };
+            tokio::time::sleep(RETRY_EVERY).await;
+            while shop.change(command.clone()).await.is_err_and(may_pass) {
+                tokio::time::sleep(RETRY_EVERY).await;
+            }
+            drop(permit);
+        });
+        Err(refused(refusal).with("detail", "the result will be stored once there is space"))
+    }
+}

@@ -1,0 +1,240 @@
+//! The backup file: the commands of each key in RESP, then an `ECHO` with the number of keys.
+//!
+//! A key is one `SET`, or a `DEL` followed by the commands that fill a collection and set its
+//! expiry. Running the commands of a key again therefore gives the same result.
+
+use std::collections::BTreeSet;
+use std::io::{self, Read, Write};
+
+use sha1::{Digest, Sha1};
+use squall_wire::resp::{Partial, read_request};
+
+use crate::client::write_request;
+
+/// How the argument of the last command begins.
+const END: &str = "squall: the end of a backup, keys:";
+/// Maximum elements and bytes of one command, unless a single element is larger.
+const ELEMENTS_MAX: usize = 512;
+const COMMAND_BYTES: usize = 1 << 20;
+const READ_BYTES: u64 = 1 << 20;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// A command with its arguments.
+pub(super) type Command = Vec<Vec<u8>>;
+
+/// A set of keys, which takes the same memory for long and short ones.
+#[derive(Debug, Default)]
+pub(super) struct KeySet(BTreeSet<[u8; 20]>);
+
+impl KeySet {
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.0.contains(&<[u8; 20]>::from(Sha1::digest(key)))
+    }
+
+    pub(super) fn insert(&mut self, key: &[u8]) {
+        self.0.insert(Sha1::digest(key).into());
+    }
+
+    pub(super) fn len(&self) -> u64 {
+        self.0.len() as u64
+    }
+}
+
+/// Writes the commands of one key. `elements` are the arguments of `verb` after the key, and
+/// `expiry_ms` is negative if the key does not expire.
+pub(super) fn write_key(
+    out: &mut impl Write,
+    (verb, key): (&str, &[u8]),
+    elements: &[Vec<u8>],
+    expiry_ms: i64,
+) -> io::Result<()> {
+    let expiry = expiry_ms.to_string();
+    if let ("SET", [value]) = (verb, elements) {
+        let command: [&[u8]; 5] = [b"SET", key, value, b"PXAT", expiry.as_bytes()];
+        return write_request(out, &command[..if expiry_ms < 0 { 3 } else { 5 }]);
+    }
+    write_request(out, &[b"DEL", key])?;
+    let (mut command, mut bytes) = (vec![verb.as_bytes(), key], 0);
+    for element in elements.chunks(if matches!(verb, "HSET" | "ZADD") { 2 } else { 1 }) {
+        let size: usize = element.iter().map(Vec::len).sum();
+        if command.len() > 2 && (command.len() > ELEMENTS_MAX || bytes + size > COMMAND_BYTES) {
+            write_request(out, &command)?;
+            command.truncate(2);
+            bytes = 0;
+        }
+        command.extend(element.iter().map(Vec::as_slice));
+        bytes += size;
+    }
+    write_request(out, &command)?;
+    if expiry_ms < 0 { Ok(()) } else { write_request(out, &[b"PEXPIREAT", key, expiry.as_bytes()]) }
+}
+
+pub(super) fn write_end(out: &mut impl Write, keys: u64) -> io::Result<()> {
+    write_request(out, &[b"ECHO", format!("{END} {keys}").as_bytes()])
+}
+
+/// Reads and validates a backup.
+pub(super) struct Reader<'f> {
+    file: &'f mut dyn Read,
+    buffer: Vec<u8>,
+    used: usize,
+    /// The offset in the file of `buffer[used]`.
+    offset: u64,
+    /// A command that was read, and belongs to the next key.
+    ahead: Option<Command>,
+    keys: KeySet,
+}
+
+impl<'f> Reader<'f> {
+    pub(super) fn new(file: &'f mut dyn Read) -> Self {
+        Self { file, buffer: Vec::new(), used: 0, offset: 0, ahead: None, keys: KeySet::default() }
+    }
+
+    /// The number of distinct keys so far.
+    pub(super) fn keys_count(&self) -> u64 {
+        self.keys.len()
+    }
+
+    /// The commands of the next key; `None` after a valid end.
+    pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<Command>>> {
+        let first = self.command()?;
+        let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
+        let key = match words[..] {
+            [b"ECHO", end] if end.starts_with(END.as_bytes()) => {
+                return self.end(end).map(|()| None);
+            }
+            [b"DEL", key] | [b"SET", key, _] => key.to_vec(),
+            [b"SET", key, _, b"PXAT", time] if is_time(time) => key.to_vec(),
+            _ => return Err(self.unexpected(&first)),
+        };
+        self.keys.insert(&key);
+        let mut commands = vec![first];
+        while commands[0][0] == b"DEL" {
+            let next = self.command()?;
+            if !continues(&next, &key, commands.get(1).map(|it| &it[0][..])) {
+                if commands.len() == 1 {
+                    return Err(self.unexpected(&next));
+                }
+                self.ahead = Some(next);
+                break;
+            }
+            commands.push(next);
+        }
+        Ok(Some(commands))
+    }
+
+    fn end(&mut self, end: &[u8]) -> io::Result<()> {
+        let declared = String::from_utf8_lossy(&end[END.len()..]).trim().parse::<u64>();
+        let (declared, found) =
+            (declared.map_err(|_| self.damaged("bad key count"))?, self.keys.len());
+        // Older versions may have written keys that they did not count.
+        if found < declared {
+            let text = format!("this backup is incomplete: it has {found} of its {declared} keys");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        if self.skip_blanks()? {
+            Err(self.damaged("data after the end of the backup"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn command(&mut self) -> io::Result<Command> {
+        if let Some(command) = self.ahead.take() {
+            return Ok(command);
+        }
+        let incomplete = "this backup is incomplete: its end is missing";
+        let incomplete = || io::Error::new(io::ErrorKind::InvalidData, incomplete);
+        if !self.skip_blanks()? {
+            return Err(incomplete());
+        }
+        let mut partial = Partial::default();
+        loop {
+            let rest = &self.buffer[self.used..];
+            let request =
+                read_request(&mut partial, rest).map_err(|why| self.edited(&why.to_string()))?;
+            let Some(request) = request else {
+                if self.fill()? {
+                    continue;
+                }
+                return Err(incomplete());
+            };
+            let parts: Vec<&[u8]> = request.parts.into_iter().map(|part| &rest[part]).collect();
+            // The protocol's parser is lenient: it would cut a value that is longer than declared.
+            let mut exact = Vec::with_capacity(request.used);
+            write_request(&mut exact, &parts)?;
+            if exact != rest[..request.used] || parts.is_empty() {
+                return Err(self.edited("a length or a line ending is wrong"));
+            }
+            let command = parts.into_iter().map(<[u8]>::to_vec).collect();
+            self.advance(request.used);
+            return Ok(command);
+        }
+    }
+
+    /// Skips what editors add between commands. Returns whether anything else follows.
+    fn skip_blanks(&mut self) -> io::Result<bool> {
+        loop {
+            let rest = &self.buffer[self.used..];
+            if self.offset == 0 && rest.starts_with(BYTE_ORDER_MARK) {
+                self.advance(BYTE_ORDER_MARK.len());
+                continue;
+            }
+            self.advance(rest.len() - rest.trim_ascii_start().len());
+            if self.used < self.buffer.len() {
+                return Ok(true);
+            }
+            if !self.fill()? {
+                return Ok(false);
+            }
+        }
+    }
+
+    fn advance(&mut self, bytes: usize) {
+        self.used += bytes;
+        self.offset += bytes as u64;
+    }
+
+    /// Returns whether the file had more.
+    fn fill(&mut self) -> io::Result<bool> {
+        self.buffer.drain(..std::mem::take(&mut self.used));
+        Ok(self.file.take(READ_BYTES).read_to_end(&mut self.buffer)? > 0)
+    }
+
+    fn damaged(&self, why: &str) -> io::Error {
+        let text = format!("this backup is damaged near byte {}: {why}", self.offset);
+        io::Error::new(io::ErrorKind::InvalidData, text)
+    }
+
+    fn edited(&self, why: &str) -> io::Error {
+        self.damaged(&format!("{why}; was it edited, or its line endings converted?"))
+    }
+
+    fn unexpected(&self, command: &Command) -> io::Error {
+        let name = String::from_utf8_lossy(&command[0][..command[0].len().min(40)]);
+        self.damaged(&format!("unexpected or malformed command {name:?}"))
+    }
+}
+
+/// Whether a command adds to the collection at `key`, which `verb` has filled so far.
+fn continues(command: &Command, key: &[u8], verb: Option<&[u8]>) -> bool {
+    let [name, other, args @ ..] = &command[..] else { return false };
+    let is_score = |text: &[u8]| {
+        std::str::from_utf8(text).is_ok_and(|it| it.parse::<f64>().is_ok_and(|it| !it.is_nan()))
+    };
+    let (pairs, odd) = args.as_chunks::<2>();
+    let fits = match &name[..] {
+        b"PEXPIREAT" => {
+            return other == key && verb.is_some() && matches!(args, [it] if is_time(it));
+        }
+        b"RPUSH" | b"SADD" => true,
+        b"HSET" => odd.is_empty(),
+        b"ZADD" => odd.is_empty() && pairs.iter().all(|[score, _]| is_score(score)),
+        _ => false,
+    };
+    fits && other == key && !args.is_empty() && verb.is_none_or(|verb| verb == name)
+}
+
+fn is_time(text: &[u8]) -> bool {
+    crate::store::integer(text).is_some_and(|ms| ms > 0)
+}

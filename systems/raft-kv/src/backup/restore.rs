@@ -1,0 +1,95 @@
+//! Restoring a backup.
+
+use std::io::{self, Read};
+
+use super::file::{Command, Reader};
+use super::target::{Failed, Retries, Target};
+use crate::client::{Answer, Client};
+
+/// Maximum commands and bytes that are sent before their replies are read.
+const BATCH: usize = 256;
+const BATCH_BYTES: usize = 1 << 20;
+
+impl Target {
+    /// Restores a backup, and returns the number of its keys. Call [`check`](super::check) first:
+    /// this finds damage only when it gets there.
+    ///
+    /// # Errors
+    /// If the file is damaged, or the store refuses a command or stays unavailable.
+    pub fn load(&mut self, file: &mut dyn Read) -> io::Result<u64> {
+        self.connect_first()?;
+        let (mut reader, mut client) = (Reader::new(file), None);
+        let (mut keys, mut bytes) = (Vec::new(), 0);
+        while let Some(key) = reader.next_key()? {
+            bytes += key.iter().map(size).sum::<usize>();
+            keys.push(key);
+            if keys.len() >= BATCH || bytes >= BATCH_BYTES {
+                self.write_keys(&mut client, std::mem::take(&mut keys))?;
+                bytes = 0;
+            }
+        }
+        self.write_keys(&mut client, keys)?;
+        Ok(reader.keys_count())
+    }
+
+    /// Repeats each key from its first command until all its commands have succeeded.
+    fn write_keys(
+        &mut self,
+        client: &mut Option<Client>,
+        mut keys: Vec<Vec<Command>>,
+    ) -> io::Result<()> {
+        let mut retries = Retries::new();
+        while !keys.is_empty() {
+            let before = keys.len();
+            let connected = client.take().map_or_else(|| Ok(self.connect_any()?.0), Ok);
+            let outcome = connected.and_then(|mut connection| {
+                let refusal = attempt(&mut connection, &mut keys)?;
+                // On one connection, a write with an unknown outcome cannot overtake its retry.
+                *client = Some(connection);
+                refusal.map_or(Ok(()), Err)
+            });
+            if keys.len() < before {
+                retries.progress();
+            }
+            outcome.or_else(|failed| retries.after(failed))?;
+        }
+        Ok(())
+    }
+}
+
+/// Sends the commands of these keys, and removes the keys that are complete. Returns the reason why
+/// others are not.
+fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<Failed>, Failed> {
+    let (mut has_failed, mut refusal) = (vec![false; keys.len()], None);
+    let commands =
+        keys.iter().enumerate().flat_map(|(key, all)| all.iter().map(move |it| (key, it)));
+    let mut commands = commands.peekable();
+    while commands.peek().is_some() {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while let Some((key, command)) =
+            commands.next_if(|_| batch.len() < BATCH && bytes < BATCH_BYTES)
+        {
+            if !has_failed[key] {
+                bytes += size(command);
+                batch.push((key, command.iter().map(Vec::as_slice).collect::<Vec<_>>()));
+            }
+        }
+        let answers = client.ask_all(batch.iter().map(|(_, command)| &command[..]))?;
+        for ((key, _), answer) in batch.iter().zip(&answers) {
+            if matches!(answer, Answer::Error(_)) {
+                has_failed[*key] = true;
+                match Failed::by(answer) {
+                    fatal @ Failed::Fatal(_) => return Err(fatal),
+                    transient @ Failed::Transient(_) => refusal = Some(transient),
+                }
+            }
+        }
+    }
+    let mut has_failed = has_failed.into_iter();
+    keys.retain(|_| has_failed.next().unwrap_or(true));
+    Ok(refusal)
+}
+
+fn size(command: &Command) -> usize {
+    command.iter().map(Vec::len).sum()
+}

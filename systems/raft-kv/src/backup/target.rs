@@ -1,0 +1,292 @@
+//! The store that is backed up or restored: its members, TLS, and retries.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, thread};
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, ClientConnection, RootCertStore};
+use squall_replica::groups::SLOTS;
+
+use crate::client::{Answer, Client};
+
+/// Timeout of one request. It exceeds the time after which a member gives a request up.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// An operation fails after this long without progress.
+const STALLED_MAX: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// Prefixes of the errors after which a request may succeed if it is repeated.
+const TRANSIENT: [&str; 5] = ["CLUSTERDOWN", "UNKNOWN", "MOVED", "TRYAGAIN", "LOADING"];
+
+/// Host and port. A name is resolved for each connection.
+pub(super) type Address = (String, u16);
+
+/// A running store.
+#[derive(Clone)]
+pub struct Target {
+    /// The member that was named, then those that it reported.
+    members: Vec<Address>,
+    password: Option<Vec<u8>>,
+    tls: Option<Arc<ClientConfig>>,
+}
+
+impl fmt::Debug for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Target").field("members", &self.members).finish_non_exhaustive()
+    }
+}
+
+/// The slots of a group, and its leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Shard {
+    pub(super) first: u16,
+    pub(super) last: u16,
+    pub(super) leader: Address,
+}
+
+/// Why an attempt failed.
+#[derive(Debug)]
+pub(super) enum Failed {
+    /// A member or a leader is unavailable.
+    Transient(String),
+    Fatal(io::Error),
+}
+
+impl From<io::Error> for Failed {
+    /// Classifies an error of a connection.
+    fn from(error: io::Error) -> Self {
+        match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+            Some(tls) => Self::fatal(format!("TLS: {tls}")),
+            None => Self::Transient(error.to_string()),
+        }
+    }
+}
+
+impl From<Failed> for io::Error {
+    fn from(failed: Failed) -> Self {
+        match failed {
+            Failed::Transient(why) => Self::other(why),
+            Failed::Fatal(error) => error,
+        }
+    }
+}
+
+impl Failed {
+    pub(super) fn fatal(why: impl Into<String>) -> Self {
+        Self::Fatal(io::Error::other(why.into()))
+    }
+
+    /// Classifies a reply that was not the expected one.
+    pub(super) fn by(answer: &Answer) -> Self {
+        match answer {
+            Answer::Error(text) if TRANSIENT.iter().any(|it| text.starts_with(it)) => {
+                Self::Transient(text.clone())
+            }
+            Answer::Error(text) => Self::fatal(text),
+            answer => Self::fatal(format!("unexpected reply: {answer:?}")),
+        }
+    }
+
+    /// Names the member that failed.
+    pub(super) fn at(self, (host, port): &Address) -> Self {
+        match self {
+            Self::Transient(why) => Self::Transient(format!("member {host}:{port}: {why}")),
+            fatal @ Self::Fatal(_) => fatal,
+        }
+    }
+}
+
+/// Paces retries, and ends them when nothing has been achieved for [`STALLED_MAX`].
+pub(super) struct Retries {
+    progressed: Instant,
+}
+
+#[allow(clippy::disallowed_methods, reason = "a client of real members waits in real time")]
+impl Retries {
+    pub(super) fn new() -> Self {
+        Self { progressed: Instant::now() }
+    }
+
+    pub(super) fn progress(&mut self) {
+        self.progressed = Instant::now();
+    }
+
+    /// Waits before the next attempt, or returns the error that ends the operation.
+    pub(super) fn after(&self, failed: Failed) -> io::Result<()> {
+        match failed {
+            Failed::Transient(_) if self.progressed.elapsed() < STALLED_MAX => {
+                thread::sleep(RETRY_AFTER);
+                Ok(())
+            }
+            Failed::Transient(why) => {
+                let seconds = STALLED_MAX.as_secs();
+                Err(io::Error::other(format!("no progress for {seconds} s; last error: {why}")))
+            }
+            Failed::Fatal(error) => Err(error),
+        }
+    }
+}
+
+impl Target {
+    /// The store that has a member at this address, without TLS.
+    #[must_use]
+    pub fn new(host: &str, port: u16, password: Option<&[u8]>) -> Self {
+        let password = password.map(<[u8]>::to_vec);
+        Self { members: vec![(host.to_owned(), port)], password, tls: None }
+    }
+
+    pub(super) fn plain(at: SocketAddr, password: Option<&[u8]>) -> Self {
+        Self::new(&at.ip().to_string(), at.port(), password)
+    }
+
+    /// Uses TLS, and trusts the authorities in this PEM file or else those of the system.
+    ///
+    /// # Errors
+    /// If the file cannot be read or has no certificate.
+    #[allow(deprecated, reason = "the provider that replaces it needs CMake, and minutes to build")]
+    pub fn with_tls(mut self, authorities: Option<&Path>) -> io::Result<Self> {
+        let certificates = match authorities {
+            Some(path) => CertificateDer::pem_file_iter(path)
+                .and_then(Iterator::collect)
+                .map_err(io::Error::other)?,
+            None => rustls_native_certs::load_native_certs().certs,
+        };
+        let mut roots = RootCertStore::empty();
+        if roots.add_parsable_certificates(certificates).0 == 0 {
+            return Err(io::Error::other("found no certificate of an authority"));
+        }
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?;
+        self.tls = Some(Arc::new(config.with_root_certificates(roots).with_no_client_auth()));
+        Ok(self)
+    }
+
+    /// Whether the member rejects plain text. The probe is a `PING`, without the password.
+    ///
+    /// # Errors
+    /// If the member cannot be reached.
+    pub fn requires_tls(&self) -> io::Result<bool> {
+        match Client::connect(resolve(&self.members[0])?, TIMEOUT)?.ask(&[b"PING"]) {
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                Err(io::Error::new(ErrorKind::TimedOut, "no reply to PING"))
+            }
+            reply => Ok(reply.is_err()),
+        }
+    }
+
+    /// The number of keys in the store.
+    ///
+    /// # Errors
+    /// If the store refuses the connection, or stays unavailable.
+    pub fn count(&mut self) -> io::Result<i64> {
+        self.connect_first()?;
+        let retries = Retries::new();
+        loop {
+            match self.try_count() {
+                Ok(count) => return Ok(count),
+                Err(failed) => retries.after(failed)?,
+            }
+        }
+    }
+
+    fn try_count(&mut self) -> Result<i64, Failed> {
+        let leaders: BTreeSet<_> = self.shards()?.into_iter().map(|it| it.leader).collect();
+        let size = |leader| match self.connect(leader)?.ask(&[b"DBSIZE"])? {
+            Answer::Number(count) => Ok(count),
+            answer => Err(Failed::by(&answer)),
+        };
+        leaders.iter().map(|leader| size(leader).map_err(|failed| failed.at(leader))).sum()
+    }
+
+    /// Connects to the member that was named. If that fails at the start, retrying is pointless.
+    pub(super) fn connect_first(&self) -> io::Result<Client> {
+        Ok(self.connect(&self.members[0])?)
+    }
+
+    pub(super) fn connect(&self, member: &Address) -> Result<Client, Failed> {
+        let secure = |config: &Arc<ClientConfig>| {
+            let name = ServerName::try_from(member.0.clone()).map_err(io::Error::other)?;
+            ClientConnection::new(Arc::clone(config), name).map_err(io::Error::other)
+        };
+        let tls = self.tls.as_ref().map(secure).transpose().map_err(Failed::Fatal)?;
+        let mut client = Client::connect_with(resolve(member)?, TIMEOUT, tls)?;
+        if let Some(password) = &self.password
+            && let Answer::Error(text) = client.ask(&[b"AUTH", password])?
+        {
+            return Err(Failed::fatal(text));
+        }
+        // Other levels refuse most commands. A server that has no levels refuses this one.
+        client.ask(&[b"SQ.LEVEL", b"leader"])?;
+        Ok(client)
+    }
+
+    /// Connects to any known member, and returns it with the groups that it reports. If it fails,
+    /// the next call tries another member.
+    pub(super) fn connect_any(&mut self) -> Result<(Client, Vec<Shard>), Failed> {
+        let member = self.members[0].clone();
+        let found = self.connect(&member).and_then(|mut client| {
+            let shards = shards(&mut client, &member)?;
+            Ok((client, shards))
+        });
+        for shard in found.iter().flat_map(|(_, shards)| shards) {
+            if !self.members.contains(&shard.leader) {
+                self.members.push(shard.leader.clone());
+            }
+        }
+        found.map_err(|failed| {
+            self.members.rotate_left(1);
+            failed.at(&member)
+        })
+    }
+
+    /// All groups of the store, if each has a leader.
+    pub(super) fn shards(&mut self) -> Result<Vec<Shard>, Failed> {
+        let (_, shards) = self.connect_any()?;
+        let slots: u32 = shards.iter().map(|it| u32::from(it.last - it.first) + 1).sum();
+        if slots == u32::from(SLOTS) {
+            Ok(shards)
+        } else {
+            Err(Failed::Transient("some keys have no leader".to_owned()))
+        }
+    }
+}
+
+fn resolve(member: &Address) -> io::Result<SocketAddr> {
+    let addresses: Vec<_> = member.to_socket_addrs()?.collect();
+    let address = addresses.iter().find(|it| it.is_ipv4()).or(addresses.first());
+    address.copied().ok_or_else(|| io::Error::other("the host name has no address"))
+}
+
+/// The groups and their leaders, as the member at `at` sees them. A server without groups leads
+/// all slots.
+pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Failed> {
+    let slots = match client.ask(&[b"CLUSTER", b"SLOTS"])? {
+        Answer::List(slots) => slots,
+        Answer::Error(text) if text.contains("cluster support disabled") => {
+            return Ok(vec![Shard { first: 0, last: SLOTS - 1, leader: at.clone() }]);
+        }
+        answer => return Err(Failed::by(&answer)),
+    };
+    let shard = |slots: &Answer| -> Option<Shard> {
+        let Answer::List(parts) = slots else { return None };
+        let [Answer::Number(first), Answer::Number(last), Answer::List(member), ..] = &parts[..]
+        else {
+            return None;
+        };
+        let [Answer::Value(Some(host)), Answer::Number(port), ..] = &member[..] else {
+            return None;
+        };
+        let small = |number: &i64| u16::try_from(*number).ok();
+        let leader = (String::from_utf8_lossy(host).into_owned(), small(port)?);
+        (first <= last).then_some(Shard { first: small(first)?, last: small(last)?, leader })
+    };
+    let shards: Option<Vec<_>> = slots.iter().map(shard).collect();
+    shards.ok_or_else(|| Failed::fatal("CLUSTER SLOTS returned no addresses"))
+}

@@ -1,0 +1,63 @@
+//! The unanswered requests of one connection.
+
+use std::collections::BTreeMap;
+
+use crate::message::Word;
+
+/// Replies to the commands of a transaction that need no node, such as `PING`, by position.
+pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
+
+/// What to do when a request is answered.
+#[derive(Clone, Debug)]
+pub(super) enum Followup {
+    /// A read after `READONLY`, which is repeated on the local copy if no leader can be reached.
+    Fallback(Word),
+    /// A transaction, whose results are merged with these replies.
+    Merge(LocalReplies),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pipeline {
+    open: usize,
+    /// No further request is taken until all open ones are answered.
+    is_draining: bool,
+    /// For the request that was just decoded: whether it is a write, and its follow-up.
+    next: (bool, Option<Followup>),
+    last_write: u64,
+    followups: BTreeMap<u64, Followup>,
+}
+
+impl Pipeline {
+    /// Describes the request that was just decoded.
+    pub(super) fn expect(&mut self, is_write: bool, followup: Option<Followup>) {
+        self.next = (is_write, followup);
+    }
+
+    pub(super) fn asked(&mut self, number: u64) {
+        self.open += 1;
+        let (is_write, followup) = std::mem::take(&mut self.next);
+        if is_write {
+            self.last_write = number;
+        }
+        self.followups.extend(followup.map(|followup| (number, followup)));
+    }
+
+    pub(super) fn answered(&mut self, number: u64) -> Option<Followup> {
+        self.open = self.open.saturating_sub(1);
+        self.is_draining &= self.open > 0;
+        let followup = self.followups.remove(&number)?;
+        // A repeated read could see a write that was sent after it.
+        let is_overtaken = matches!(followup, Followup::Fallback(_)) && self.last_write > number;
+        (!is_overtaken).then_some(followup)
+    }
+
+    /// Stops taking requests until all are answered. Returns whether none is open now.
+    pub(super) const fn drain(&mut self) -> bool {
+        self.is_draining = true;
+        self.open == 0
+    }
+
+    pub(super) const fn is_draining(&self) -> bool {
+        self.is_draining && self.open > 0
+    }
+}

@@ -1,0 +1,111 @@
+//! Memory accounting: the size of the data, and how much a command can add to it.
+
+use squall_replica::Table;
+
+use super::{Store, VALUE_BYTES_MAX};
+use crate::message::Word;
+use crate::words::Change;
+
+/// Estimated overhead of one table entry: pointers, reference counts and allocator headers.
+pub(super) const ENTRY_BYTES: usize = 96;
+
+/// Commands on collections that add no data.
+const REMOVALS: &[&str] = &[
+    "blmove",
+    "blpop",
+    "brpop",
+    "brpoplpush",
+    "bzpopmax",
+    "bzpopmin",
+    "hdel",
+    "lmove",
+    "lpop",
+    "lrem",
+    "ltrim",
+    "rpop",
+    "rpoplpush",
+    "smove",
+    "spop",
+    "srem",
+    "zpopmax",
+    "zpopmin",
+    "zrem",
+    "zremrangebylex",
+    "zremrangebyrank",
+    "zremrangebyscore",
+];
+
+/// The size of each collection, by its number. It is derived from the data and is in no snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Sizes {
+    each: Table<u64, usize>,
+    pub(super) total: usize,
+}
+
+impl Sizes {
+    pub(super) fn of(&self, number: u64) -> usize {
+        self.each.get(&number).map_or(0, |(_, bytes)| *bytes)
+    }
+
+    pub(super) fn change(&mut self, number: u64, added: usize, removed: usize) {
+        if added == removed {
+            return;
+        }
+        match self.of(number) + added - removed {
+            0 => drop(self.each.remove(&number)),
+            bytes => drop(self.each.insert(number, bytes)),
+        }
+        self.total = self.total + added - removed;
+    }
+}
+
+/// Whether a request adds no data, so that it is accepted when memory or disks are full.
+pub(crate) fn only_removes(request: &Word) -> bool {
+    match request {
+        Word::Del(_) | Word::DelIfEq { .. } | Word::Get(_) | Word::Ask(_) | Word::Refuse(_) => true,
+        Word::Change(Change::Call(words)) => {
+            words.first().is_some_and(|name| REMOVALS.iter().any(|it| it.as_bytes() == name))
+        }
+        Word::Change(Change::Merge { new, .. }) => new.value.is_none(),
+        Word::Change(change) => matches!(
+            change,
+            Change::GetDel(_)
+                | Change::GetEx { .. }
+                | Change::FlushAll
+                | Change::Ttl { .. }
+                | Change::Expire { .. }
+                | Change::Watch
+                | Change::Announce(None)
+        ),
+        Word::Exec(transaction) => transaction.words.iter().all(only_removes),
+        _ => false,
+    }
+}
+
+impl Store {
+    pub(super) fn data_bytes(&self) -> usize {
+        let others = self.versions.len() + self.collections.heads.len();
+        self.text_bytes + self.collections.sizes.total + others * ENTRY_BYTES
+    }
+
+    /// How much a command can add beyond the bytes that it carries.
+    pub(super) fn growth_by(&self, command: &Word) -> usize {
+        match command {
+            Word::Exec(transaction) => transaction.words.iter().map(|it| self.growth_by(it)).sum(),
+            Word::Change(Change::SetRange { key, offset, .. }) => {
+                let end = usize::try_from(*offset).ok().filter(|end| *end <= VALUE_BYTES_MAX);
+                end.unwrap_or(0).saturating_sub(self.value(key).map_or(0, <[u8]>::len))
+            }
+            Word::Change(Change::Call(words))
+                if words.first().is_some_and(|it| it.ends_with(b"store")) =>
+            {
+                let sources = words.iter().skip(2).filter_map(|key| self.collections.head(key));
+                sources.map(|head| self.collections.sizes.of(head.number)).sum()
+            }
+            Word::Change(Change::Call(words) | Change::MSet { pairs: words, .. }) => {
+                words.len() * ENTRY_BYTES
+            }
+            _ => ENTRY_BYTES,
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The cursor of `SCAN` in a cluster: a position among the hashes of keys, and a set of groups.
+//!
+//! It has 53 bits, since some clients keep it in a float.
+
+use squall_node::hash_bytes;
+use squall_raft_kv::message::Word;
+use squall_raft_kv::words::Question;
+
+/// The low bits are the set of groups. A group's own cursor has position bits in their place.
+const GROUPS: u64 = (1 << 12) - 1;
+const CURSOR_BITS: u32 = 53;
+/// Minimum keys per page and group, so that the position advances although it is rounded down.
+const COUNT_MIN: u64 = 4;
+
+/// The groups that a cursor covers; `None` if the request is not a scan.
+pub(crate) const fn groups(request: &Word) -> Option<u64> {
+    match request {
+        Word::Ask(Question::Scan { cursor, .. }) => Some(*cursor & GROUPS),
+        _ => None,
+    }
+}
+
+/// The first page of a scan over these groups.
+pub(crate) const fn restart(mut request: Word, groups: u64) -> Word {
+    if let Word::Ask(Question::Scan { cursor, .. }) = &mut request {
+        *cursor = groups & GROUPS;
+    }
+    request
+}
+
+pub(crate) fn for_one_group(mut request: Word) -> Word {
+    if let Word::Ask(Question::Scan { cursor, count, .. }) = &mut request {
+        (*cursor, *count) = (*cursor & !GROUPS, COUNT_MIN.max(*count));
+    }
+    request
+}
+
+/// Merges the pages of several groups. All continue from the lowest position among them, so keys
+/// beyond it are left for the next page.
+pub(crate) fn merge(cursor: u64, answers: &[Word]) -> Word {
+    let pages = || {
+        answers.iter().filter_map(|answer| match answer {
+            Word::Page { next, keys } => Some((*next, keys)),
+            _ => None,
+        })
+    };
+    let end = pages().map(|(next, _)| next).filter(|next| *next > 0).min().map(|it| it & !GROUPS);
+    let place = |key: &Vec<u8>| hash_bytes(key) >> (u64::BITS - CURSOR_BITS);
+    let keys = pages().flat_map(|(_, keys)| keys);
+    let keys = keys.filter(|key| end.is_none_or(|end| place(key) < end)).cloned().collect();
+    Word::Page { next: end.map_or(0, |end| end | cursor & GROUPS), keys }
+}
