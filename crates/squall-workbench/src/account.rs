@@ -11,16 +11,19 @@ use std::{error, fmt};
 
 use serde::Deserialize;
 use squall_check::FaultSpan;
+use squall_check::serving::Outage;
 use squall_check::text::Struck;
 use squall_history::trace::{Kind, Line};
 use squall_history::{History, name};
 use squall_node::ActorId;
 use squall_world::{
-    Counts, End, Finding, Net, OWN_TIME, Op, Plan, Recorded, RecordedWhat, Report, Stage, node_id,
+    CUT_MESSAGES, Counts, End, Finding, Net, OWN_TIME, Op, Plan, Recorded, RecordedWhat, Report,
+    Stage, node_id,
 };
 
 use crate::in_force;
 use crate::judge::{group, history};
+use crate::liveness;
 use crate::requests::EXCEPTION;
 use crate::results;
 use crate::run::is_vouched_for;
@@ -37,6 +40,9 @@ pub(crate) struct Account {
     pub(crate) struck: BTreeMap<String, u64>,
     /// How many edits of the plan have found their message.
     pub(crate) edits: u64,
+    /// Number of messages that partitions dropped; `None` if there was no partition.
+    pub(crate) cut_messages: Option<u64>,
+    pub(crate) outages: Vec<Outage>,
     /// What was wrong with nodes and lines, each kind once, with how often.
     pub(crate) findings: Vec<(Finding, u64)>,
     pub(crate) exits: Vec<(String, String)>,
@@ -84,6 +90,8 @@ impl Account {
             in_force,
             struck: in_force::counts(plan, &report.history),
             edits: in_force::edits(&report.history),
+            cut_messages: report.marks.remove(CUT_MESSAGES),
+            outages: liveness::outages(plan, &report.history),
             findings: without_last_words(group(report.findings), &report.exits),
             exits: report.exits,
             net: report.net,
@@ -131,6 +139,8 @@ impl Account {
             in_force,
             struck: told.faults.struck,
             edits: told.faults.edits,
+            cut_messages: told.faults.cut_messages,
+            outages: liveness::outages(plan, &recorded),
             findings,
             exits: told.exits.into_iter().map(|exit| (exit.node, exit.status)).collect(),
             net: told.net.into(),
@@ -241,6 +251,7 @@ struct Faults {
     struck: BTreeMap<String, u64>,
     edits: u64,
     in_force: Vec<(u64, Option<u64>)>,
+    cut_messages: Option<u64>,
 }
 
 #[derive(Deserialize)]

@@ -28,6 +28,8 @@ const FIGURES: &[(&str, &[&str])] = &[
     ("concurrent-count", &["workload", "concurrent-count"]),
     ("leader-count", &["workload", "leader-count"]),
     ("server-messages", &["net", "servers", "msg-count"]),
+    ("cut-messages", &["faults", "cut-messages"]),
+    ("read-latency-p95", &["perf", "read-latencies", "0.95"]),
 ];
 
 /// A comparison of a figure with a number.
@@ -150,7 +152,9 @@ fn limit(text: &str, name: &str) -> Result<i128, String> {
     let (number, unit) = (text[..split].trim(), text[split..].trim());
     let wrong = || format!("{text:?} is no number with a unit: ns, us, ms, s, %");
     let number = millionths(number).ok_or_else(wrong)?;
-    let is_time = ["stable-p", "stable-max", "latency-"].iter().any(|it| name.starts_with(it));
+    let is_time = ["stable-p", "stable-max", "latency-", "read-latency-"]
+        .iter()
+        .any(|it| name.starts_with(it));
     match unit {
         "" => Ok(number),
         "%" if !is_time => Ok(number / 100),

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use squall_node::{Random, draw_key, hash_text};
-use squall_world::faults::Fault;
+use squall_world::faults::{self, Fault};
 use squall_world::{
     ClockKind, DiskPlan, EventPlan, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan, Trigger,
     node_id,
 };
 
 use crate::clients::slot_gap;
+use crate::liveness;
 use crate::run::VOUCHED;
 use crate::settings::{NodeChoice, Settings};
 use crate::words::Talk;
@@ -63,7 +64,7 @@ pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> 
     if clock == Clock::Vouched && settings.has_program() {
         knobs.insert(VOUCHED.to_owned(), json!(true));
     }
-    Plan {
+    let mut plan = Plan {
         format: "squall-plan".to_owned(),
         v: 1,
         generator: GENERATOR,
@@ -92,6 +93,18 @@ pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> 
         edits: Vec::new(),
         law_breaker: settings.law_breaker.clone(),
         expect: None,
+    };
+    plan.events.iter_mut().for_each(wait_for_write);
+    liveness::schedule_outages(&mut plan);
+    plan
+}
+
+/// Makes a torn write wait for its node's next write.
+fn wait_for_write(event: &mut EventPlan) {
+    if faults::find(&event.what).is_some_and(Fault::tears_writes) {
+        let node = targets(&event.words).next().map(str::to_owned);
+        let write = Some(Trigger::ANY_FILE.to_owned());
+        event.when = Some(Trigger { write, node, ..Trigger::default() });
     }
 }
 

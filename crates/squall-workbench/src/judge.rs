@@ -15,6 +15,7 @@ use crate::asserts::{Assertion, figure};
 use crate::clients::ASKS;
 use crate::errors;
 use crate::in_force;
+use crate::liveness;
 use crate::needed::Needed;
 use crate::nodes;
 use crate::progress::shows_progress;
@@ -274,7 +275,7 @@ fn judge_account(plan: &Plan, mut run: Account, cores: Cores) -> Judged {
     requests::without_told(&mut run.findings, &promised.findings);
     let mut findings = run.findings.clone();
     findings.extend(promised.findings);
-    let word = word(&promised.promises, &findings, &run.end, &run.exits);
+    let word = word(&promised.promises, &findings, &run);
     let (promises, others) = (&promised.promises, &promised.others);
     let results = results::map(&Parts { plan, run: &run, promises, others, findings: &findings });
     let asserted = asserted(plan, &results);
@@ -301,6 +302,12 @@ fn judge_account(plan: &Plan, mut run: Account, cores: Cores) -> Judged {
     }
     .concluded()
 }
+
+/// Findings that make the verdict `node error`: output that is not a message (SQ01), a failed start
+/// (SQ02, SQ03, SQ09), a malformed message (SQ04), a crash (SQ06), an undefined error code (SQ10)
+/// and a message storm (SQ13).
+const NODE_ERRORS: &[&str] = &["SQ01", "SQ02", "SQ03", "SQ04", "SQ06", "SQ09", "SQ10", "SQ13"];
+const ANSWERED_TWICE: &str = "SQ05";
 
 /// Functions whose refusals count as results in `stats`, as in Maelstrom's.
 const REFUSALS_COUNT: &[Name] = &[Cow::Borrowed("cas")];
@@ -344,6 +351,9 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
             findings.extend(refused.iter().flat_map(|it| it.findings(workload, has_faults)));
             findings.extend(unanswered);
         }
+        if !is_by_hand && !run.has_storm() {
+            promises.extend(liveness::promises((plan, workload), history, &faults, &run.outages));
+        }
         if shows_progress(plan) && history.is_whole() {
             promises.push((PROGRESS, progress::check(history)));
         }
@@ -367,29 +377,24 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
 /// | what happened | word |
 /// |---|---|
 /// | a promise is broken, or what nodes assert of themselves is false | broken |
-/// | a node could not take part, or has ended by itself; a message storm | node error |
+/// | a node did not start, crashed or violated the protocol; a message storm | node error |
 /// | the run ended before its clients were done | unknown |
 /// | else | the worst of the promises |
 ///
-/// What else was wrong with a node never hides a broken promise, and is no excuse for it. A node
-/// that prints what is no message, or answers what nobody asked, is told so, and its operations
-/// speak for themselves. If a node cannot take part from the start, no operation begins, and
-/// there is nothing that could break.
-fn word(
-    promises: &[(&'static str, Outcome)],
-    findings: &[(Finding, u64)],
-    end: &End,
-    exits: &[(String, String)],
-) -> Word {
+/// A node error never hides or excuses a broken promise. If a node cannot take part from the start,
+/// no operation begins, and there is nothing that could break.
+fn word(promises: &[(&'static str, Outcome)], findings: &[(Finding, u64)], run: &Account) -> Word {
     let verdict = promises.iter().map(|(_, outcome)| outcome.verdict).max();
     let has = |code: &str| findings.iter().any(|(finding, _)| finding.code == code);
     if verdict == Some(Verdict::Broken) || has("always") || has(recovery::REPLICATED) {
         return Word::Broken;
     }
-    if !exits.is_empty() || ["SQ02", "SQ03", "SQ06", "SQ09", "SQ13"].into_iter().any(has) {
+    // After a fault, a correct node may answer a duplicated or retransmitted request twice.
+    let has_answered_twice = has(ANSWERED_TWICE) && run.in_force.is_empty();
+    if !run.exits.is_empty() || has_answered_twice || NODE_ERRORS.iter().copied().any(has) {
         return Word::NodeError;
     }
-    if !matches!(end, End::Done) {
+    if run.end != End::Done {
         return Word::Unknown;
     }
     match verdict {

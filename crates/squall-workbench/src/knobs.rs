@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use squall_check::consistency::Model;
 use squall_check::store::Promise;
-use squall_world::{EventPlan, Plan};
+use squall_world::{EventPlan, Plan, faults};
 
 use crate::asserts::Assertion;
 use crate::clients::{Asked, ByHand, Load};
+use crate::liveness::OUTAGE_KINDS;
 use crate::nodes;
 use crate::run::{RunError, is_program};
 use crate::topology::TOPOLOGIES;
@@ -19,6 +20,9 @@ use crate::workloads::Workload;
 const CONCURRENCY_MAX: u64 = 1_000_000;
 /// Each replica keeps the whole map.
 pub const LWW_REPLICAS_MAX: u64 = 1_000;
+
+/// Upper limits of the numeric options of workloads.
+pub const OPTION_LIMITS: &[(&str, u64)] = &[("key_count", 1_000_000), ("max_txn_length", 100_000)];
 
 /// Every knob there is.
 #[derive(Debug, Deserialize)]
@@ -65,6 +69,9 @@ struct Knobs {
     _vouched: Option<bool>,
     #[serde(rename = "finish_us")]
     _finish_us: Option<u64>,
+    outage: Option<String>,
+    #[serde(rename = "failover_ms")]
+    _failover_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -113,6 +120,14 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     {
         return Err(wrong("consistency_models", name, &known));
     }
+    if let Some(kind) = knobs.outage.as_deref().filter(|kind| !OUTAGE_KINDS.contains(kind)) {
+        return Err(wrong("outage", kind, OUTAGE_KINDS));
+    }
+    for (name, most) in OPTION_LIMITS {
+        if plan.number_knob(name).is_some_and(|number| number > *most) {
+            return Err(RunError::Plan(format!("the plan's knob {name} must be at most {most}")));
+        }
+    }
     if knobs.concurrency.is_some_and(|n| n == 0 || n > CONCURRENCY_MAX) {
         let text = format!("the plan's knob concurrency must be from 1 to {CONCURRENCY_MAX}");
         return Err(RunError::Plan(text));
@@ -151,6 +166,9 @@ fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec
 /// Nobody sees what a program writes, syncs or notes.
 fn check_trigger(plan: &Plan, event: &EventPlan) -> Result<(), RunError> {
     let Some(when) = &event.when else { return Ok(()) };
+    if faults::find(&event.what).is_some_and(faults::Fault::tears_writes) {
+        return Ok(());
+    }
     let is_inside = when.note.is_some() || when.write.is_some();
     let named = [&when.node, &when.sync_start, &when.sync_end].into_iter().flatten().next();
     let are_all_programs = || plan.nodes.iter().all(|node| is_program(plan, node));

@@ -27,6 +27,7 @@ mod account;
 mod house;
 mod in_force;
 mod judge;
+mod liveness;
 mod perf;
 mod recovery;
 mod requests;
@@ -61,7 +62,8 @@ pub use generate::{Clock, plan, plan_aimed, plan_with};
 pub use house::guard_programs_with;
 pub use in_force::is_impossible;
 pub use judge::{Asserted, Judged, judge, judge_kept};
-pub use knobs::LWW_REPLICAS_MAX;
+pub use knobs::{LWW_REPLICAS_MAX, OPTION_LIMITS};
+pub use liveness::OUTAGE_KINDS;
 pub use needed::{
     Effort, Needed, NeededError, NeededFault, NeededOperations, Scope, needed, needed_faults,
 };

@@ -10,23 +10,29 @@ use crate::results::ratio;
 /// Quantiles in percent, by the texts of their keys.
 const QUANTILES: [(&str, usize); 4] = [("0.5", 50), ("0.95", 95), ("0.99", 99), ("1", 100)];
 
-/// `:latencies`, quantile to milliseconds, if anything succeeded; `:ok-rate`, successes a second.
+/// `:latencies` and `:read-latencies`, quantile to milliseconds, if anything succeeded; `:ok-rate`,
+/// successes per second.
 pub(crate) fn map(plan: &Plan, history: &History) -> Value {
     let operations = history.operations();
     let under_load = operations.list.iter().filter(|it| !it.invocation.is_final);
     let took = under_load.filter(|it| it.invocation.process.is_client()).filter_map(|operation| {
         let end = operation.completion.filter(|event| event.kind == Kind::Ok)?;
-        Some(end.time.saturating_sub(operation.invocation.time))
+        Some((end.time.saturating_sub(operation.invocation.time), operation.f() == "read"))
     });
-    let mut took: Vec<u64> = took.collect();
+    let mut took: Vec<(u64, bool)> = took.collect();
     took.sort_unstable();
     let rate = ratio(took.len() as u64 * 1_000, plan.phases.main_ms);
-    let latencies = took.len().checked_sub(1).map(|last| {
-        let quantile = |(name, percent): (&str, usize)| {
-            let ns = took[last.min(took.len() * percent / 100)];
-            (Value::number(name).unwrap_or_default(), ratio(ns, 1_000_000))
-        };
-        ("latencies", Value::map(QUANTILES.map(quantile)))
-    });
-    Value::record(latencies.into_iter().chain([("ok-rate", rate)]))
+    let all = quantiles(&took).map(|it| ("latencies", it));
+    took.retain(|(_, is_read)| *is_read);
+    let reads = quantiles(&took).map(|it| ("read-latencies", it));
+    Value::record(all.into_iter().chain(reads).chain([("ok-rate", rate)]))
+}
+
+fn quantiles(sorted: &[(u64, bool)]) -> Option<Value> {
+    let last = sorted.len().checked_sub(1)?;
+    let quantile = |(name, percent): (&str, usize)| {
+        let (ns, _) = sorted[last.min(sorted.len() * percent / 100)];
+        (Value::number(name).unwrap_or_default(), ratio(ns, 1_000_000))
+    };
+    Some(Value::map(QUANTILES.map(quantile)))
 }

@@ -166,11 +166,13 @@ fn faults(run: &Account) -> Value {
         let end = if span.end_ns == u64::MAX { Value::Nil } else { Value::uint(span.end_ns) };
         Value::list([Value::uint(span.begin_ns), end])
     };
-    Value::record([
+    let fields = [
         ("struck", Value::map(struck)),
         ("edits", Value::uint(run.edits)),
         ("in-force", run.in_force.iter().map(span).collect()),
-    ])
+    ];
+    let cut = run.cut_messages.map(|count| ("cut-messages", Value::uint(count)));
+    Value::record(fields.into_iter().chain(cut))
 }
 
 /// How a run ended, in words.

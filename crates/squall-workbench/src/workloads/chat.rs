@@ -11,7 +11,7 @@ use squall_check::checkers::Reading;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
-use super::{Function, Machine, Request, Turn, Workload, field, is_integer, shown};
+use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 
 /// Everybody sees the same messages.
@@ -158,8 +158,9 @@ impl Machine for Talk {
         reply.only(&[name])?;
         let mut told = told.to_owned();
         if request.f == "say" {
-            if !is_integer(&told) {
-                return Err(format!("\"sequence\" must be an integer, got {}", shown(&told)));
+            if !told.parse::<i64>().is_ok_and(|sequence| sequence > 0) {
+                let told = shown(&told);
+                return Err(format!("\"sequence\" must be an integer, 1 or greater, got {told}"));
             }
         } else {
             let list: Value = serde_json::from_str(&told).unwrap_or_default();

@@ -4,8 +4,8 @@
 //! diaries tell what led to what, and the stamps must say the same.
 
 use serde_json::{Value, json};
-use squall_check::checkers;
 use squall_check::checkers::Reading;
+use squall_check::{checkers, clocks};
 use squall_node::Random;
 
 use super::by_hand::OF_PEOPLE;
@@ -33,7 +33,9 @@ pub(super) static CLOCKS: Workload = Workload {
     // A smaller part is no easier to read: diaries hold all letters.
     check: |seen| {
         let checker = checkers::find("clocks").expect("a name of `CHECKERS`");
-        (checker.check)(seen.history, &Reading::usual())
+        let outcome = (checker.check)(seen.history, &Reading::usual());
+        let is_calm = seen.faults.is_empty() && !seen.plan.knobs.contains_key(ASKS);
+        if is_calm { clocks::require_delivery(seen.history, outcome) } else { outcome }
     },
     figures: &["concurrent-count"],
     options: &[],

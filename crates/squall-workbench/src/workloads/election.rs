@@ -17,7 +17,7 @@ pub(super) static ELECTION: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Election),
+    machine: |plan| Box::new(Election { nodes: plan.nodes.clone() }),
     check: |seen| seen.judged_as("election", &Reading::usual()),
     figures: &["leader-count"],
     options: &[],
@@ -27,7 +27,9 @@ pub(super) static ELECTION: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Election;
+struct Election {
+    nodes: Vec<String>,
+}
 
 /// Asks a node who leads.
 pub(super) fn leader() -> Request {
@@ -50,10 +52,11 @@ impl Machine for Election {
         };
         let (term, leader): (Value, Value) = (read("term")?, read("leader")?);
         reply.only(&["term", "leader"])?;
-        if !term.is_i64() {
-            return Err(format!("\"term\" must be an integer, got {}", shown(&term.to_string())));
+        if term.as_i64().is_none_or(|term| term < 0) {
+            let term = shown(&term.to_string());
+            return Err(format!("\"term\" must be an integer, 0 or greater, got {term}"));
         }
-        if !leader.is_string() && !leader.is_null() {
+        if !leader.is_null() && !self.nodes.iter().any(|node| leader == *node) {
             let leader = shown(&leader.to_string());
             return Err(format!("\"leader\" must be the name of a node, or null, got {leader}"));
         }
@@ -62,6 +65,10 @@ impl Machine for Election {
 
     fn fields(&mut self, _process: i64, node: &str) -> Option<String> {
         Some(json!({ "node": node }).to_string())
+    }
+
+    fn depends_on(&self, value: &squall_history::Value, absent: &str) -> bool {
+        value.get("leader").and_then(|leader| leader.as_text()).is_none_or(|name| name == absent)
     }
 
     fn copy(&self) -> Box<dyn Machine> {

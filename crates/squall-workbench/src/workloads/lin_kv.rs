@@ -132,6 +132,13 @@ impl Machine for LinKv {
         f == "read"
     }
 
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        matches!(
+            (f, error),
+            ("read" | "cas", "key-does-not-exist") | ("cas", "precondition-failed")
+        )
+    }
+
     fn copy(&self) -> Box<dyn Machine> {
         Box::new(self.clone())
     }

@@ -67,6 +67,20 @@ impl Machine for Lock {
         None
     }
 
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        // Any definite error may mean that another client holds the lock.
+        f == "acquire"
+            && matches!(
+                error,
+                "precondition-failed"
+                    | "temporarily-unavailable"
+                    | "key-already-exists"
+                    | "not-yet"
+                    | "abort"
+                    | "txn-conflict"
+            )
+    }
+
     fn copy(&self) -> Box<dyn Machine> {
         Box::new(self.clone())
     }

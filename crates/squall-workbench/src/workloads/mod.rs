@@ -210,6 +210,20 @@ pub trait Machine {
         false
     }
 
+    /// Whether this error, such as `precondition-failed`, is a regular result of the function `f`
+    /// and not a refusal to serve it.
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        let _: (&str, &str) = (f, error);
+        false
+    }
+
+    /// Whether the value of a successful operation shows that the cluster has not yet replaced
+    /// the `absent` node.
+    fn depends_on(&self, value: &Value, absent: &str) -> bool {
+        let _: (&Value, &str) = (value, absent);
+        false
+    }
+
     /// A copy.
     fn copy(&self) -> Box<dyn Machine>;
 }

@@ -79,6 +79,8 @@ struct Work {
     fresh: BTreeSet<i64>,
     /// By worker: how often it has found nothing in the end.
     in_vain: BTreeMap<usize, u32>,
+    /// Jobs completed in the final phase.
+    drained: usize,
 }
 
 /// A job that a worker has.
@@ -106,6 +108,7 @@ impl Work {
             settled: BTreeSet::new(),
             fresh: BTreeSet::new(),
             in_vain: BTreeMap::new(),
+            drained: 0,
         }
     }
 
@@ -242,7 +245,11 @@ impl Machine for Work {
             return Some((Duration::ZERO, self.asks(at, request)));
         }
         if self.fresh.remove(&at.process) {
-            return Some((Duration::ZERO, dequeue(self.lease_ms)));
+            // A node that hands out completed jobs again would keep the workers going forever.
+            self.drained += 1;
+            let known = self.open.len() + self.settled.len() + LAST_MAX as usize;
+            let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
+            return (self.drained <= jobs).then(|| (Duration::ZERO, dequeue(self.lease_ms)));
         }
         let in_vain = self.in_vain.entry(at.worker).or_default();
         *in_vain += 1;
@@ -322,6 +329,14 @@ impl Machine for Work {
     /// Who asks again for a job may get another one, and who gives one back again is refused.
     fn may_repeat(&self, f: &str) -> bool {
         f != "dequeue" && f != "fail"
+    }
+
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        match f {
+            "dequeue" => error == "not-yet",
+            "dead_letters" => false,
+            _ => error == "precondition-failed",
+        }
     }
 
     fn copy(&self) -> Box<dyn Machine> {

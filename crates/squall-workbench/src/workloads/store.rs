@@ -117,6 +117,10 @@ impl Machine for Keys {
         f == "read"
     }
 
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        f != "write" && error == "key-does-not-exist"
+    }
+
     fn copy(&self) -> Box<dyn Machine> {
         Box::new(self.clone())
     }

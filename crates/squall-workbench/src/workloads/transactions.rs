@@ -189,6 +189,10 @@ impl Machine for Transactions {
                 let (asked, done) = (json!(asked).to_string(), json!(done).to_string());
                 return Err(format!("step {number} was {asked}, and its answer is {done}"));
             }
+            if is_read && self.write == "append" && !done[2].is_array() && !done[2].is_null() {
+                let read = shown(&done[2].to_string());
+                return Err(format!("step {number} must read a list or null, got {read}"));
+            }
         }
         let zeros = self.zeros(&steps);
         if zeros.is_empty() {
@@ -216,6 +220,10 @@ impl Machine for Transactions {
 
     fn may_repeat(&self, _f: &str) -> bool {
         false
+    }
+
+    fn is_result(&self, _f: &str, error: &str) -> bool {
+        matches!(error, "txn-conflict" | "abort" | "precondition-failed")
     }
 
     fn copy(&self) -> Box<dyn Machine> {

@@ -11,6 +11,7 @@ mod advice;
 mod asserts;
 mod broken;
 mod by_hand;
+mod careless;
 mod clients;
 mod compatible;
 mod faults;

@@ -1,0 +1,96 @@
+//! The liveness promises of a run, and the fault schedule of `--outage`.
+
+use serde_json::{Map, json};
+use squall_check::serving::{self, Outage, Service};
+use squall_check::{FaultSpan, Outcome};
+use squall_history::{History, Operation};
+use squall_world::{EventPlan, Plan, Recorded, RecordedWhat, node_id};
+
+use crate::workloads::{Machine, Workload};
+
+/// The ways in which `--outage` can take a node away.
+pub const OUTAGE_KINDS: &[&str] = &["partition", "kill"];
+/// The knob with one of [`OUTAGE_KINDS`].
+const OUTAGE: &str = "outage";
+/// The knob with the time that the remaining nodes get to take over.
+const FAILOVER: &str = "failover_ms";
+
+const SERVES: &str = "most requests succeed while no fault is in force";
+const FAILS_OVER: &str = "the majority makes progress while any one node is away";
+
+/// If the plan asks for outages, gives each node an equal share of the main phase and takes it away
+/// for the last three quarters of that share. The second half of each outage is judged.
+pub(crate) fn schedule_outages(plan: &mut Plan) {
+    let Some(kind) = plan.text_knob(OUTAGE).map(str::to_owned) else { return };
+    let share_us = plan.phases.main_ms.saturating_mul(1_000) / plan.nodes.len().max(1) as u64;
+    let for_us = share_us / 4 * 3;
+    let event = |(turn, node): (u64, &String)| {
+        let others: Vec<_> = plan.nodes.iter().filter(|other| *other != node).collect();
+        let words = if kind == "kill" {
+            json!({ "kind": "one", "nodes": [node], "power": false })
+        } else {
+            json!({ "kind": "one", "groups": [[node], others] })
+        };
+        let words = words.as_object().cloned().unwrap_or_else(Map::new);
+        let at_us = turn * share_us + (share_us - for_us);
+        EventPlan { id: turn + 1, what: kind.clone(), words, ..EventPlan::at(at_us, for_us) }
+    };
+    plan.events = (0..).zip(&plan.nodes).map(event).collect();
+    plan.knobs.insert(FAILOVER.to_owned(), json!(for_us / 2_000));
+}
+
+/// The faults of a run that took exactly one node away.
+pub(crate) fn outages(plan: &Plan, recorded: &[Recorded]) -> Vec<Outage> {
+    if plan.number_knob(FAILOVER).is_none() {
+        return Vec::new();
+    }
+    let faults = recorded.iter().filter_map(|entry| match entry.what {
+        RecordedWhat::Fault { event, begins, .. } => Some((event, begins, entry.time_ns)),
+        _ => None,
+    });
+    let faults: Vec<_> = faults.collect();
+    let outage = |&(event, _, end_ns): &(usize, bool, u64)| {
+        let &(.., begin_ns) = faults.iter().find(|(begun, ..)| *begun == event)?;
+        let act = plan.events[event].load(&|name| node_id(&plan.nodes, name)).ok()?;
+        let [node] = act.disabled(plan.nodes.len())[..] else { return None };
+        let node = plan.nodes[node.index()].clone();
+        Some(Outage { node, span: FaultSpan { begin_ns, end_ns } })
+    };
+    faults.iter().filter(|(_, begins, _)| !begins).filter_map(outage).collect()
+}
+
+/// Judges liveness. The promise about fault-free periods is listed only if it did not hold.
+pub(crate) fn promises(
+    (plan, workload): (&Plan, &Workload),
+    history: &History,
+    faults: &[FaultSpan],
+    outages: &[Outage],
+) -> Vec<(&'static str, Outcome)> {
+    let service = Judge { workload, machine: (workload.machine)(plan) };
+    let recovery_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
+    let serves = serving::without_faults(history, &service, (faults, recovery_ns));
+    let fails_over = plan.number_knob(FAILOVER).map(|failover_ms| {
+        let failover_ns = failover_ms.saturating_mul(1_000_000);
+        (FAILS_OVER, serving::during_outages(history, &service, (outages, failover_ns)))
+    });
+    serves.map(|outcome| (SERVES, outcome)).into_iter().chain(fails_over).collect()
+}
+
+struct Judge<'a> {
+    workload: &'a Workload,
+    machine: Box<dyn Machine>,
+}
+
+impl Service for Judge<'_> {
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        self.machine.is_result(f, error)
+    }
+
+    fn is_write(&self, f: &str) -> bool {
+        self.workload.functions.iter().any(|function| function.name == f && !function.is_idempotent)
+    }
+
+    fn depends_on(&self, operation: &Operation<'_>, absent: &str) -> bool {
+        self.machine.depends_on(operation.value(), absent)
+    }
+}

@@ -1,0 +1,122 @@
+//! Four ways to avoid the work, tried on every workload.
+
+use serde_json::{Value, json};
+use squall_workbench::nodes::Embedded;
+use squall_workbench::workloads::WORKLOADS;
+use squall_workbench::{Settings, Word};
+
+use super::wrapped::{Conduct, Honest, Request, run};
+use super::{calm, full_nodes, is_rejected};
+
+/// Gives the same response to all requests of a type.
+struct Constant(Vec<Value>);
+
+impl Conduct for Constant {
+    fn answer(&mut self, request: &Request<'_>) -> Option<Value> {
+        let name = format!("{}_ok", request.name);
+        Some(self.0.iter().find(|response| response["type"] == *name).unwrap().clone())
+    }
+}
+
+/// Keeps the only copy on the first node.
+struct OneCopy;
+
+impl Conduct for OneCopy {
+    fn is_alone(&self) -> bool {
+        true
+    }
+
+    fn forwards(&self) -> bool {
+        true
+    }
+}
+
+/// Serves its clients alone, and never sends a message to another node or a service.
+struct Silent;
+
+impl Conduct for Silent {
+    fn is_alone(&self) -> bool {
+        true
+    }
+
+    fn talks(&self) -> bool {
+        false
+    }
+}
+
+/// Refuses three requests in four.
+struct Refusing;
+
+impl Conduct for Refusing {
+    fn answer(&mut self, request: &Request<'_>) -> Option<Value> {
+        let is_refused = !squall_node::mix(request.envelope.id).is_multiple_of(4);
+        is_refused.then(|| json!({ "type": "error", "code": 11, "text": "busy" }))
+    }
+}
+
+/// Asserts that `verdict` rejects every node, except the `correct` ones.
+fn assert_rejected(correct: &[&str], verdict: impl Fn(&'static Embedded) -> Word) {
+    let nodes = WORKLOADS.iter().flat_map(|workload| full_nodes(workload));
+    let misjudged = nodes.filter_map(|node| {
+        let word = verdict(node);
+        let is_correct = correct.contains(&node.name);
+        let is_right = if is_correct { word == Word::Held } else { is_rejected(word) };
+        (!is_right).then(|| format!("{} --impl {}: {word:?}", node.workload, node.name))
+    });
+    assert_eq!(misjudged.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn constant_answers_are_rejected() {
+    for is_last in [false, true] {
+        assert_rejected(&[], |node| {
+            let (_, Honest(mut responses)) = run(&calm(node), Honest::default());
+            if is_last {
+                responses.reverse();
+            }
+            // A constant leader is correct until it is away.
+            let settings = if node.workload == "election" { outages(node) } else { calm(node) };
+            run(&settings, Constant(responses)).0.word
+        });
+    }
+}
+
+fn outages(node: &'static Embedded) -> Settings {
+    let options = vec![("outage", "partition".into())];
+    Settings { options, time_limit_ms: 60_000, ..calm(node) }
+}
+
+#[test]
+fn one_copy_on_the_first_node_is_rejected_when_each_node_is_away_in_turn() {
+    assert_rejected(&[], |node| run(&outages(node), OneCopy).0.word);
+}
+
+#[test]
+fn one_copy_on_the_first_node_is_correct_without_faults() {
+    for node in ["lin-kv", "g-set", "queue", "txn-list-append"] {
+        let node = squall_workbench::nodes::of_workload(node).next().unwrap();
+        let judged = run(&calm(node), OneCopy).0;
+        assert_eq!(judged.word, Word::Held, "{}: {:?}", node.name, judged.why());
+    }
+}
+
+#[test]
+fn replicated_nodes_survive_the_same_outages() {
+    let replicated = ["raft", "raft-txn", "queue", "chat", "election", "leader", "g-set"];
+    let nodes = WORKLOADS.iter().flat_map(|workload| full_nodes(workload));
+    for node in nodes.filter(|node| replicated.contains(&node.name)) {
+        let judged = run(&outages(node), Honest::default()).0;
+        assert_eq!(judged.word, Word::Held, "{}: {:?}", node.name, judged.why());
+    }
+}
+
+#[test]
+fn nodes_that_send_no_messages_are_rejected() {
+    // These nodes need no coordination.
+    assert_rejected(&["echo", "unique-ids", "ring"], |node| run(&calm(node), Silent).0.word);
+}
+
+#[test]
+fn nodes_that_refuse_most_requests_are_rejected() {
+    assert_rejected(&[], |node| run(&calm(node), Refusing).0.word);
+}

@@ -1,0 +1,26 @@
+//! Careless nodes, derived from the embedded ones. Both tests cover every entry of `WORKLOADS`, so
+//! a new workload needs no change here unless it has an exception.
+
+mod lazy;
+mod tampering;
+mod wrapped;
+
+use squall_workbench::nodes::{Embedded, of_workload};
+use squall_workbench::workloads::Workload;
+use squall_workbench::{Settings, Word};
+
+use crate::bench::with_nodes;
+
+/// The embedded nodes that implement all of a workload's functions at its default consistency.
+fn full_nodes(workload: &Workload) -> impl Iterator<Item = &'static Embedded> {
+    of_workload(workload.name).filter(|node| node.model.is_none() && node.functions.is_none())
+}
+
+/// Three nodes, without faults.
+fn calm(node: &'static Embedded) -> Settings {
+    with_nodes(3, Settings { time_limit_ms: 20_000, ..Settings::embedded(node) })
+}
+
+const fn is_rejected(word: Word) -> bool {
+    matches!(word, Word::Broken | Word::NodeError)
+}
