@@ -2,10 +2,9 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind};
-use std::net::SocketAddr;
 use std::path::Path;
 
-use squall_raft_kv::backup;
+use squall_raft_kv::backup::{self, Target};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
 use crate::exit::Failure;
@@ -13,55 +12,77 @@ use crate::out::{grouped, say, shell_word};
 use crate::run::addresses::address;
 use crate::run::entry::passwords;
 
-/// Writes the file. One that is not whole has another name.
+/// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
-    let (at, password) = store(&args.store)?;
     let name = args.file.display().to_string();
     let name = shell_word(&name);
     if args.file.exists() {
         return Err(Failure::cannot_create(format!("{name} is there already: name a new file")));
     }
+    let mut store = connect(&args.store)?;
     let mut part = args.file.clone().into_os_string();
     part.push(".part");
     let part = Path::new(&part);
     let failed = |error: io::Error| Failure::cannot_create(format!("{name}: {error}"));
     let mut out = BufWriter::new(File::create(part).map_err(failed)?);
-    let count = backup::save(at, password.as_deref(), &mut out)
-        .map_err(|error| Failure::input_output(format!("the backup of {at}: {error}")))?;
+    let count = store.save(&mut out).map_err(|error| {
+        fs::remove_file(part).ok();
+        Failure::input_output(format!("cannot back up {}: {error}", args.store.at))
+    })?;
     out.get_ref().sync_all().map_err(failed)?;
     fs::rename(part, &args.file).map_err(failed)?;
-    let keys = grouped(count);
-    say(&format!("{name} has {keys} keys.\nsquall restore {name} --at HOST:PORT brings them back."))
-        .map(|()| 0)
+    // The new name is durable only once its directory is.
+    let directory = args.file.parent().filter(|parent| !parent.as_os_str().is_empty());
+    File::open(directory.unwrap_or(Path::new("."))).and_then(|it| it.sync_all()).map_err(failed)?;
+    let restore = format!("To restore it: squall restore {name} --at HOST:PORT");
+    say(&format!("{name} has {}.\n{restore}", keys(count))).map(|()| 0)
 }
 
-/// Reads it.
+fn keys(count: u64) -> String {
+    format!("{} key{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
+/// Validates the whole file, and then restores it.
 pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
-    let (at, password) = store(&args.store)?;
-    let name = args.file.display().to_string();
+    let (name, at) = (args.file.display().to_string(), &args.store.at);
     let name = shell_word(&name);
     let mut file =
         File::open(&args.file).map_err(|error| Failure::no_input(format!("{name}: {error}")))?;
-    let failed = |error: io::Error| match error.kind() {
+    backup::check(&mut file).map_err(|error| match error.kind() {
         ErrorKind::InvalidData => Failure::data(format!("{name}: {error}")),
-        _ => Failure::input_output(format!("{at}: {error}")),
-    };
-    // A part of a backup is not begun.
-    backup::check(&mut file).map_err(failed)?;
-    let known = backup::count(at, password.as_deref()).map_err(failed)?;
+        _ => Failure::input_output(format!("{name}: {error}")),
+    })?;
+    let mut store = connect(&args.store)?;
+    let known = store.count().map_err(|error| Failure::input_output(format!("{at}: {error}")))?;
     if known > 0 && !args.merge {
         return Err(Failure::usage(format!(
-            "{at} has {known} keys already. Restore into an empty store, or say --merge: then keys \
-             of the same names are replaced"
+            "{at} has {} already. Restore into an empty store, or pass --merge to replace the keys \
+             that the backup has",
+            keys(known.unsigned_abs())
         )));
     }
-    let count = backup::load(at, password.as_deref(), &mut file).map_err(failed)?;
-    say(&format!("{} keys are back.", grouped(count))).map(|()| 0)
+    let count = store.load(&mut file).map_err(|error| {
+        let advice = "the restore is incomplete; to finish it, run it again with --merge";
+        Failure::input_output(format!("{at}: {error}\n{advice}"))
+    })?;
+    say(&format!("{} {} back.", keys(count), if count == 1 { "is" } else { "are" })).map(|()| 0)
 }
 
-/// Where the store is, and its password.
-fn store(args: &StoreArgs) -> Result<(SocketAddr, Option<Vec<u8>>), Failure> {
+/// The store that the flags name. TLS is used if a flag asks for it or the member requires it.
+fn connect(args: &StoreArgs) -> Result<Target, Failure> {
     let passwords = args.passwords.as_deref().map(passwords).transpose()?;
-    let first = passwords.and_then(|all| all.into_iter().next());
-    Ok((address(&args.at)?, first.map(String::into_bytes)))
+    let password = passwords.and_then(|all| all.into_iter().next());
+    let address = address(&args.at)?;
+    // A certificate names the host as it was typed.
+    let host = args.at.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
+    let host = host.filter(|host| !host.is_empty()).unwrap_or_else(|| address.ip().to_string());
+    let store = Target::new(&host, address.port(), password.as_deref().map(str::as_bytes));
+    let unreachable = |error| Failure::input_output(format!("{}: {error}", args.at));
+    if !args.tls && args.tls_ca.is_none() && !store.requires_tls().map_err(unreachable)? {
+        return Ok(store);
+    }
+    store.with_tls(args.tls_ca.as_deref()).map_err(|error| match &args.tls_ca {
+        Some(path) => Failure::configuration(format!("--tls-ca {}: {error}", path.display())),
+        None => Failure::configuration(format!("TLS: {error}; name one with --tls-ca FILE")),
+    })
 }

@@ -1,11 +1,13 @@
 //! `squall check`: history in, verdict out.
 
+mod convert;
 mod flags;
+mod input;
 mod notes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
@@ -24,7 +26,7 @@ use squall_history::{
 
 use crate::cli::{self, CheckArgs};
 use crate::exit::{DATA, Failure};
-use crate::out::{Paint, Status, found, grouped, plain, remark, say, shell_word};
+use crate::out::{Paint, Status, grouped, plain, remark, say, shell_word};
 
 pub(crate) use flags::models;
 use flags::{
@@ -124,6 +126,7 @@ struct Request<'a> {
     /// `None`: by their lines, with a note if their times say otherwise and it matters.
     order: Option<Order>,
     skips_bad_lines: bool,
+    op_names: Vec<String>,
     reuses_processes: bool,
     jobs: usize,
 }
@@ -147,6 +150,8 @@ struct Checked {
     steps_max: u64,
     memory_max: u64,
     outcome: Outcome,
+    /// The nodes that the operations of the first anomaly were sent to, by invocation.
+    nodes: BTreeMap<u64, String>,
     /// Operations of clients, and how many of them ended how: ok, fail, info.
     counts: (usize, [usize; 3]),
     processes_count: usize,
@@ -201,6 +206,12 @@ impl<'a> Request<'a> {
             memory_max: number("--memory", args.memory.as_deref(), MEMORY_USUAL)?,
             order: rule("--order", args.order.as_deref(), ORDERS)?,
             skips_bad_lines: args.skip_bad_lines,
+            op_names: args
+                .op_names
+                .iter()
+                .flat_map(|it| it.split(','))
+                .map(str::to_owned)
+                .collect(),
             reuses_processes: args.reuse_processes,
             jobs: usize::try_from(jobs).unwrap_or(usize::MAX).min(args.files.len()),
         })
@@ -301,71 +312,18 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// The form that a text looks like, if another one was asked for.
-    fn other_format(&self, begin: &[u8]) -> Option<&'static Format> {
-        let asked = self.format?;
-        formats::detect(begin).filter(|seen| seen.name != asked.name)
-    }
-
-    /// The history in a file, and its form.
-    fn history(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
-        let shown = shell_word(file);
-        let cannot = |error| Failure::no_input(format!("{shown}: {error}"));
-        let mut input = open(file).map_err(cannot)?;
-        let other = self.other_format(input.fill_buf().map_err(cannot)?);
-        let advice = match other {
-            Some(other) => format!("; it looks like {}: --format {}", other.title, other.name),
-            None if self.skips_bad_lines => String::new(),
-            None => "; --skip-bad-lines skips it".to_owned(),
-        };
-        let bad = |format: &Format, problem| {
-            Failure::data(format!("{shown}, read as {}: {problem}{advice}", format.title))
-        };
-        // The form that large histories have is read line by line.
-        let own = formats::find("jsonl")
-            .filter(|own| self.format.is_none_or(|asked| asked.name == own.name));
-        if let Some(own) = own.filter(|_| !self.skips_bad_lines)
-            && (self.format.is_some() || (own.looks_like)(input.fill_buf().map_err(cannot)?))
-        {
-            let read = jsonl::read_from(input).map_err(cannot)?;
-            return Ok((own, read.map_err(|problem| bad(own, problem))?));
-        }
-        let mut text = Vec::new();
-        input.read_to_end(&mut text).map_err(cannot)?;
-        let known = || FORMATS.iter().map(|format| format.name).collect::<Vec<_>>().join(", ");
-        let detect =
-            if self.skips_bad_lines { formats::detect_behind_bad_lines } else { formats::detect };
-        let format = self.format.or_else(|| detect(&text)).ok_or_else(|| {
-            if text.starts_with(&[0x1f, 0x8b]) {
-                let read = format!("gzip -dc {shown} | squall check -");
-                return Failure::data(format!("{shown} is compressed; run: {read}"));
-            }
-            let has_events = |format: &&Format| {
-                let read = format.read_without_bad_lines(&text);
-                read.is_ok_and(|read| !read.history.events.is_empty())
-            };
-            if let Some(format) = formats::detect_behind_bad_lines(&text).filter(has_events) {
-                return Failure::data(format!(
-                    "{shown} does not begin with a history; --skip-bad-lines skips the first lines \
-                     and reads {}",
-                    format.title
-                ));
-            }
-            let what = if text.trim_ascii().is_empty() { "is empty" } else { "is not a history" };
-            Failure::data(format!("{shown} {what}; supported formats: {}", known()))
-        })?;
-        let read = if self.skips_bad_lines {
-            format.read_without_bad_lines(&text)
-        } else {
-            (format.read)(&text)
-        };
-        Ok((format, read.map_err(|problem| bad(format, problem))?))
-    }
-
     /// The checker that was asked for, or that fits.
     fn checker_for(&self, history: &History, shown: &str) -> Result<&'static Checker, Failure> {
         if let Some(asked) = self.checker {
             let mut events = history.events.iter().filter(|event| event.process.is_client());
+            // Only transactions say what they do without a function.
+            let has_transactions = asked.has_models || asked.knows("txn") && asked.has_initial();
+            if !has_transactions
+                && !history.events.is_empty()
+                && events.clone().all(|it| it.f.is_empty())
+            {
+                return Err(no_functions(shown));
+            }
             if !history.events.is_empty() && !events.any(|event| asked.knows_event(event)) {
                 let functions: Vec<_> = Sight::of(history).functions.into_iter().collect();
                 let functions = functions.join(", ");
@@ -383,10 +341,7 @@ impl<'a> Request<'a> {
                 return Failure::data(format!("{shown} has no client operations"));
             }
             if functions == [""] {
-                return Failure::data(format!(
-                    "{shown}: no event says what was done; give each one a field \"f\", such as \
-                     \"f\":\"read\""
-                ));
+                return no_functions(shown);
             }
             if let Some(told) = unread_transaction(history) {
                 return Failure::data(format!("{shown}: {told}"));
@@ -488,6 +443,7 @@ impl<'a> Request<'a> {
         let initial = checker.initial_value(&read.history, &reading, &outcome);
         let mut notes = notes(&read.history, &outcome, initial.as_ref());
         notes.extend(keys);
+        notes.extend(notes::set_or_counter(checker, &read.history, guessed));
         notes.extend(other_verdicts(checker, &read.history, &reading, &outcome, guessed));
         if self.order.is_none() {
             notes.extend(order_note(checker, &read.history, &reading, outcome.verdict));
@@ -503,6 +459,7 @@ impl<'a> Request<'a> {
         let has_unknown_reads = has_unknown_reads(&read.history, &reading, &outcome);
         let (counts, processes_count) = count(&read.history);
         let models = if checker.has_models { reading.models() } else { Vec::new() };
+        let nodes = notes::nodes_of_proof(&read.history, &outcome);
         if self.files.len() == 1 {
             // The process ends soon, which frees millions of values sooner than to drop them.
             std::mem::forget(read.history);
@@ -519,6 +476,7 @@ impl<'a> Request<'a> {
             steps_max: self.steps_max,
             memory_max: self.memory_max,
             outcome,
+            nodes,
             counts,
             processes_count,
             skipped_count: read.lines_skipped,
@@ -526,6 +484,12 @@ impl<'a> Request<'a> {
             took: crate::test::now().saturating_sub(begun),
         })
     }
+}
+
+fn no_functions(shown: &str) -> Failure {
+    Failure::data(format!(
+        "{shown}: no event says what was done; give each one a field \"f\", such as \"f\":\"read\""
+    ))
 }
 
 fn refuse_empty(read: &jsonl::Read, shown: &str) -> Result<(), Failure> {
@@ -751,7 +715,11 @@ impl Checked {
         for problem in self.outcome.problems.iter().take(3) {
             out.push_str(&format!("      {}\n", plain(&problem.to_string())));
         }
-        found(&self.outcome.anomalies, "what --json prints", paint, out);
+        let show = |tone, text: &str| paint.toned(tone, text);
+        let anomalies = &self.outcome.anomalies;
+        for line in text::anomalies_at(anomalies, "what --json prints", &show, &self.nodes) {
+            out.push_str(&format!("      {line}\n"));
+        }
         for line in text::models(&self.outcome) {
             out.push_str(&format!("      {line}\n"));
         }

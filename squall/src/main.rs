@@ -43,6 +43,7 @@ use crate::exit::Failure;
 
 fn main() -> ExitCode {
     panic::set_hook(Box::new(exit::panicked));
+    stop::respect_nohup();
     squall_workbench::guard_programs_with(test::guard);
     let typed = cli::mend_lists(cli::mend_dashes(std::env::args_os().collect()));
     if let Some(why) = cli::torn_list(&typed) {

@@ -349,7 +349,7 @@ pub(crate) fn run(args: &NewArgs) -> Result<u8, Failure> {
         let known = STARTERS.iter().map(|it| it.workload).chain(programs::names());
         not_known("workload", &args.workload, known)
     })?;
-    let folder = args.dir.clone().unwrap_or_else(|| PathBuf::from(starter.workload));
+    let folder = args.dir.clone().unwrap_or_else(|| default_folder(starter.workload));
     let mut files = vec![(language.main, program(language, starter))];
     files.extend((language.files)());
     files.push(("README.md", readme(language, starter)));
@@ -495,4 +495,10 @@ fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
     let mut file =
         OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
     file.write_all(text.as_bytes()).map_err(failed)
+}
+
+/// The folder named after the workload, unless that is a run directory, as `store` usually is.
+fn default_folder(workload: &str) -> PathBuf {
+    let has_runs = Path::new(workload).join("latest").symlink_metadata().is_ok();
+    if has_runs { format!("{workload}-node").into() } else { workload.into() }
 }

@@ -137,7 +137,7 @@ impl Paint {
     }
 
     /// A piece of what was found.
-    fn toned(self, tone: Tone, text: &str) -> String {
+    pub(crate) fn toned(self, tone: Tone, text: &str) -> String {
         match tone {
             Tone::Class => self.bad(text),
             Tone::Head => self.bold(text),

@@ -1,5 +1,7 @@
 //! `squall replay`: the same run again, from its plan.
 
+mod relocate;
+
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -8,7 +10,8 @@ use std::time::Duration;
 
 use squall_history::trace::Header;
 use squall_workbench::{
-    Difference, Effort, Judged, Kept, NeededError, Store, Word, has_program, judge, trace_of,
+    Difference, Effort, Judged, Kept, NeededError, Store, Word, has_program, judge, judge_kept,
+    trace_of,
 };
 use squall_world::{ClockKind, Plan};
 
@@ -18,12 +21,14 @@ use crate::needed::Smallest;
 use crate::out::{Paint, plain, remark, say};
 use crate::runs;
 use crate::stop;
-use crate::test::{Loud, Shown, Timing, in_virtual_time, now, perform, report, stamp};
+use crate::test::{
+    Loud, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
+};
 
 /// Repeats a run and compares: hashes in virtual time, verdicts in real time.
 pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, folder) = find(args)?;
-    let mut plan = Arc::new(read(&plan_file)?);
+    let mut plan = Arc::new(prepare(args, &plan_file, folder.is_some())?);
     let before = folder.as_deref().and_then(Before::read);
     if args.shrink && plan.clock == ClockKind::Wall {
         return Err(Failure::usage(format!("--shrink: {}", NeededError::Program)));
@@ -83,6 +88,30 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     Ok(exit)
 }
 
+/// The plan in a file, with the programs that are to run it here.
+fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
+    let mut plan = read(file)?;
+    check_memory(plan.nodes.len())?;
+    if args.bin.is_some() {
+        // These knobs describe the nodes that the program replaces.
+        let replaced = ["bin", "bins", "impl", "functions", "progress", "vouched"];
+        plan.knobs.retain(|name, _| !replaced.contains(&name.as_str()));
+    }
+    for path in relocate::relocate(&mut plan, file, is_of_run) {
+        remark(&format!("squall: using {}", plain(&path.to_string_lossy())));
+    }
+    if let Some(program) = plan.text_knob("bin").filter(|it| relocate::is_foreign(it, file)) {
+        remark(&format!(
+            "squall: this checkout has no such program, so {} runs instead; --bin selects another",
+            plain(program)
+        ));
+    }
+    if let Some(program) = &args.bin {
+        plan.knobs.insert("bin".to_owned(), find_program(program)?.to_string_lossy().into());
+    }
+    Ok(plan)
+}
+
 /// What a program reads.
 fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exit: u8) -> String {
     let Shown { plan, judged, .. } = shown;
@@ -90,7 +119,7 @@ fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exi
     verdict["exit"] = exit.into();
     verdict["same"] = match compared {
         Compared::Same => true.into(),
-        Compared::Other { .. } => false.into(),
+        Compared::Other { .. } | Compared::Upgraded { .. } => false.into(),
         _ => serde_json::Value::Null,
     };
     verdict["compared"] = compared.words(judged).into();
@@ -128,9 +157,29 @@ fn repeat(
     let is_kept = is_known && plan.clock == ClockKind::Virtual;
     let run = if is_kept { again(plan)? } else { anew(plan, store)? };
     let compared = compare(plan, &run.0, before, folder);
+    if let (Compared::Other { .. }, Some(folder), Some(before)) = (&compared, folder, before)
+        && has_other_nodes(plan, &run.0, folder)?
+    {
+        let (now, (judged, wall, kept)) = (run.0.word.as_str(), run);
+        let saved = (now != before.verdict).then(|| judge_kept(plan, folder).ok()).flatten();
+        return Ok(((saved.unwrap_or(judged), wall, kept), Compared::Upgraded { now }));
+    }
     // Another program makes another run than the one that is there.
     let is_new = matches!(compared, Compared::Corrected { .. });
     Ok((if is_new { anew(plan, store)? } else { run }, compared))
+}
+
+/// Whether a run of built-in nodes differs from the saved one because these have changed: this
+/// version repeats its own hash, and the saved run is intact.
+fn has_other_nodes(plan: &Arc<Plan>, judged: &Judged, folder: &Path) -> Result<bool, Failure> {
+    if has_program(plan) || again(plan)?.0.hash != judged.hash {
+        return Ok(false);
+    }
+    let trace = fs::read_to_string(folder.join("trace.jsonl")).unwrap_or_default();
+    let verdict = trace.lines().next_back().unwrap_or_default();
+    // The saved files must agree with each other, or else one of them is damaged.
+    let saved_hash = Before::read(folder).map(|before| before.hash);
+    Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
 }
 
 /// A run in virtual time that was kept already is only repeated.
@@ -160,6 +209,8 @@ enum Compared {
     Changed,
     /// The program of the nodes has been changed since.
     Corrected { before: String },
+    /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
+    Upgraded { now: &'static str },
     /// The earlier run was cut short.
     Cut,
     /// The same hash.
@@ -180,6 +231,12 @@ impl Compared {
             }
             Self::Corrected { before } => format!(
                 "the program has been changed: {word} now, {before} before, with the same faults"
+            ),
+            Self::Upgraded { now } if *now == word => format!(
+                "the built-in node has changed since this run was saved: other events, also {word}"
+            ),
+            Self::Upgraded { now } => format!(
+                "the built-in node has changed since this run was saved: {word} then, {now} now"
             ),
             Self::Cut => "the earlier run was interrupted, so nothing is compared".to_owned(),
             Self::Same => format!("the same run: hash {hash:016x}"),

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{SigSet, Signal};
 use squall_world::Doorbell;
 
 use crate::exit::INTERRUPTED;
@@ -48,6 +49,25 @@ impl Stop {
             doorbell.stop();
         }
     }
+}
+
+/// Keeps SIGHUP without effect if the parent, such as `nohup`, has set it to be ignored: the
+/// handler of [`listen`] would override that. Must be called before any thread starts.
+pub(crate) fn respect_nohup() {
+    if is_hangup_ignored() {
+        SigSet::from(Signal::SIGHUP).thread_block().ok();
+    }
+}
+
+fn is_hangup_ignored() -> bool {
+    if let Ok(status) = std::fs::read_to_string("/proc/self/status") {
+        let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+        return mask.is_some_and(|mask| mask >> (Signal::SIGHUP as u32 - 1) & 1 == 1);
+    }
+    // Without /proc, ask a child, which inherits the disposition.
+    let probe = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
+    probe.is_ok_and(|status| status.success())
 }
 
 /// From now on Ctrl-C asks runs to stop.

@@ -106,6 +106,28 @@ function effectOf(at) {
 /** What the menu was opened for. @type {any} */
 let opener;
 
+/** The node that the menu describes, and its state at the time.
+ * @type {{number: number, status: string} | undefined} */
+let described;
+
+/** @param {number} number */
+function statusOf(number) {
+  const { life, fields } = page.run.stateOf(number, page.t);
+  return `${life} ${fields.role} ${fields.term}`;
+}
+
+/** Updates an open node menu when the node goes down, comes back or changes its role. */
+export function showMenu() {
+  if (!described || !menu.matches(':popover-open')) return;
+  if (described.status === statusOf(described.number)) return;
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
+  const { act } = focused.dataset;
+  openNode(described.number);
+  // A key press that is already under way must not trigger a different action.
+  const same = [...menu.querySelectorAll('button')].find((it) => act && it.dataset.act === act);
+  (focused.isConnected ? focused : (same ?? menu)).focus();
+}
+
 /** Opens beside what was chosen. Each act shows the words that do the same in a terminal.
  * @param {Element} anchor @param {string} title @param {string} facts
  * @param {[string, string][]} acts names and words @param {...any} more */
@@ -114,6 +136,7 @@ function openMenu(anchor, title, facts, acts, ...more) {
     ? acts.map(([name, words]) => html('button', { 'data-act': words }, name, html('code', words)))
     : [];
   opener = anchor.closest('[tabindex]');
+  described = undefined;
   menu.replaceChildren(html('b', title), html('p.soft', facts), ...buttons, ...more);
   menu.showPopover();
   const { left, right, top } = anchor.getBoundingClientRect();
@@ -137,7 +160,9 @@ export function openNode(number) {
   if (!seat) return;
   const { run, t } = page;
   const { name } = run.actors[number];
-  const { life, fields } = run.stateOf(number, t);
+  const { life, fields: known } = run.stateOf(number, t);
+  // A node that is down has no role, and nothing in memory.
+  const fields = life === 'down' ? {} : known;
   const last = run.ops.findLast((op) => op.node === number && op.from <= t);
   const facts = [
     life === 'up' ? '' : life,
@@ -182,7 +207,7 @@ export function openNode(number) {
     if (page.about.functions?.length)
       more.unshift(html('button', { 'data-ask': name }, 'Ask it …'));
   }
-  return openMenu(
+  openMenu(
     seat.drawn.firstChild,
     name,
     facts.filter(Boolean).join(' · ') ||
@@ -190,6 +215,7 @@ export function openNode(number) {
     acts,
     ...more,
   );
+  described = { number, status: statusOf(number) };
 }
 
 /** @param {Element} element @param {number} i */

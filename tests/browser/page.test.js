@@ -617,6 +617,42 @@ test('tasks of a worker that was killed get done by others', { skip }, async (t)
   await shot(page, 'queue');
 });
 
+test('an open node menu follows its node when the node is killed', { skip }, async (t) => {
+  const page = await open(t, await serve(t, 'run', 'raft-kv', '--port', '0', '--data', 'menu'));
+  const name = await page.textContent('.is-leader .name');
+  await page.fill('#words', `kill ${name}`);
+  await page.click('.is-leader');
+  assert.match(await page.textContent('#menu'), /leader/);
+  // Submitting without a click leaves the menu open.
+  await page.locator('#words').evaluate((input) => input.form.requestSubmit());
+  await page.locator(`#menu [data-act="start ${name}"]`).waitFor();
+  assert.doesNotMatch(await page.textContent('#menu'), /leader/);
+  assert.deepEqual(page.troubles, []);
+});
+
+test('a slow browser does not show the prompt for a name', { skip }, async (t) => {
+  await serve(t, 'run', 'chat', '--port', '0', '--data', 'slow');
+  const page = await open(t, (await doors())[0], {}, '#people li');
+  // Holds back all that the page sends until the server has asked.
+  await page.routeWebSocket(/./, (socket) => {
+    const server = socket.connectToServer();
+    let held = [];
+    socket.onMessage((frame) => (held ? held.push(frame) : server.send(frame)));
+    server.onMessage((frame) => {
+      socket.send(frame);
+      if (!frame.includes('Who are you?')) return;
+      for (const early of held) server.send(early);
+      held = undefined;
+    });
+  });
+  await page.reload();
+  await page.waitForSelector('#people li');
+  await page.fill('#say input', 'hello');
+  await page.keyboard.press('Enter');
+  await page.waitForSelector('#messages li[data-sequence="1"]');
+  assert.doesNotMatch(await page.textContent('#messages'), /Who are you/);
+});
+
 test('a chat goes on at another server, without a gap or a repeat', { skip }, async (t) => {
   const cluster = await open(t, await serve(t, 'run', 'chat', '--port', '0'));
   const addresses = await doors();

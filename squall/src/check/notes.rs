@@ -182,6 +182,12 @@ pub(super) fn if_broken(
              (`{field}`); write a `release` of its client where that time was over"
         ));
     }
+    if let Some(f) = unknown_addition(history) {
+        return Some(format!(
+            "an `{f}` with an unknown outcome has no value, and the verdict may depend on it; \
+             write the value in its invocation"
+        ));
+    }
     if guessed.model && checker.may_be_queue(history, reading) {
         return Some(
             "`put` and `get` may be those of a store or of a queue, and the verdict depends on it; \
@@ -396,4 +402,42 @@ pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
     let checker = checkers::find(name)?;
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
     clients.all(|event| checker.knows(&event.f)).then_some(checker)
+}
+
+/// The function of an operation that may have added a value, and does not say which.
+fn unknown_addition(history: &History) -> Option<String> {
+    let operations = history.operations();
+    let is_unknown = |op: &&squall_history::Operation<'_>| {
+        matches!(op.f(), "add" | "enqueue" | "broadcast")
+            && op.invocation.value.is_nil()
+            && matches!(op.outcome(), Kind::Info | Kind::Invoke)
+    };
+    operations.list.iter().find(is_unknown).map(|op| op.f().to_owned())
+}
+
+/// A note if `add` was taken for a counter's although no read confirms that.
+pub(super) fn set_or_counter(
+    checker: &Checker,
+    history: &History,
+    guessed: Guessed,
+) -> Option<String> {
+    let is_guess = guessed.model && checker.knows("add") && checker.knows("read");
+    let has_read = || history.events.iter().any(|it| it.f == "read" && it.kind == Kind::Ok);
+    (is_guess && !has_read()).then(|| {
+        "no read succeeded, so this may be a set or a counter; choose with --model set-full or \
+         --model counter"
+            .to_owned()
+    })
+}
+
+/// The nodes that the operations of the first anomaly were sent to, by the index of the invocation.
+pub(super) fn nodes_of_proof(history: &History, outcome: &Outcome) -> BTreeMap<u64, String> {
+    let Some(anomaly) = outcome.anomalies.first() else { return BTreeMap::new() };
+    let node_at = |index: u64| {
+        let at = history.events.binary_search_by_key(&index, |event| event.index).ok()?;
+        history.events[at].node.as_deref().map(|node| shorten(node.to_owned(), 24))
+    };
+    let ops = anomaly.ops.iter().chain(anomaly.core.iter().flat_map(|core| &core.ops));
+    ops.filter_map(|op| Some((op.invoke, node_at(op.invoke).or_else(|| node_at(op.index))?)))
+        .collect()
 }

@@ -34,7 +34,14 @@ pub(crate) struct StoreArgs {
     /// Any member of the store, where Redis clients reach it: HOST:PORT.
     #[arg(long, value_name = "ADDR")]
     pub(crate) at: String,
-    /// Say the first password of this file.
+    /// Authenticate with the first password in this file.
     #[arg(long, value_name = "FILE")]
     pub(crate) passwords: Option<PathBuf>,
+    /// Require TLS [default: use it if the member requires it].
+    #[arg(long)]
+    pub(crate) tls: bool,
+    /// Require TLS, and trust the authorities in this PEM file [default: SSL_CERT_FILE, or those of
+    /// the system].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) tls_ca: Option<PathBuf>,
 }

@@ -69,6 +69,9 @@ pub(crate) struct CheckArgs {
     /// Order of the events: lines, or time (for joined logs of several clients) [default: lines].
     #[arg(long, value_name = "RULE")]
     pub(crate) order: Option<String>,
+    /// Names of functions that the history gives as numbers, from 0 on: get,put,append.
+    #[arg(long, value_name = "NAMES")]
+    pub(crate) op_names: Option<String>,
     /// Skip lines that cannot be read; a history that then holds is unknown.
     #[arg(long)]
     pub(crate) skip_bad_lines: bool,
@@ -119,6 +122,7 @@ impl CheckArgs {
         let with_value = [
             ("--model", &self.model),
             ("--format", &self.format),
+            ("--op-names", &self.op_names),
             ("--nil-read", &nil_read),
             ("--failed-cas", &self.failed_cas),
             ("--order", &self.order),

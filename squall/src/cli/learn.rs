@@ -18,7 +18,7 @@ pub(crate) struct LearnArgs {
     /// Lesson to read, by its number or name. Without it: a list of all lessons.
     #[arg(value_name = "LESSON")]
     pub(crate) lesson: Option<String>,
-    /// Lessons in the order of a path: glomers, systems or weekend.
+    /// Follow a path from now on: glomers, systems or weekend; all returns to the whole course.
     #[arg(long, value_name = "NAME", conflicts_with = "lesson")]
     pub(crate) path: Option<String>,
     /// Show an answer or a hint that is hidden in the text, by its number.

@@ -19,6 +19,10 @@ pub(crate) struct ReplayArgs {
     /// promise, and write it to needed.json in the run's folder.
     #[arg(long)]
     pub(crate) shrink: bool,
+    /// Run this program as every node [default: the plan's program, in the checkout that contains
+    /// the plan].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bin: Option<String>,
     /// Folder in which runs are kept.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,

@@ -46,6 +46,10 @@ pub(crate) struct RunArgs {
     /// Serve no page.
     #[arg(long, conflicts_with = "page")]
     pub(crate) no_page: bool,
+    /// Refuse writes once a member's data takes this much memory, such as 512MiB; deletes still
+    /// work. 0: no limit [default: a third of the memory of the machine, cgroup or ulimit].
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    pub(crate) max_memory: Option<u64>,
     /// Write down what happens: a trace for each member, and one of all when they have ended.
     #[arg(long, value_name = "DIR")]
     pub(crate) trace: Option<PathBuf>,
@@ -71,14 +75,14 @@ pub(crate) struct RunArgs {
     /// Where its clients reach it: HOST:PORT, or one for each protocol, with commas.
     #[arg(long, value_name = "ADDR", value_delimiter = ',', help_heading = "One member")]
     pub(crate) listen: Vec<String>,
-    /// What the chat and the store tell clients of where this member is: HOST:PORT, if they reach
-    /// it by another address than --listen.
+    /// The HOST:PORT by which clients reach this member if it differs from --listen, as behind a
+    /// reverse proxy. HTTP accepts this host name, and the chat and the store advertise it.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "One member")]
     pub(crate) announce: Option<String>,
     /// Serve figures of the member for Prometheus at http://ADDR/metrics.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "One member")]
     pub(crate) metrics: Option<String>,
-    /// Clients must say one of the passwords in this file, which has one a line.
+    /// Require a password from this file (one per line; lines that begin with # are comments).
     #[arg(long, value_name = "FILE", requires = "me", help_heading = "One member")]
     pub(crate) passwords: Option<PathBuf>,
     /// Clients connect by TLS, and see this certificate: a PEM file.
@@ -93,16 +97,23 @@ pub(crate) struct RunArgs {
     /// The key of the certificate: a PEM file.
     #[arg(long, value_name = "FILE", requires = "tls_cert", help_heading = "One member")]
     pub(crate) tls_key: Option<PathBuf>,
-    /// Members speak by TLS, and only with those whose certificate is signed by one of this file: a
-    /// PEM file, the same for all. Each shows the one of --tls-cert, which names its host.
+    /// Use TLS between members, and accept only certificates signed by an authority in this PEM
+    /// file. Each member presents --member-cert, or else --tls-cert.
+    #[arg(long, value_name = "FILE", requires = "me", help_heading = "One member")]
+    pub(crate) members_ca: Option<PathBuf>,
+    /// A separate certificate for connections between members: a PEM file. It must name the host
+    /// and allow both server and client authentication.
     #[arg(
         long,
         value_name = "FILE",
-        requires = "me",
-        requires = "tls_cert",
+        requires = "members_ca",
+        requires = "member_key",
         help_heading = "One member"
     )]
-    pub(crate) members_ca: Option<PathBuf>,
+    pub(crate) member_cert: Option<PathBuf>,
+    /// The key of --member-cert: a PEM file.
+    #[arg(long, value_name = "FILE", requires = "member_cert", help_heading = "One member")]
+    pub(crate) member_key: Option<PathBuf>,
     /// Let other machines reach it, although that is not protected.
     #[arg(long, help_heading = "One member")]
     pub(crate) insecure: bool,
@@ -124,4 +135,8 @@ pub(crate) struct RunArgs {
     /// Let the sync of this number fail.
     #[arg(long, hide = true, value_name = "N")]
     pub(crate) fail_sync: Option<u64>,
+}
+
+fn size(text: &str) -> Result<u64, String> {
+    parse_size::parse_size(text).map_err(|_| "expected a size such as 512MiB or 2GB".to_owned())
 }

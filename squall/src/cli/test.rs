@@ -23,7 +23,7 @@ Exit codes:
   0    held: every promise was kept
   1    broken: a promise was not kept
   2    unknown, or not exercised: too little happened for a verdict
-  76   a node ended by itself, or did not start to answer
+  76   a node crashed, did not start, or violated the protocol
   69   a node cannot be started
   64   wrong usage
   65   damaged data; 66 no such file; 73 cannot create a file; 74 cannot write
@@ -114,13 +114,21 @@ pub(crate) struct TestArgs {
     pub(crate) latency_dist: String,
     /// Faults, separated by commas: partition partition-one-way partition-ring partition-bridge
     /// kill pause clock-skew drop dup delay reorder disk disk-latent disk-rot disk-misdirect
-    /// disk-meta.
+    /// disk-meta torn-write.
     #[arg(long, alias = "faults", value_name = "FAULTS", help_heading = "Network and faults")]
     pub(crate) nemesis: Option<String>,
     /// Mean duration of a fault, and of the pause before the next, in seconds [default: several
     /// faults of many lengths in every run].
     #[arg(long, value_name = "S", help_heading = "Network and faults")]
     pub(crate) nemesis_interval: Option<String>,
+    /// Isolate (partition) or kill each node in turn, and require the others to keep serving.
+    #[arg(
+        long,
+        value_name = "KIND",
+        help_heading = "Network and faults",
+        conflicts_with_all = ["nemesis", "nemesis_interval"]
+    )]
+    pub(crate) outage: Option<String>,
     /// Add a defect on purpose, to see whether it is found: release-before-sync, lying-disk,
     /// no-checksums, or panic.
     #[arg(long, value_name = "NAME", help_heading = "Network and faults")]

@@ -78,7 +78,7 @@ impl Examiner<'_> {
             let mut status = Status::new();
             status.set(&format!("{} {} …", "★".repeat(at + 1), star.title));
             let seed = first.filter(|it| it.star == at).map(|it| it.seed);
-            let decisive = Decisive::find(&star.test(self.facts, &program)?, seed)?;
+            let decisive = star.judge(self.facts, &program, seed)?;
             status.clear();
             if is_outdated() {
                 return Ok(INTERRUPTED);
@@ -115,7 +115,8 @@ impl Examiner<'_> {
             return Ok(None);
         }
         let Some(plan) = storm::kept(&self.place.folder, program)? else { return Ok(None) };
-        Decisive::of_plan(&self.facts.star[0].test(self.facts, program)?, &plan).map(Some)
+        let first = &self.facts.star[0];
+        Decisive::of_plan(&first.test(&first.flags, self.facts, program)?, &plan).map(Some)
     }
 
     /// The file of the program: absolute, since the folder is left.
@@ -268,15 +269,29 @@ fn signs(judged: &Judged) -> Vec<String> {
 }
 
 impl Star {
-    /// Its command, understood as if it had been typed.
-    fn test(&self, facts: &Facts, program: &Path) -> Result<TestArgs, Failure> {
+    /// The first of the star's runs that does not hold, or else its main run.
+    fn judge(&self, facts: &Facts, program: &Path, seed: Option<u64>) -> Result<Decisive, Failure> {
+        let main = Decisive::find(&self.test(&self.flags, facts, program)?, seed)?;
+        if main.judged.word == Word::Held {
+            for flags in self.also.iter().take_while(|_| !stop::is_asked()) {
+                let further = Decisive::find(&self.test(flags, facts, program)?, seed)?;
+                if further.judged.word != Word::Held {
+                    return Ok(further);
+                }
+            }
+        }
+        Ok(main)
+    }
+
+    /// Parses the flags of one run as if they had been typed.
+    fn test(&self, flags: &str, facts: &Facts, program: &Path) -> Result<TestArgs, Failure> {
         let workload = self.workload.as_deref().unwrap_or(&facts.workload);
         let program = program.to_string_lossy();
         let words = ["squall", "test", "-w", workload, "--bin", &program];
-        let words = words.into_iter().chain(self.flags.split_whitespace());
+        let words = words.into_iter().chain(flags.split_whitespace());
         match Cli::try_parse_from(words).map(|cli| cli.verb) {
             Ok(Some(Verb::Test(args))) => Ok(*args),
-            other => Err(Failure::usage(format!("{}: {other:?}", self.flags))),
+            other => Err(Failure::usage(format!("{flags}: {other:?}"))),
         }
     }
 }

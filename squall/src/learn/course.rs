@@ -152,6 +152,9 @@ pub(super) struct Facts {
 pub(super) struct Star {
     pub(super) title: String,
     pub(super) flags: String,
+    /// Flags of further runs that must hold as well.
+    #[serde(default)]
+    pub(super) also: Vec<String>,
     /// What the beginning of the lesson comes to: `held`, or what has a hint.
     #[allow(dead_code, reason = "`cargo xtask lessons` proves it")]
     pub(super) starter: String,

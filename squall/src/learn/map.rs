@@ -1,6 +1,6 @@
 //! `squall learn`: all lessons, what is done, and what comes next.
 
-use super::course::{Facts, Lesson, PARTS, lessons};
+use super::course::{Facts, Lesson, PARTS, Part, lessons};
 use super::here;
 use super::place::home_of;
 use super::progress::{Progress, STARS_MAX};
@@ -97,59 +97,98 @@ const PATHS: &[Path] = &[
     },
 ];
 
-/// Prints all lessons, or those of a path.
-pub(super) fn run(path: Option<&str>) -> Result<u8, Failure> {
+/// The value of `--path` that returns to the whole course.
+const ALL: &str = "all";
+
+/// Lessons under one heading, and a command that belongs to them.
+pub(super) struct Section {
+    pub(super) title: &'static str,
+    pub(super) lessons: Vec<&'static Lesson>,
+    command: &'static str,
+}
+
+/// Records the path that the learner has named, for later commands in this folder.
+pub(super) fn choose(name: &str) -> Result<(), Failure> {
+    let name = name.to_lowercase();
+    let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([ALL]).collect();
+    if !known.contains(&name.as_str()) {
+        return Err(Failure::usage(unknown("path", &name, &known)));
+    }
+    let mut progress = Progress::read(&home_of(&here()?))?;
+    let chosen = (name != ALL).then_some(name);
+    if std::mem::replace(&mut progress.chosen, chosen) == progress.chosen {
+        return Ok(());
+    }
+    progress.write()
+}
+
+fn chosen(progress: &Progress) -> Option<&'static Path> {
+    PATHS.iter().find(|path| Some(path.name) == progress.chosen.as_deref())
+}
+
+/// The lessons of the chosen path, or else of the whole course.
+pub(super) fn sections(progress: &Progress) -> Vec<Section> {
+    let of_part =
+        |part: &Part| Section { title: part.title, lessons: part.lessons().collect(), command: "" };
+    let mut sections =
+        chosen(progress).map_or_else(|| PARTS.iter().map(of_part).collect(), Path::sections);
+    sections.retain(|section| !section.lessons.is_empty());
+    sections
+}
+
+/// Prints the lessons of the chosen path, or else all.
+pub(super) fn run() -> Result<u8, Failure> {
     let progress = Progress::read(&home_of(&here()?))?;
-    let mut text = String::new();
-    let shown = match path {
-        None => {
-            for part in PARTS.iter().filter(|part| part.lessons().next().is_some()) {
-                heading(part.title, &mut text);
-                part.lessons().for_each(|lesson| row(lesson, &progress, &mut text));
-            }
-            text.push_str("\n  Lessons whose numbers are missing here are still to come.\n");
-            lessons().collect()
+    let (mut text, sections) = (String::new(), sections(&progress));
+    if let Some(path) = chosen(&progress) {
+        text.push('\n');
+        paragraph(2, path.about, &mut text);
+    }
+    for section in &sections {
+        heading(section.title, &mut text);
+        section.lessons.iter().for_each(|lesson| row(lesson, &progress, &mut text));
+        if !section.command.is_empty() {
+            paragraph(11, &format!("squall test {}", section.command), &mut text);
         }
-        Some(name) => {
-            let path = PATHS.iter().find(|path| path.name == name.to_lowercase());
-            let known: Vec<_> = PATHS.iter().map(|path| path.name).collect();
-            let path = path.ok_or_else(|| Failure::usage(unknown("path", name, &known)))?;
-            path.write(&progress, &mut text)
+    }
+    text.push_str(&match chosen(&progress) {
+        Some(Path { name, .. }) => {
+            format!("\n  You are on the path {name}. For every lesson: squall learn --path {ALL}\n")
         }
-    };
+        None => "\n  Lessons whose numbers are missing here are still to come.\n".to_owned(),
+    });
+    let shown: Vec<_> = sections.into_iter().flat_map(|section| section.lessons).collect();
     text.push_str(&next(&shown, &progress));
     say(&text).map(|()| 0)
 }
 
 impl Path {
-    /// Writes its lessons, as far as there are some, and returns them.
-    fn write(&self, progress: &Progress, text: &mut String) -> Vec<&'static Lesson> {
-        let mut shown = Vec::new();
-        text.push('\n');
-        paragraph(2, self.about, text);
-        for step in self.steps {
-            let of_step: Vec<_> =
-                lessons().filter(|it| step.lessons.contains(&it.number())).collect();
-            if of_step.is_empty() {
-                continue;
+    /// Its steps, each preceded by the lessons that it builds on and that have not come yet.
+    fn sections(&self) -> Vec<Section> {
+        let (mut sections, mut seen) = (Vec::new(), Vec::new());
+        for &Step { title, lessons: numbers, command } in self.steps {
+            let is_own = |lesson: &&Lesson| numbers.contains(&lesson.number());
+            let mut needed: Vec<String> = Vec::new();
+            // A lesson builds only on earlier ones, so one backward pass finds all.
+            for lesson in lessons().collect::<Vec<_>>().into_iter().rev() {
+                if is_own(&lesson) || needed.iter().any(|name| name == lesson.name) {
+                    needed.extend(lesson.facts().builds_on);
+                }
             }
-            heading(step.title, text);
-            of_step.iter().for_each(|lesson| row(lesson, progress, text));
-            if !step.command.is_empty() {
-                paragraph(11, &format!("squall test {}", step.command), text);
-            }
-            shown.extend(of_step);
+            let is_new = |it: &&Lesson| !is_own(it) && !seen.contains(&it.name);
+            let background =
+                lessons().filter(is_new).filter(|it| needed.iter().any(|name| name == it.name));
+            let (background, own): (Vec<_>, Vec<_>) =
+                (background.collect(), lessons().filter(is_own).collect());
+            seen.extend(background.iter().chain(&own).map(|lesson| lesson.name));
+            sections.push(Section {
+                title: "Background for the next step",
+                lessons: background,
+                command: "",
+            });
+            sections.push(Section { title, lessons: own, command });
         }
-        let is_assumed = |it: &&Lesson| {
-            let is_needed = |by: &&Lesson| by.facts().builds_on.iter().any(|name| name == it.name);
-            shown.iter().all(|own| own.name != it.name) && shown.iter().any(is_needed)
-        };
-        let assumed: Vec<_> = lessons().filter(is_assumed).collect();
-        if !assumed.is_empty() {
-            heading("Not on this path, but its lessons build on these", text);
-            assumed.iter().for_each(|lesson| row(lesson, progress, text));
-        }
-        shown
+        sections
     }
 }
 

@@ -34,6 +34,7 @@ use crate::page::Port;
 
 /// Does what was asked for.
 pub(crate) fn run(args: &LearnArgs) -> Result<u8, Failure> {
+    args.path.as_deref().map_or(Ok(()), map::choose)?;
     match &args.verb {
         Some(LearnVerb::Start(args)) => start::run(args),
         Some(LearnVerb::Check(args)) => check::run(args),
@@ -47,7 +48,7 @@ pub(crate) fn run(args: &LearnArgs) -> Result<u8, Failure> {
         }
         None => match &args.lesson {
             Some(word) => read(word, args.open),
-            None => map::run(args.path.as_deref()),
+            None => map::run(),
         },
     }
 }

@@ -1,7 +1,8 @@
 //! What a learner has reached: a small text file beside the folders of the lessons.
 //!
 //! Each line is a lesson and its stars. The best line of a lesson counts, so two files can be put
-//! together in any order, and what a merge leaves between them does no harm.
+//! together in any order, and what a merge leaves between them does no harm. A line `path NAME`
+//! records the learning path that was chosen.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,6 +26,8 @@ pub(super) const STARS_MAX: u8 = 3;
 pub(super) struct Progress {
     path: PathBuf,
     stars: BTreeMap<&'static str, u8>,
+    /// The name of the learning path that was chosen.
+    pub(super) chosen: Option<String>,
 }
 
 impl Progress {
@@ -39,10 +42,13 @@ impl Progress {
                 return Err(Failure::input_output(text));
             }
         };
-        let mut progress = Self { path, stars: BTreeMap::new() };
+        let mut progress = Self { path, stars: BTreeMap::new(), chosen: None };
         for line in text.trim_start_matches('\u{feff}').lines() {
             let mut words = line.split_whitespace();
             let (Some(name), Some(stars)) = (words.next(), words.next()) else { continue };
+            if name == "path" {
+                progress.chosen = Some(stars.to_lowercase());
+            }
             let lesson = lessons().find(|lesson| lesson.name.eq_ignore_ascii_case(name));
             if let (Some(lesson), Ok(stars)) = (lesson, stars.parse()) {
                 progress.reach(lesson, stars);
@@ -70,6 +76,7 @@ impl Progress {
 
     pub(super) fn write(&self) -> Result<(), Failure> {
         let mut text = format!("{ABOUT}\n");
+        text.extend(self.chosen.iter().map(|name| format!("path {name}\n")));
         for (name, stars) in &self.stars {
             text.push_str(&format!("{name} {stars}\n"));
         }

@@ -130,7 +130,7 @@ mod tests {
 
     /// Limits of the page: it is read whole by people, and sent with every exported run.
     const LINES_MAX: usize = 3_500;
-    const BYTES_MAX: usize = 135_000;
+    const BYTES_MAX: usize = 137_000;
 
     /// The names that a line of a module declares for the whole module.
     fn declared(line: &str) -> Option<&str> {

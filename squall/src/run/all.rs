@@ -108,6 +108,8 @@ fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Laun
             command.extend(["--founders".into(), founders.to_string().into()]);
         }
         command.extend(args.level.iter().map(|level| format!("--level={level}").into()));
+        let memory = super::member::memory_limit(args, args.node_count);
+        command.extend(memory.map(|bytes| format!("--max-memory={bytes}").into()));
         let is_later = is_later(args, number, &data.join(name));
         Launch { name: name.clone(), clients, program: program.clone(), args: command, is_later }
     };

@@ -28,7 +28,8 @@ pub(super) fn compose(system: &System, args: &RunArgs) -> String {
     // A text of JSON is one of YAML, too. Compose would replace what follows a single `$`.
     let levels = args.level.iter().map(|it| format!("--level={}", it.replace('$', "$$")));
     let levels = levels.map(|flag| format!(" {},", serde_json::Value::from(flag)));
-    let choices: String = begun_by.into_iter().chain(levels).collect();
+    let memory = args.max_memory.map(|bytes| format!(" \"--max-memory={bytes}\","));
+    let choices: String = begun_by.into_iter().chain(levels).chain(memory).collect();
     for n in 1..=count {
         // `docker compose up -d n4` starts it.
         let later = if n > founders { "    profiles: [later]\n" } else { "" };

@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 use squall_tcp::Security;
-use squall_web::{Entry, Tls};
+use squall_web::{Entry, Pages, Tls};
 
 use super::Door;
 use crate::cli::RunArgs;
 use crate::exit::Failure;
+use crate::out::remark;
 
 /// Minimum bytes of a password: whoever reaches a member can try many.
 const PASSWORD_BYTES_MIN: usize = 16;
@@ -25,7 +26,8 @@ pub(super) fn entry(args: &RunArgs) -> Result<Entry, Failure> {
         ),
         _ => None,
     };
-    let Some(path) = &args.passwords else { return Ok(Entry { tls, ..Entry::default() }) };
+    let pages = args.announce.as_deref().map(own_origin);
+    let Some(path) = &args.passwords else { return Ok(Entry { knows: None, tls, pages }) };
     let lines = passwords(path)?;
     if lines.iter().any(|line| line.len() < PASSWORD_BYTES_MIN) {
         let text = format!("a password needs {PASSWORD_BYTES_MIN} characters or more");
@@ -34,17 +36,37 @@ pub(super) fn entry(args: &RunArgs) -> Result<Entry, Failure> {
     let known: Vec<_> = lines.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
     // How long it takes says nothing about a password but its length.
     let knows = move |said: &[u8]| known.contains(&Sha256::digest(said));
-    Ok(Entry { knows: Some(Arc::new(knows)), tls, pages: None })
+    Ok(Entry { knows: Some(Arc::new(knows)), tls, pages })
 }
 
-/// The passwords of a file: one a line, and one at least.
+/// Recognizes the origins of a member that is announced as `HOST:PORT`.
+fn own_origin(announced: &str) -> Arc<Pages> {
+    let announced = announced.to_owned();
+    Arc::new(move |origin| {
+        let address = origin.split_once("://").map_or(origin, |(_, address)| address);
+        // Browsers and proxies omit the default ports.
+        let spellings = [address.to_owned(), format!("{address}:80"), format!("{address}:443")];
+        spellings.iter().any(|spelling| spelling.eq_ignore_ascii_case(&announced))
+    })
+}
+
+/// The passwords in a file, one per line. Blank lines and `#` comments are skipped.
 pub(crate) fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
     let wrong = |what: &str| Failure::configuration(format!("{}: {what}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(&error.to_string()))?;
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    for (number, line) in (1..).zip(lines.clone()) {
+        if line.starts_with('#') && line.len() >= 16 && !line.contains(char::is_whitespace) {
+            let file = path.display();
+            remark(&format!("squall: {file}:{number} begins with #, so it is not a password"));
+        }
+    }
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     let lines: Vec<_> = lines.map(str::to_owned).collect();
     if lines.is_empty() {
-        Err(wrong("there is no password; write one in each line"))
+        Err(wrong(
+            "there is no password; write one per line (lines that begin with # are comments)",
+        ))
     } else {
         Ok(lines)
     }
@@ -52,10 +74,10 @@ pub(crate) fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
 
 /// What members show to each other, if they do.
 pub(super) fn security(args: &RunArgs) -> Result<Option<Security>, Failure> {
-    let (Some(authorities), Some(certificate), Some(key)) =
-        (&args.members_ca, &args.tls_cert, &args.tls_key)
-    else {
-        return Ok(None);
+    let Some(authorities) = &args.members_ca else { return Ok(None) };
+    let own = args.member_cert.as_ref().zip(args.member_key.as_ref());
+    let Some((certificate, key)) = own.or(args.tls_cert.as_ref().zip(args.tls_key.as_ref())) else {
+        return Err(Failure::usage("--members-ca needs --member-cert or --tls-cert"));
     };
     let security = Security::read(certificate, key, authorities);
     security.map(Some).map_err(|error| Failure::configuration(error.to_string()))

@@ -18,12 +18,9 @@ use crate::out::remark;
 pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
     let members = peers(&args.members)?;
     let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
-    let Some(place) = names.iter().position(|name| name == me) else {
-        return Err(Failure::usage(format!(
-            "--me {me} is none of --members: {}",
-            names.join(", ")
-        )));
-    };
+    let place = names.iter().position(|name| name == me).ok_or_else(|| {
+        Failure::usage(format!("--me {me} is none of --members: {}", names.join(", ")))
+    })?;
     args.recover.as_ref().map_or(Ok(()), |name| is_among(name, &names))?;
     let own = address(&members[place].address)?;
     let doors = match &args.listen[..] {
@@ -31,9 +28,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         chosen => chosen.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?,
     };
     let announced = args.announce.clone();
-    if let Some(address) = &announced {
-        check_announced(system, address)?;
-    }
+    announced.as_deref().map_or(Ok(()), check_announced)?;
     let entry = entry(args)?;
     let metrics = args.metrics.as_deref().map(address).transpose()?;
     let open = system.doors.iter().zip(doors.iter().copied());
@@ -61,6 +56,9 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     NAME.get_or_init(|| me.to_owned());
     let security = security(args)?;
     let mut ready = |handle: Handle| {
+        if let Some(bytes) = memory_limit(args, 1).filter(|bytes| *bytes > 0) {
+            handle.limit_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
         if let Some(security) = &security {
             handle.secure(security.clone());
         }
@@ -88,19 +86,21 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     ended.map(|()| 0)
 }
 
+/// The memory limit of each of `count` members that share this machine. The default leaves room for
+/// snapshots, buffers and the log.
+pub(super) fn memory_limit(args: &RunArgs, count: u16) -> Option<u64> {
+    args.max_memory.or_else(|| Some(squall_tcp::available_memory()? / 3 / u64::from(count)))
+}
+
 /// Where figures are served.
 const METRICS: Door = Door::http(0);
 
 /// Clients put this into addresses, and the policy of a page names it.
-fn check_announced(system: &System, address: &str) -> Result<(), Failure> {
-    if !system.announces {
-        let text = format!("--announce: {} does not tell its clients where it is", system.name);
-        return Err(Failure::usage(text));
-    }
+fn check_announced(address: &str) -> Result<(), Failure> {
     let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-.:[]".contains(&b);
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     if port.is_none_or(|port| port == 0) || !address.bytes().all(is_fit) {
-        return Err(Failure::usage(format!("--announce: {address:?} is no HOST:PORT")));
+        return Err(Failure::usage(format!("--announce: {address:?} is not a HOST:PORT address")));
     }
     Ok(())
 }

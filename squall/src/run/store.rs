@@ -1,5 +1,7 @@
 //! The store whose keys are spread over groups: its Redis port.
 
+use std::net::SocketAddr;
+
 use squall_store::server::{Cluster, Levels, serve as serve_member};
 use squall_tcp::Handle;
 
@@ -9,11 +11,28 @@ use crate::exit::Failure;
 
 /// Runs a member.
 pub(super) fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    let address = start.announced.clone().unwrap_or_else(|| start.doors[0].to_string());
+    let address = start.announced.clone().map_or_else(|| reachable_address(&start), Ok)?;
     let cluster = Cluster { founders: start.founders, address, levels: start.levels.clone() };
     serve_redis(start, ready, |options, knows, stop, ready| {
         serve_member(options, cluster, knows, stop, ready)
     })
+}
+
+/// The address to advertise without `--announce`. Clients cannot connect to a wildcard address, so
+/// the member's host in `--members` replaces it.
+fn reachable_address(start: &Start) -> Result<String, Failure> {
+    let listen = start.doors[0];
+    if !listen.ip().is_unspecified() {
+        return Ok(listen.to_string());
+    }
+    let own = &start.options.members[start.options.me].address;
+    let is_wildcard = own.parse::<SocketAddr>().is_ok_and(|own| own.ip().is_unspecified());
+    match own.rsplit_once(':') {
+        Some((host, _)) if !is_wildcard => Ok(format!("{host}:{}", listen.port())),
+        _ => Err(Failure::usage(format!(
+            "clients cannot connect to {listen}: pass the address that they use as --announce"
+        ))),
+    }
 }
 
 /// What `--level` says: each is `LEVEL` for all keys, or `PREFIX=LEVEL`.

@@ -63,6 +63,11 @@ pub(super) fn work(name: &str, members: &[String], has_parent: bool) -> Result<u
             process::exit(0);
         });
     }
+    // Process 1 of a container receives only the signals that it has a handler for.
+    thread::spawn(|| {
+        crate::stop::wait();
+        process::exit(0);
+    });
     let mut client = Client::new(members.to_vec());
     let wanted = json!({
         "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": WAIT.as_millis(),

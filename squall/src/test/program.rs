@@ -15,7 +15,7 @@ use crate::out::shell_word;
 
 /// A program by its path, or by its name in PATH. Links are kept: a virtual environment of
 /// Python lives by them. `squall` is this program.
-pub(super) fn find_program(name: &str) -> Result<PathBuf, Failure> {
+pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
     let is_bare = !name.contains('/');
     if is_bare {
         if name == "squall" {

@@ -126,8 +126,10 @@ fn is_told(outcome: &Outcome) -> bool {
 
 /// Whether a finding says why requests had no answer, or no right one.
 pub(super) fn explains((finding, _): &(Finding, u64)) -> bool {
-    const CODES: &[&str] =
-        &["SQ02", "SQ03", "SQ04", "SQ06", "SQ07", "SQ09", "SQ11", "SQ12", "SQ13", "SQ14"];
+    const CODES: &[&str] = &[
+        "SQ01", "SQ02", "SQ03", "SQ04", "SQ05", "SQ06", "SQ07", "SQ09", "SQ10", "SQ11", "SQ12",
+        "SQ13", "SQ14",
+    ];
     CODES.contains(&finding.code)
 }
 
@@ -405,6 +407,13 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         let text = format!("this run had no {}; to get one, raise", missing.join(", and no "));
         row("", &format!("{} {text}", paint.doubtful("?")));
         row("", "--time-limit, lower --nemesis-interval, or try another --seed");
+    }
+    if figure(&judged.results, "cut-messages").as_deref() == Some("0") {
+        let mark = paint.doubtful("?");
+        row("", &format!("{mark} the partitions cut nothing: no message crossed them."));
+        if shown.plan.knobs.contains_key("bin") {
+            row("", "Messages through the nodes' own sockets or files bypass squall.");
+        }
     }
     for unmet in &judged.unmet {
         row("", &format!("{} {}", paint.doubtful("?"), plain(unmet)));

@@ -10,8 +10,8 @@ use squall_check::store::Promise;
 use squall_workbench::nodes::{self, Embedded};
 use squall_workbench::workloads::{WORKLOADS, Workload};
 use squall_workbench::{
-    Assertion, LAW_BREAKERS, LWW_REPLICAS_MAX, NodeChoice, Settings, TOPOLOGIES, Topology,
-    plan_aimed,
+    Assertion, LAW_BREAKERS, LWW_REPLICAS_MAX, NodeChoice, OPTION_LIMITS, OUTAGE_KINDS, Settings,
+    TOPOLOGIES, Topology, plan_aimed,
 };
 use squall_world::faults::{FAULTS, Fault};
 use squall_world::{Plan, Shape, check_node_name};
@@ -92,6 +92,24 @@ impl Request {
     }
 }
 
+/// Refuses a cluster that cannot fit in memory. Every node is told the names of all others, so the
+/// memory grows with the square of their number.
+pub(crate) fn check_memory(nodes: usize) -> Result<(), Failure> {
+    const BYTES_PER_PAIR: u64 = 48;
+    /// Smaller clusters need less than a process has in any case.
+    const NODES_MIN: usize = 500;
+    let needed = (nodes as u64).saturating_pow(2).saturating_mul(BYTES_PER_PAIR);
+    let available = (nodes >= NODES_MIN).then(squall_tcp::available_memory).flatten();
+    match available.filter(|available| *available < needed) {
+        None => Ok(()),
+        Some(available) => Err(Failure::usage(format!(
+            "{nodes} nodes need about {} MB of memory, and {} MB are available; use fewer nodes",
+            needed / 1_000_000,
+            available / 1_000_000
+        ))),
+    }
+}
+
 /// Flags that mean nothing beside each other.
 fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
     let wrong = |text: &str| Err(Failure::usage(text));
@@ -112,6 +130,9 @@ fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
             "--test-count with --seed would repeat the same run: in virtual time a seed fixes \
              everything; use --seeds A..B",
         );
+    }
+    if args.outage.is_some() && settings.nodes.len() < 3 {
+        return wrong("--outage needs at least 3 nodes, so that a majority remains");
     }
     if args.node_cwd.is_some() && !settings.has_program() {
         return wrong(
@@ -166,7 +187,16 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
             let of = of.collect::<Vec<_>>().join(", ");
             return Err(Failure::usage(format!("{flag} is for {of}, not for {}", workload.name)));
         }
+        let limit = OPTION_LIMITS.iter().find(|(known, _)| *known == name);
+        if let Some((_, most)) = limit.filter(|(_, most)| value.as_u64() > Some(*most)) {
+            return Err(Failure::usage(format!("{flag} {value}: the limit is {most}")));
+        }
         options.push((name, value));
+    }
+    match args.outage.as_deref() {
+        Some(kind) if OUTAGE_KINDS.contains(&kind) => options.push(("outage", kind.into())),
+        Some(kind) => return Err(Failure::usage(unknown("kind of outage", kind, OUTAGE_KINDS))),
+        None => {}
     }
     Ok(options)
 }
@@ -174,6 +204,7 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
 fn settings(args: &TestArgs) -> Result<Settings, Failure> {
     let (workload, words) = workload(args)?;
     let nodes = node_names(args)?;
+    check_memory(nodes.len())?;
     let (node, mixed) = choice(args, workload, &nodes)?;
     let has_program = matches!(node, NodeChoice::Program(_)) || !mixed.is_empty();
     let nil_read = args.nil_read.as_deref().unwrap_or(if has_program { "any" } else { "initial" });
@@ -284,6 +315,12 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     }
     if names.is_empty() {
         names = (1..=5).map(|at| format!("n{at}")).collect();
+    }
+    if names.len() as u64 > NODES_MAX {
+        return Err(Failure::usage(format!(
+            "{} nodes are named; the limit is {NODES_MAX}",
+            names.len()
+        )));
     }
     let mut seen = std::collections::BTreeSet::new();
     for name in &names {

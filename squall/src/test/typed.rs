@@ -7,7 +7,7 @@ const GROUPS: &[&[&str]] = &[
     &["--seed", "--seeds", "--test-count"],
     // Some workloads need a number of clients that fits the number of nodes.
     &["--node-count", "--node", "-n", "--nodes", "--nodes-file", "--concurrency"],
-    &["--nemesis", "--faults"],
+    &["--nemesis", "--faults", "--outage"],
 ];
 
 /// A command of `squall test`, in words.

@@ -18,11 +18,14 @@ fn the_map_says_what_comes_next() {
 }
 
 #[test]
-fn a_path_names_the_lessons_that_it_assumes() {
-    let assumed = "Not on this path, but its lessons build on these";
+fn a_path_is_remembered_until_another_is_chosen() {
     let shell = Shell::new();
-    shell.run("learn --path systems").assert_says(assumed);
-    assert!(!shell.run("learn --path weekend").out.contains(assumed));
+    let all = shell.run("learn").out;
+    let weekend = shell.run("learn --path weekend").out;
+    assert!(weekend.lines().count() < all.lines().count());
+    assert_eq!(shell.run("learn").out, weekend);
+    shell.run("learn --path all").assert_code(0);
+    assert_eq!(shell.run("learn").out, all);
 }
 
 #[test]

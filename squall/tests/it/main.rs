@@ -14,6 +14,7 @@ mod checks;
 mod demos;
 mod documents;
 mod explained;
+mod go_histories;
 mod junit;
 mod keeping;
 mod lessons;

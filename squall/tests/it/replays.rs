@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::shell::Shell;
+use crate::shell::{Shell, repository};
 
 #[test]
 fn a_run_is_repeated_however_it_is_named() {
@@ -144,4 +144,28 @@ fn a_damaged_plan_is_told_by_its_field() {
         assert_eq!(ended.err.lines().count(), 1, "{ended:#?}");
         assert!(ended.err.contains(word), "{word:?} is missing: {ended:#?}");
     }
+}
+
+#[test]
+fn a_plan_with_too_many_nodes_is_refused() {
+    let shell = Shell::new();
+    shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
+    let more: Vec<_> = (5..10_001).map(|n| format!("\"n{n}\"")).collect();
+    let plan = shell.read("store/latest/plan.json");
+    let plan = plan.replacen("\"n4\"", &format!("\"n4\",{}", more.join(",")), 1);
+    fs::write(shell.path("plan.json"), plan).unwrap();
+    let ended = shell.run("replay plan.json");
+    assert!(ended.assert_code(65).err.replace(',', "").contains("10000"), "{ended:#?}");
+}
+
+/// ac70c69 saved this run; `raft-txn` sends other messages today.
+#[test]
+fn a_run_of_a_built_in_node_that_has_changed_replays_to_its_verdict() {
+    let shell = Shell::new();
+    fs::create_dir(shell.path("old")).unwrap();
+    for file in fs::read_dir(repository("squall/tests/data/raft-txn-run")).unwrap().flatten() {
+        fs::copy(file.path(), shell.path("old").join(file.file_name())).unwrap();
+    }
+    let ended = shell.run("replay old");
+    ended.assert_code(0).assert_says("✓ held").assert_says("the built-in node has changed");
 }

@@ -208,8 +208,6 @@ fn a_member_tells_where_clients_reach_it() {
         assert!(compose.contains(&format!("\"--announce\", \"127.0.0.1:{port}\"")), "{compose}");
         assert!(compose.contains(&format!("\"127.0.0.1:{port}:8081\"")), "{compose}");
     }
-    let queue = cluster.line(0, &format!("--announce 127.0.0.1:{announced}"));
-    cluster.shell.run(&queue.replace("run chat", "run queue")).assert_code(64);
 }
 
 /// Clients of the three steps that the course takes to a chat, each as it speaks there.

@@ -106,7 +106,7 @@ fn clients_of_redis_work_as_they_are() {
 }
 
 /// Requests in one piece, and everything that is answered until the member closes.
-fn talk(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
+pub(crate) fn talk(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut half = stream.try_clone().unwrap();

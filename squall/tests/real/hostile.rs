@@ -8,13 +8,13 @@ use crate::shell::{Ended, Shell};
 
 /// What the node does, how the run ends, and the code of the finding, if there is one.
 const MODES: &[(&str, i32, &str)] = &[
-    ("huge-line", 0, "SQ01"),
-    ("bad-utf8", 0, "SQ01"),
+    ("huge-line", 76, "SQ01"),
+    ("bad-utf8", 76, "SQ01"),
     ("children", 0, ""),
     ("daemon", 0, ""),
     ("bare-daemon", 0, ""),
     ("early-daemon", 0, ""),
-    ("deep-json", 0, "SQ04"),
+    ("deep-json", 76, "SQ04"),
     ("big-int", 0, ""),
     ("never-reads", 1, "SQ07"),
 ];

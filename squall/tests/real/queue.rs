@@ -427,7 +427,7 @@ fn a_member_that_others_can_reach_needs_protection() {
 }
 
 /// An authority and certificates that it has signed, made for this machine as the manual says.
-fn sign(folder: &Path) {
+pub(crate) fn sign(folder: &Path) {
     let manual = include_str!("../../../docs/queue.md");
     let lines = piece(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
     fs::create_dir(folder).unwrap();

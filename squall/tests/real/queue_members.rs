@@ -113,3 +113,25 @@ fn a_queue_whose_members_are_killed_under_load_loses_no_task() {
     println!("accepted: {}, done: {}, lost: {}", accepted.len(), done.len(), lost.len());
     assert_eq!(lost, Vec::<&String>::new());
 }
+
+/// As with `printf … | nc -N`: the client closes its sending side before it reads.
+#[test]
+fn a_half_closed_beanstalk_client_is_answered_at_every_member() {
+    let mut cluster = Cluster::of("queue", 3);
+    let ports = [0, 1, 2].map(|_| format!("127.0.0.1:{}", crate::members::free_port()));
+    (0..3).for_each(|at| cluster.start(at, &format!("--listen {}", ports[at])));
+    for (address, port) in cluster.addresses().into_iter().zip(&ports) {
+        crate::http_requests::ready(address, "/stats");
+        let say = |text: &str| {
+            let heard = crate::doors::talk(port.parse().unwrap(), text.as_bytes(), true);
+            String::from_utf8(heard).unwrap()
+        };
+        for _ in 0..10 {
+            assert!(say("put 0 0 60 2\r\nhi\r\n").starts_with("INSERTED"));
+        }
+        assert_eq!(
+            say("watch a\r\nignore default\r\nreserve\r\n").lines().last(),
+            Some("TIMED_OUT")
+        );
+    }
+}

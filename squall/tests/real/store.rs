@@ -82,12 +82,12 @@ const numbers = [...Array(50).keys()];
 })();
 "#;
 
-fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<Answer> {
+pub(crate) fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<Answer> {
     Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.ask(parts)
 }
 
 /// How many groups each member leads that leads any, as this one sees it.
-fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
+pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
     let Ok(Answer::Value(Some(nodes))) = try_ask(cluster, at, &[b"CLUSTER", b"NODES"]) else {
         return Vec::new();
     };
@@ -277,7 +277,7 @@ fn a_backup_brings_all_keys_into_another_store() {
     let whole = fs::read(&file).unwrap();
     fs::write(&file, &whole[..whole.len() - 20]).unwrap();
     let ended = old.shell.run(&format!("{restore} --merge"));
-    assert!(ended.assert_code(65).err.contains("not whole"));
+    assert!(ended.assert_code(65).err.contains("incomplete"));
 }
 
 /// Its groups are others than those of the beginning: only the others know them.

@@ -51,7 +51,7 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ05", true)],
         says: &["was answered twice", "first  {", "second {", "answer every request exactly once"],
-        ..case("replies-twice", ECHO, "held")
+        ..case("replies-twice", ECHO, "node error")
     },
     Case {
         findings: &[("SQ04", true)],
@@ -67,7 +67,7 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ04", true)],
         says: &["expected type \"generate_ok\", got \"fine\""],
-        ..case("wrong-type", UNIQUE, "held")
+        ..case("wrong-type", UNIQUE, "node error")
     },
     Case {
         findings: &[("SQ04", true)],
@@ -82,12 +82,12 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ01", true)],
         says: &["n0, line 6 of its stdout", "^ here", "print(…, file=sys.stderr)"],
-        ..case("debug-print", ECHO, "held")
+        ..case("debug-print", ECHO, "node error")
     },
     Case {
         findings: &[("SQ01", true)],
         says: &["a newline is missing", "^ here", "print(…, flush=True)"],
-        ..case("no-newline", ECHO, "held")
+        ..case("no-newline", ECHO, "node error")
     },
     Case {
         findings: &[("SQ06", false), ("SQ03", false)],

@@ -3,7 +3,8 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::markup;
-use crate::learn::course::{Facts, Lesson, PARTS, lessons};
+use crate::learn::course::{Facts, Lesson, lessons};
+use crate::learn::map::sections;
 use crate::learn::map::stars_of;
 use crate::learn::progress::Progress;
 
@@ -33,7 +34,8 @@ pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
 
 /// Where everybody begins.
 pub(super) fn of_all(progress: &Progress) -> Markup {
-    let next = lessons().find(|lesson| !progress.is_done(lesson));
+    let mut shown = sections(progress).into_iter().flat_map(|section| section.lessons);
+    let next = shown.find(|lesson| !progress.is_done(lesson));
     let content = html! {
         h1 { "Learn to build distributed systems" }
         p.lead {
@@ -107,13 +109,15 @@ fn whole(title: &str, content: &Markup, progress: &Progress, here: Option<&Lesso
 }
 
 fn map(progress: &Progress, here: Option<&Lesson>) -> Markup {
-    let done = lessons().filter(|lesson| progress.is_done(lesson)).count();
+    let sections = sections(progress);
+    let shown = || sections.iter().flat_map(|section| &section.lessons);
+    let done = shown().filter(|lesson| progress.is_done(lesson)).count();
     html! {
-        h2 { "All lessons" }
-        p { (done) " of " (lessons().count()) " done" }
-        @for part in PARTS.iter().filter(|part| part.lessons().next().is_some()) {
-            h3 { (part.title) }
-            ul { @for lesson in part.lessons() { li { (entry(lesson, progress, here)) } } }
+        h2 { @if let Some(path) = &progress.chosen { "Path: " (path) } @else { "All lessons" } }
+        p { (done) " of " (shown().count()) " done" }
+        @for section in &sections {
+            h3 { (section.title) }
+            ul { @for lesson in &section.lessons { li { (entry(lesson, progress, here)) } } }
         }
     }
 }

@@ -1,0 +1,67 @@
+//! Points a saved plan at the programs of the checkout that the plan is in.
+//!
+//! A plan names its programs by absolute paths, which lead to the checkout where it was recorded.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use squall_world::Plan;
+
+/// Knobs that may contain paths.
+const PATHS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
+
+/// Replaces the paths in a plan that was read from `file`, and returns the new ones. `is_of_run`
+/// means that the file is in a run directory, where it was probably recorded.
+pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<PathBuf> {
+    let Some(home) = file.canonicalize().ok().and_then(|file| Some(file.parent()?.to_owned()))
+    else {
+        return Vec::new();
+    };
+    let mut moved = Vec::new();
+    let knobs = plan.knobs.iter_mut().filter(|(name, _)| PATHS.contains(&name.as_str()));
+    let values = knobs.flat_map(|(_, value)| match value {
+        Value::Array(list) => list.iter_mut().collect(),
+        Value::Object(map) => map.values_mut().collect(),
+        value => vec![value],
+    });
+    for value in values {
+        let old = value.as_str().map(Path::new).filter(|path| path.is_absolute());
+        let new = old.and_then(|old| counterpart(old, &home, is_of_run));
+        if let Some(new) =
+            new.filter(|new| new.canonicalize().ok() != old.and_then(|old| old.canonicalize().ok()))
+        {
+            *value = new.to_string_lossy().into();
+            moved.push(new);
+        }
+    }
+    moved
+}
+
+/// The file in the checkout around `home` that corresponds to `old`.
+fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
+    let root = repository(home);
+    if let (Some(root), Some(old_root)) = (root, repository(old)) {
+        return Some(root.join(old.strip_prefix(old_root).ok()?)).filter(|new| new.exists());
+    }
+    if is_of_run && old.exists() {
+        return None;
+    }
+    // Without two repositories, the nearest directory that has the end of the path decides.
+    let folders =
+        home.ancestors().take_while(|folder| root.is_none_or(|root| folder.starts_with(root)));
+    let mut prefixes: Vec<_> = old.ancestors().skip(1).collect();
+    prefixes.reverse();
+    let ends: Vec<_> = prefixes.iter().filter_map(|prefix| old.strip_prefix(prefix).ok()).collect();
+    folders.flat_map(|folder| ends.iter().map(|end| folder.join(end))).find(|new| new.exists())
+}
+
+/// Whether a program is in another Git checkout than the plan in `file`.
+pub(super) fn is_foreign(program: &str, file: &Path) -> bool {
+    let root = |path: &Path| Some(repository(&path.canonicalize().ok()?)?.to_owned());
+    root(Path::new(program)).zip(root(file)).is_some_and(|(theirs, ours)| theirs != ours)
+}
+
+/// The root of the Git checkout that contains a path.
+fn repository(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|folder| folder.join(".git").exists())
+}

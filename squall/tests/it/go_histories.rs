@@ -1,0 +1,98 @@
+//! Histories as Porcupine, etcd and Jepsen tests write them. Each form is tried with a right and a
+//! stale read.
+
+use std::fs;
+
+use crate::shell::{Ended, Shell};
+
+fn check(file: &str, history: &str, flags: &str) -> Ended {
+    let shell = Shell::new();
+    fs::write(shell.path(file), history).unwrap();
+    shell.run(&format!("check {file} {flags}"))
+}
+
+/// `READ` in the history is what its last read returns.
+#[track_caller]
+fn assert_judged(file: &str, history: &str, flags: &str, [right, stale]: [&str; 2]) {
+    check(file, &history.replace("READ", right), flags).assert_code(0);
+    check(file, &history.replace("READ", stale), flags).assert_code(1);
+}
+
+/// A stale read among puts and gets alone could also be a queue at work.
+const KV: &str = "--model kv-delete";
+
+const NESTED: &str = r#"
+{"ClientId":0,"Input":{"Op":PUT,"Key":"k","Value":"a"},"Call":1,"Output":{"Value":""},"Return":2}
+{"ClientId":0,"Input":{"Op":PUT,"Key":"k","Value":"b"},"Call":3,"Output":{"Value":""},"Return":4}
+{"ClientId":1,"Input":{"Op":GET,"Key":"k","Value":""},"Call":5,"Output":{"Value":""},"Return":END}
+{"ClientId":2,"Input":{"Op":GET,"Key":"k"},"Call":7,"Output":{"Value":"READ"},"Return":8}
+"#;
+
+#[test]
+fn porcupine_operations_with_a_read_that_never_returned() {
+    for end in ["9223372036854775807", "-1"] {
+        let history = NESTED.replace("PUT", "\"put\"").replace("GET", "\"get\"");
+        assert_judged("h.jsonl", &history.replace("END", end), KV, ["b", "a"]);
+    }
+}
+
+#[test]
+fn numbered_functions_are_refused_until_they_are_named() {
+    let history = NESTED.replace("PUT", "1").replace("GET", "0").replace("END", "-1");
+    let ended = check("h.jsonl", &history, "");
+    assert!(ended.assert_code(65).err.contains("--op-names"), "{ended:#?}");
+    assert_judged("h.jsonl", &history, &format!("--op-names get,put,append {KV}"), ["b", "a"]);
+}
+
+#[test]
+fn an_empty_string_is_no_value_after_a_delete() {
+    let history = r#"
+{"ClientId":0,"Op":"put","Key":"k","Value":"a","Output":"","Call":1,"Return":2}
+{"ClientId":0,"Op":"delete","Key":"k","Value":"","Output":"","Call":3,"Return":4}
+{"ClientId":1,"Op":"get","Key":"k","Value":"","Output":"READ","Call":5,"Return":6}
+"#;
+    assert_judged("h.jsonl", history, "", ["", "a"]);
+}
+
+#[test]
+fn a_report_of_the_robustness_tests_of_etcd() {
+    let put = |value: &str, at: u32| {
+        serde_json::json!({
+            "ClientId": 1, "Call": at, "Return": at + 1,
+            "Input": { "Type": "txn", "Txn": { "OperationsOnSuccess": [
+                { "Type": "put-operation", "Put": { "Key": "k", "Value": { "Value": value } } },
+            ] } },
+            "Output": { "Txn": { "Failure": false }, "Revision": at, "Error": "" },
+        })
+    };
+    let get = serde_json::json!({
+        "ClientId": 2, "Call": 8, "Return": 9,
+        "Input": { "Type": "range", "Range": { "Start": "k" } },
+        "Output": { "Range": { "KVs": [{ "Key": "k", "Value": { "Value": "READ" } }] } },
+    });
+    assert_judged("h.jsonl", &format!("{}\n{}\n{get}\n", put("a", 2), put("b", 4)), "", ["b", "a"]);
+}
+
+#[test]
+fn a_compare_and_set_with_its_key_in_the_same_list() {
+    let history = "
+{:process 0 :type :invoke :f :write :value [:k 4]}
+{:process 0 :type :ok :f :write :value [:k 4]}
+{:process 0 :type :invoke :f :cas :value [:k 4 5]}
+{:process 0 :type :ok :f :cas :value [:k 4 5]}
+{:process 1 :type :invoke :f :read :value [:k nil]}
+{:process 1 :type :ok :f :read :value [:k READ]}
+";
+    assert_judged("h.edn", history, "", ["5", "4"]);
+}
+
+#[test]
+fn an_element_that_only_the_completion_names() {
+    let history = "
+{:process 0 :type :invoke :f :add :value nil}
+{:process 0 :type :ok :f :add :value 7}
+{:process 1 :type :invoke :f :read :value nil}
+{:process 1 :type :ok :f :read :value #{READ}}
+";
+    assert_judged("h.edn", history, "", ["7", "7 8"]);
+}

@@ -1,0 +1,48 @@
+//! The certificates of the manual, certificates for servers only, and backups over TLS.
+
+use std::fs;
+use std::process::Stdio;
+
+use crate::members::{free_port, until};
+use crate::queue::{Program, sign};
+use crate::shell::Shell;
+use crate::starters::succeeds;
+
+/// Sets a key as Python 3.13 would: it verifies strictly by default.
+const STRICT_CLIENT: &str = r#"
+import socket, ssl, sys
+context = ssl.create_default_context(cafile="public/ca.pem")
+context.verify_flags |= ssl.VERIFY_X509_STRICT
+plain = socket.create_connection(("127.0.0.1", int(sys.argv[1])), 20)
+member = context.wrap_socket(plain, server_hostname="127.0.0.1")
+member.sendall(b"SET k v\r\n")
+sys.exit(member.recv(99) != b"+OK\r\n")
+"#;
+
+#[test]
+fn members_with_certificates_for_servers_only_use_a_second_one_among_themselves() {
+    let shell = Shell::new();
+    sign(&shell.path("own"));
+    sign(&shell.path("public"));
+    let for_servers = "set -e; for n in n1 n2; do echo extendedKeyUsage=serverAuth >> $n.txt; \
+        openssl x509 -req -in $n.csr -CA ca.pem -CAkey ca.key -extfile $n.txt -out $n.pem; done";
+    assert!(succeeds(for_servers, &shell.path("public")));
+    let members = [1, 2].map(|n| format!("n{n}=127.0.0.{n}:{}", free_port())).join(",");
+    let port = free_port();
+    let _members = [1, 2].map(|n| {
+        let line = format!(
+            "run raft-kv --me n{n} --members {members} --listen 127.0.0.{n}:{port} \
+             --tls-cert public/n{n}.pem --tls-key public/n{n}.key --members-ca own/ca.pem \
+             --member-cert own/n{n}.pem --member-key own/n{n}.key"
+        );
+        Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
+    });
+    fs::write(shell.path("strict.py"), STRICT_CLIENT).unwrap();
+    until("a write", || succeeds(&format!("python3 strict.py {port}"), &shell.path("")));
+
+    let at = format!("keys.resp --at 127.0.0.1:{port} --tls-ca");
+    shell.run(&format!("backup {at} public/ca.pem")).assert_code(0).assert_says("1 key");
+    shell.run(&format!("restore {at} public/ca.pem --merge")).assert_code(0);
+    let untrusted = shell.run(&format!("backup other-{at} own/ca.pem"));
+    assert!(untrusted.code != Some(0) && untrusted.err.contains("certificate"), "{untrusted:#?}");
+}

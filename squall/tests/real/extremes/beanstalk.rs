@@ -1,0 +1,51 @@
+//! The beanstalkd protocol of the queue.
+
+use super::{Extremes, assert_alive, restart, samples, start_confined};
+use crate::doors::talk;
+use crate::http_requests::ready;
+use crate::members::{Cluster, free_port};
+
+/// `ID` stands for a job that the connection has reserved.
+const COMMANDS: &[&str] = &[
+    "put <0> <0> <9> <1>\r\nx",
+    "put <0> <0> <9> 1\r\nx\r\nreserve-with-timeout 0",
+    "reserve",
+    "reserve-with-timeout <0>",
+    "reserve-job <ID>",
+    "release <ID> <0> <0>",
+    "bury <ID> <0>\r\nkick <1>",
+    "bury ID 0\r\nkick-job <ID>",
+    "touch <ID>",
+    "delete <ID>",
+    "peek <ID>\r\npeek-ready\r\npeek-delayed\r\npeek-buried",
+    "use <a>\r\nwatch <a>\r\nignore <a>",
+    "pause-tube t <0>\r\nstats-tube t",
+    "stats-job <ID>\r\nstats-tube <default>\r\nstats",
+    "list-tubes\r\nlist-tube-used\r\nlist-tubes-watched",
+];
+
+#[test]
+fn the_queue_survives() {
+    let mut cluster = Cluster::of("queue", 1);
+    let (http, beanstalk) = (cluster.addresses()[0], format!("127.0.0.1:{}", free_port()));
+    let flags = format!("--listen {beanstalk}");
+    start_confined(&mut cluster, &flags);
+    ready(http, "/stats");
+    let say = |text: &str| {
+        String::from_utf8(talk(beanstalk.parse().unwrap(), text.as_bytes(), true)).unwrap()
+    };
+    let mut draw = Extremes::new("beanstalk");
+    for (turn, command) in (0..samples(30)).flat_map(|_| COMMANDS).enumerate() {
+        let put = say(&format!("use t{turn}\r\nput 0 0 9 1\r\nx\r\n"));
+        let id = put.split_once("INSERTED ").expect(&put).1.trim();
+        let command = command.replace("ID", id).replace("tube t", &format!("tube t{turn}"));
+        let command = draw.fill(&command, |draw| draw.number().to_owned());
+        let tube = format!("use t{turn}\r\nwatch t{turn}\r\nignore default");
+        let heard = say(&format!("{tube}\r\nreserve\r\n{command}\r\nstats-job {id}\r\n"));
+        assert_alive(&mut cluster, &command);
+        assert!(heard.contains("RESERVED") && !heard.contains("INTERNAL"), "{command}: {heard}");
+    }
+    restart(&mut cluster, &flags);
+    ready(http, "/stats");
+    assert!(say("put 0 0 9 1\r\nx\r\n").starts_with("INSERTED"));
+}

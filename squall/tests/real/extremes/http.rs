@@ -1,0 +1,93 @@
+//! The HTTP routes of all systems.
+
+use serde_json::Value;
+
+use super::{Extremes, assert_alive, restart, samples, start_confined};
+use crate::http_requests::{ready, send};
+use crate::members::Cluster;
+
+/// `ID` and `TOKEN` stand for the task that was dequeued last. A dequeue that may wait follows a
+/// task that is ready for it.
+const QUEUE: &[&str] = &[
+    r#"POST /task {"type":<"a">,"payload":<1>,"priority":<"low">,"maxRetries":<2>}"#,
+    r#"POST /task {"type":"a","payload":1,"idempotencyKey":<"k">,"executeAt":<0>}"#,
+    r#"POST /dequeue {"workerId":<"w">,"types":<["a"]>,"leaseMs":<9000>}"#,
+    r#"POST /heartbeat/ID {"lease":<TOKEN>}"#,
+    r#"POST /fail/ID {"lease":<TOKEN>,"error":<"x">}"#,
+    r#"POST /task {"type":"a","payload":1,"maxRetries":1}"#,
+    r#"POST /dequeue {"workerId":"w","waitMs":<0>}"#,
+    r#"POST /complete/ID {"lease":<TOKEN>,"result":<1>}"#,
+    "GET /dequeue?leaseMs=<1>&workerId=<w>",
+    "GET /task/task-<1>",
+    "GET /task/ID",
+    "DELETE /task/task-<1>",
+    "GET /running?limit=<9>&after=<0>",
+    "GET /dlq?limit=<9>&after=<0>",
+    "POST /dlq/task-<1>/requeue",
+    "DELETE /dlq/task-<1>",
+    "GET /stats",
+    "GET /status",
+    "GET /metrics",
+];
+const CHAT: &[&str] = &[
+    r#"POST /rooms/lobby/messages {"sender":<"ada">,"content":<"hi">,"clientMsgId":<"1">}"#,
+    "GET /rooms/<lobby>/messages?since=<0>&limit=<9>",
+    "GET /rooms/lobby/messages?before=<9>&limit=<9>",
+    "GET /rooms",
+];
+const KEYS: &[&str] = &[
+    "PUT /key/<a>?ttl=<9> <1>",
+    "GET /key/<a>?consistency=<leader>",
+    "DELETE /key/<a>",
+    "GET /status",
+];
+const POLL: &[&str] = &["POST /vote/<tea>", "GET /votes"];
+
+fn survives(system: &'static str, templates: &[&str], probe: &str) {
+    let mut cluster = Cluster::of(system, 1);
+    // The store of keys serves HTTP on its second address.
+    let second = format!("127.0.0.1:{}", crate::members::free_port());
+    let flags = if system == "raft-kv" { format!("--listen {second}") } else { String::new() };
+    let address = if flags.is_empty() { cluster.addresses()[0] } else { second.parse().unwrap() };
+    start_confined(&mut cluster, &flags);
+    ready(address, probe);
+    let (mut draw, mut taken) = (Extremes::new(system), Value::Null);
+    for template in (0..samples(100)).flat_map(|_| templates) {
+        let template = template.replace("ID", taken["id"].as_str().unwrap_or("task-1"));
+        let template = template.replace("TOKEN", &taken["lease"]["token"].to_string());
+        let mut parts = template.splitn(3, ' ');
+        let method = parts.next().unwrap();
+        let path = draw.fill(parts.next().unwrap(), |draw| draw.number().to_owned());
+        let body = draw.fill(parts.next().unwrap_or(""), Extremes::json);
+        let request = format!("{method} {path} {body}");
+        let (status, answer) = send(address, &request, "").unwrap_or_default();
+        assert_alive(&mut cluster, &request);
+        assert!((200..500).contains(&status), "{request:.300}: {status} {answer}");
+        if answer["lease"].is_object() {
+            taken = answer;
+        }
+    }
+    restart(&mut cluster, &flags);
+    ready(address, probe);
+    assert_alive(&mut cluster, "a restart");
+}
+
+#[test]
+fn the_queue_survives() {
+    survives("queue", QUEUE, "/stats");
+}
+
+#[test]
+fn the_chat_survives() {
+    survives("chat", CHAT, "/rooms");
+}
+
+#[test]
+fn raft_kv_survives() {
+    survives("raft-kv", KEYS, "/key/a");
+}
+
+#[test]
+fn the_poll_survives() {
+    survives("poll", POLL, "/votes");
+}

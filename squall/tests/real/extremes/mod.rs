@@ -1,0 +1,96 @@
+//! Every command of every system, with extreme arguments drawn from a seed. The members must keep
+//! serving, and must start again from the log that this leaves.
+//!
+//! `SEED` selects other arguments, and `ROUNDS` multiplies their number.
+
+mod beanstalk;
+mod http;
+mod redis;
+mod websocket;
+
+use std::process::Command;
+
+use squall_node::{Random, draw_key, hash_text};
+
+use crate::members::{Cluster, rounds};
+use crate::shell::SQUALL;
+
+/// The edges of every integer and floating-point type, and a few ordinary numbers.
+const NUMBERS: &str = "0 1 -1 2 -2 65536 2147483647 2147483648 -2147483648 4294967295 4294967296 \
+    536870911 9007199254740993 4611686018427387904 -4611686018427387904 9223372036854775 \
+    9223372036854775806 9223372036854775807 9223372036854775808 -9223372036854775807 \
+    -9223372036854775808 -9223372036854775809 18446744073709551615 18446744073709551616 \
+    1e308 -1e308 1e999 5e-324 -0 0.5";
+
+/// Draws arguments.
+struct Extremes(Random);
+
+impl Extremes {
+    fn new(name: &str) -> Self {
+        let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
+        Self(Random::new(draw_key(seed, hash_text(name), 0, 0)))
+    }
+
+    fn word(&mut self, words: &'static str) -> &'static str {
+        self.0.pick(&words.split_whitespace().collect::<Vec<_>>()).unwrap()
+    }
+
+    fn number(&mut self) -> &'static str {
+        self.word(NUMBERS)
+    }
+
+    /// Any JSON value; more often than not a number.
+    fn json(&mut self) -> String {
+        match self.0.below(12) {
+            0 => format!("\"{}\"", "é".repeat(20_000)),
+            1 => "[".repeat(1_000) + &"]".repeat(1_000),
+            2..=4 => self.word(r#"null true "" "\u0000" "\ud83d" "-1" "a" [] {} [[0]]"#).to_owned(),
+            _ => self.number().to_owned(),
+        }
+    }
+
+    /// Fills the slots of a template, such as `<1>`. One slot in two, or at least its share of a
+    /// template with many, gets an extreme value; the others keep the ordinary value in them.
+    fn fill(&mut self, template: &str, draw: fn(&mut Self) -> String) -> String {
+        let slots = template.matches('<').count().max(2) as u64;
+        let mut parts = template.split('<');
+        let mut filled = parts.next().unwrap().to_owned();
+        for part in parts {
+            let (ordinary, rest) = part.split_once('>').unwrap();
+            let value = if self.0.below(slots) == 0 { draw(self) } else { ordinary.to_owned() };
+            filled += &(value + rest);
+        }
+        filled
+    }
+}
+
+/// How often each command is drawn.
+fn samples(usual: u64) -> u64 {
+    usual * rounds(1)
+}
+
+/// Starts all members with 4 GB of address space, so that a runaway allocation ends only them.
+fn start_confined(cluster: &mut Cluster, flags: &str) {
+    for at in 0..cluster.members.len() {
+        let mut command = Command::new("sh");
+        let line = cluster.line(at, flags);
+        command.args(["-c", "ulimit -v 4000000; exec \"$0\" $1", SQUALL, &line]);
+        command.current_dir(cluster.shell.path(""));
+        cluster.start_logged(at, command);
+    }
+}
+
+fn restart(cluster: &mut Cluster, flags: &str) {
+    (0..cluster.members.len()).for_each(|at| cluster.kill(at));
+    start_confined(cluster, flags);
+}
+
+#[track_caller]
+fn assert_alive(cluster: &mut Cluster, after: &str) {
+    for at in 0..cluster.members.len() {
+        let ended = cluster.members[at].child.as_mut().unwrap().try_wait().unwrap();
+        let log = cluster.reported(at);
+        let is_well = ended.is_none() && !log.contains("panicked");
+        assert!(is_well, "after {after:.500}: {ended:?}\n{log}");
+    }
+}

@@ -1,0 +1,143 @@
+//! The commands come from the member's own `COMMAND` list, so a new one is covered at once.
+
+use squall_raft_kv::client::Answer;
+
+use super::{Extremes, assert_alive, restart, samples, start_confined};
+use crate::doors::talk;
+use crate::members::Cluster;
+
+/// One key of each type, all in one slot.
+const FIXTURES: &str = "DEL {k}v {k}n {k}l {k}h {k}s {k}z {k}x\r\nSET {k}v text\r\nSET {k}n 1\r\n\
+    RPUSH {k}l 0 1 -1\r\nHSET {k}h 0 1 1 1e308\r\nSADD {k}s 0 1\r\nZADD {k}z 1 0 inf 1 -inf 2\r\n";
+const KEYS: &str = "{k}v {k}n {k}l {k}h {k}s {k}z {k}x";
+const TEXTS: &str = "inf -inf nan (1 (inf [a - + * [ \\ *a*a*a*a*a*a*a*a*a*a*a*a*b LEFT BEFORE";
+const OPTIONS: &str = "# #,# EX,# PX,# EXAT,# PXAT,# COUNT,# RANK,# MAXLEN,# LIMIT,#,# MATCH,# \
+    BYSCORE,LIMIT,#,# BYLEX REV WITHSCORES NX XX GT GET INCR KEEPTTL";
+
+/// Forms that random arguments would rarely hit, and the commands that `COMMAND` does not list.
+const FORMS: &[&str] = &[
+    "blmove {k}l {k}l LEFT RIGHT #",
+    "lmove {k}l # RIGHT LEFT",
+    "linsert {k}l BEFORE # #",
+    "lpos {k}l 0 RANK # COUNT # MAXLEN #",
+    "zrange {k}z # # BYSCORE REV LIMIT # #",
+    "zrangebylex {k}z - + LIMIT # #",
+    "scan # COUNT #",
+    "eval # # {k}v #",
+    "evalsha # # # #",
+    "script load #",
+    "select #",
+    "ping #",
+    "echo #",
+    "hello #",
+    "auth # #",
+    "info #",
+    "client setname #",
+    "command info #",
+    "command getkeys mset # # #",
+    "config get #",
+    "config set notify-keyspace-events #",
+    "cluster keyslot #",
+    "cluster forget #",
+    "cluster meet # #",
+    "sq.level #",
+    "publish # #",
+    "subscribe #",
+    "psubscribe #",
+    "unsubscribe #",
+];
+
+/// A command's name, its minimum number of words, and whether more may follow; then the positions
+/// of its first and last key.
+struct Spec(String, usize, bool, usize, i64);
+
+fn specs(cluster: &Cluster) -> Vec<Spec> {
+    let Answer::List(all) = cluster.ask(0, &[b"COMMAND"]) else { panic!("no list") };
+    let spec = |entry: &Answer| {
+        use Answer::{List, Number, Value};
+        let List(entry) = entry else { panic!("{entry:?}") };
+        let [Value(Some(name)), Number(arity), _, Number(first), Number(last), ..] = &entry[..]
+        else {
+            panic!("{entry:?}")
+        };
+        let size = |number: &i64| usize::try_from(number.abs()).unwrap();
+        Spec(String::from_utf8(name.clone()).unwrap(), size(arity), *arity < 0, size(first), *last)
+    };
+    all.iter().map(spec).collect()
+}
+
+/// A form of this command, with `#` for each argument that is still to be drawn.
+fn form(Spec(name, words, has_options, first, last): &Spec, draw: &mut Extremes) -> String {
+    let own = match name.trim_start_matches('b').as_bytes()[0] {
+        b'h' => "{k}h",
+        b'z' => "{k}z",
+        b'l' | b'r' => "{k}l",
+        _ => draw.word("{k}v {k}n {k}s"),
+    };
+    let last = usize::try_from(if *last < 0 { *words as i64 + last } else { *last }).unwrap();
+    let mut form = vec![name.clone()];
+    for at in 1..*words {
+        let key = if draw.0.below(5) == 0 { draw.word(KEYS) } else { own };
+        form.push(if (*first..=last).contains(&at) { key } else { "#" }.to_owned());
+    }
+    for _ in 0..draw.0.below(if *has_options { 3 } else { 1 }) {
+        form.push(draw.word(OPTIONS).replace(',', " "));
+    }
+    form.join(" ")
+}
+
+fn request(form: &str, draw: &mut Extremes) -> String {
+    let word = |word| {
+        let word = match (word, draw.0.below(10)) {
+            ("#", 0) => "",
+            ("#", 1 | 2) => draw.word(TEXTS),
+            ("#", _) => draw.number(),
+            _ => word,
+        };
+        format!("${}\r\n{word}\r\n", word.len())
+    };
+    let words: Vec<_> = form.split(' ').map(word).collect();
+    format!("*{}\r\n{}", words.len(), words.concat())
+}
+
+fn survives(system: &'static str, members: usize, count: u64) {
+    let mut cluster = Cluster::of(system, members);
+    start_confined(&mut cluster, "");
+    cluster.ask(0, &[b"SET", b"{k}warm", b"up"]);
+    let mut draw = Extremes::new(system);
+    let specs = specs(&cluster);
+    assert!(specs.len() > 100);
+    let listed = specs.iter().map(|spec| (0..count).map(|_| form(spec, &mut draw)).collect());
+    let mut batches: Vec<Vec<_>> = listed.collect();
+    batches.extend(FORMS.iter().map(|form| (0..count).map(|_| (*form).to_owned()).collect()));
+    for (turn, forms) in batches.iter().enumerate() {
+        let address = cluster.members[turn % members].clients;
+        let requests: Vec<_> = forms.iter().map(|form| request(form, &mut draw)).collect();
+        let plain = requests.iter().map(|it| format!("{FIXTURES}{it}"));
+        // A command that blocks ends its half-closed connection, and needs one of its own.
+        let mut scripts: Vec<String> =
+            if forms[0].starts_with('b') { plain.collect() } else { vec![plain.collect()] };
+        let atomic = requests.iter().map(|it| format!("MULTI\r\n{FIXTURES}{it}{it}EXEC\r\n"));
+        scripts.push(atomic.collect());
+        for script in scripts {
+            assert!(!talk(address, script.as_bytes(), true).is_empty(), "{}", forms[0]);
+        }
+        assert_alive(&mut cluster, &forms[0]);
+    }
+    cluster.ask(0, &[b"SET", b"{k}last", b"kept"]);
+    restart(&mut cluster, "");
+    for at in 0..members {
+        assert_eq!(cluster.ask(at, &[b"GET", b"{k}last"]), Answer::Value(Some(b"kept".to_vec())));
+    }
+    assert_alive(&mut cluster, "a restart");
+}
+
+#[test]
+fn raft_kv_survives() {
+    survives("raft-kv", 1, samples(100));
+}
+
+#[test]
+fn the_store_survives() {
+    survives("store", 3, samples(10));
+}

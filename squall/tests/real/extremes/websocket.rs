@@ -1,0 +1,44 @@
+//! The frames of the chat.
+
+use super::{Extremes, assert_alive, restart, samples, start_confined};
+use crate::http_requests::{chat, ready};
+use crate::members::Cluster;
+
+const FRAMES: &[&str] = &[
+    r#"{"type":"hello","user":<"ada">,"token":<"t">,"last_seq":<0>}"#,
+    r#"{"type":"join","room":<"r">,"username":<"ada">}"#,
+    r#"{"type":"message","data":{"room":<"r">,"content":<"hi">,"clientMsgId":<"1">}}"#,
+    r#"{"type":"resume","room":<"r">,"last_seq":<0>}"#,
+    r#"{"type":"history","room":<"r">,"since":<0>,"limit":<9>}"#,
+    r#"{"type":"history","room":<"r">,"before":<9>}"#,
+    r#"{"type":"presence","room":<"r">}"#,
+    r#"{"type":"typing","room":<"r">,"isTyping":<true>}"#,
+    r#"{"type":"private","to":<"ada">,"content":<"hi">,"clientMsgId":<"2">}"#,
+    r#"{"type":"clear_history","room":<"r">}"#,
+    r#"{"type":"leave","room":<"r">}"#,
+    r#"{"type":<"ping">,"data":<{}>}"#,
+];
+const LAST: [&str; 2] = [
+    r#"{"type":"join","room":"last"}"#,
+    r#"{"type":"message","data":{"room":"last","content":"bye","clientMsgId":"farewell"}}"#,
+];
+
+#[test]
+fn the_chat_survives() {
+    let mut cluster = Cluster::of("chat", 1);
+    let address = cluster.addresses()[0];
+    start_confined(&mut cluster, "");
+    ready(address, "/rooms");
+    let mut draw = Extremes::new("websocket");
+    for _ in 0..samples(100) {
+        // A longer frame would only close the connection.
+        let frames = FRAMES.iter().map(|frame| draw.fill(frame, Extremes::json));
+        let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();
+        let frames: Vec<_> = frames.iter().map(String::as_str).chain(LAST).collect();
+        let heard = chat(address, &frames, "farewell");
+        assert_alive(&mut cluster, &frames.join("\n"));
+        assert!(heard.contains("farewell"), "{:.2000}\n{heard:.2000}", frames.join("\n"));
+    }
+    restart(&mut cluster, "");
+    ready(address, "/rooms");
+}

@@ -1,0 +1,30 @@
+//! A saved plan runs the program of the checkout that it is in.
+
+use std::fs;
+
+use crate::running::run;
+use crate::shell::Shell;
+use crate::starters::succeeds;
+
+const ECHO: &str = r#"#!/usr/bin/env python3
+from squall import Node
+node = Node()
+node.on("echo")(lambda msg: node.reply(msg, {"type": "echo_ok", "echo": ANSWER}))
+node.run()
+"#;
+
+#[test]
+fn a_copied_plan_runs_the_program_beside_it_unless_another_is_named() {
+    let shell = Shell::new();
+    shell.run("new python echo --dir first").assert_code(0);
+    fs::write(shell.path("first/node.py"), ECHO.replace("ANSWER", "7")).unwrap();
+    let test = "test -w echo --bin ./node.py --node-count 1 --time-limit 1 --seed 1";
+    let tested = shell.command(test).current_dir(shell.path("first")).output().unwrap();
+    assert_eq!(tested.status.code(), Some(1));
+    let copy = "cp first/store/latest/plan.json first/bug.json && cp -r first second";
+    assert!(succeeds(copy, &shell.path("")));
+    fs::write(shell.path("second/node.py"), ECHO.replace("ANSWER", "msg['echo']")).unwrap();
+    run(&shell, "replay first/bug.json").assert_code(1);
+    run(&shell, "replay second/bug.json").assert_code(0);
+    run(&shell, "replay first/bug.json --bin second/node.py").assert_code(0);
+}
