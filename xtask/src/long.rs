@@ -73,7 +73,10 @@ pub fn faults(count: u64, seed: u64) -> Result<bool, Error> {
 }
 
 /// Runs tests of real members with so many rounds.
-fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
+///
+/// # Errors
+/// If `cargo` can't be started.
+pub fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
     let mut cargo = command("cargo");
     cargo.env("ROUNDS", count.to_string()).env("SEED", seed.to_string());
     cargo.args(["test", "--release", "--locked", "--package=squall", "--test=real"]);

@@ -78,6 +78,21 @@ enum Verb {
         #[arg(default_value_t = 200)]
         count: u64,
     },
+    /// Kills members of a store under pipelining clients, lets one join, and counts stale reads.
+    Pipelines {
+        /// How many kills.
+        #[arg(default_value_t = 50)]
+        kills: u64,
+    },
+    /// Sends every command of every system with extreme arguments.
+    Extremes {
+        /// How many times as many requests as in the test suite.
+        #[arg(default_value_t = 20)]
+        times: u64,
+        /// Selects the arguments.
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+    },
     /// Kills, pauses and cuts off members of raft-kv, fills their disks and lets their syncs fail,
     /// in any order. Prints how often, and what was lost. Ends with 1 if anything was.
     Faults {
@@ -179,6 +194,8 @@ fn run(verb: Verb) -> Result<bool, Error> {
         Verb::Matrix { seeds, mixed } => long::matrix(seeds, mixed),
         Verb::Bugs { seconds } => long::bugs(seconds),
         Verb::Rounds { count } => long::rounds(count),
+        Verb::Pipelines { kills } => long::members(kills, 1, "pipelines::"),
+        Verb::Extremes { times, seed } => long::members(times, seed, "extremes::"),
         Verb::Faults { count, seed } => long::faults(count, seed),
         Verb::Fuzz { seconds, runs } => {
             fuzz::run(runs.map_or(Budget::Seconds(seconds), Budget::Runs))

@@ -2,11 +2,13 @@
 //! what comes of them.
 //!
 //! - `shown`: every command of a text runs, and prints what stands below it.
-//! - `programs`: every beginning comes to what `lesson.toml` says, every solution holds, and
-//!   every typical mistake gets its hint.
+//! - `programs`: every beginning comes to what `lesson.toml` says, and every solution holds.
+//! - `variants`: every typical mistake gets its hint, lazy nodes are refused, and alternative
+//!   solutions pass.
 
 mod programs;
 mod shown;
+mod variants;
 
 use std::collections::VecDeque;
 use std::fs;
@@ -101,7 +103,7 @@ pub fn run(order: &Order) -> Result<bool, Error> {
             checks.extend(programs::checks(&place, lesson, order.is_piece));
         }
         if wants(Part::Mistakes) {
-            checks.extend(programs::mistakes(&place, lesson, order.is_piece)?);
+            checks.extend(variants::checks(&place, lesson, order.is_piece)?);
         }
     }
     let count = checks.len();

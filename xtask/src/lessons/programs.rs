@@ -9,13 +9,22 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use serde_json::Value;
 use toml::Table;
 
-use super::{Check, Complaint, Lesson, Place, read, skipped, table};
+use super::{Check, Complaint, Lesson, Place, read, skipped};
 use crate::measure::Program;
 use crate::{Error, root};
 
 /// Languages, and the file of a program.
 const LANGUAGES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "src/main.rs")];
+
+/// Expects any verdict but `held`.
+pub(super) const REFUSED: &str = "refused";
+
+/// The source of a lesson's solution.
+pub(super) fn solution(lesson: &Lesson, language: &str) -> Result<String, Error> {
+    let file = LANGUAGES.iter().find(|(name, _)| *name == language).map_or("", |(_, file)| file);
+    read(&lesson.folder.join("solution").join(language).join(base(file)))
+}
 
 /// The beginning and the solution of a lesson, each with all stars.
 pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -> Vec<Check<'a>> {
@@ -45,62 +54,19 @@ pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -
     checks
 }
 
-/// The mistakes that `mistakes.toml` of a lesson lists.
-pub(super) fn mistakes<'a>(
-    place: &'a Place,
-    lesson: &'a Lesson,
-    is_piece: bool,
-) -> Result<Vec<Check<'a>>, Error> {
-    let path = lesson.folder.join("mistakes.toml");
-    if !path.is_file() {
-        return Ok(Vec::new());
-    }
-    let listed = table(&read(&path)?, &lesson.folder)?;
-    let listed = listed.get("mistake").and_then(toml::Value::as_array).cloned().unwrap_or_default();
-    let listed = listed.into_iter().filter_map(|it| it.as_table().cloned());
-    let checks = listed.map(|mistake| Check {
-        name: format!("{} mistake {}", lesson.name, text(&mistake, "name")),
-        run: Box::new(move || mistaken(place, lesson, &mistake)),
-    });
-    Ok(if is_piece { checks.take(1).collect() } else { checks.collect() })
-}
-
-/// A mistake is a change of the solution, which a star shows, and a hint explains.
-fn mistaken(place: &Place, lesson: &Lesson, mistake: &Table) -> Result<Complaint, Error> {
-    let language = match text(mistake, "language") {
-        "" => "python",
-        language => language,
-    };
-    let file = LANGUAGES.iter().find(|(name, _)| *name == language).map_or("", |(_, file)| file);
-    let mut program = read(&lesson.folder.join("solution").join(language).join(base(file)))?;
-    let changes = mistake.get("changes").and_then(toml::Value::as_array);
-    for change in changes.into_iter().flatten() {
-        let part = |at: usize| change.get(at).and_then(toml::Value::as_str).unwrap_or_default();
-        let (old, new) = (part(0), part(1));
-        if old.is_empty() || !program.contains(old) {
-            return Ok(Some(format!("the solution has no {old:?}")));
-        }
-        program = program.replace(old, new);
-    }
-    let star = mistake.get("star").and_then(toml::Value::as_integer);
-    let star = star.and_then(|star| usize::try_from(star).ok()).unwrap_or(1);
-    let tried = Tried { place, lesson, language, name: text(mistake, "name") };
-    tried.prove(&program, &[(star, text(mistake, "hint"))])
-}
-
 /// A program that is tried.
-struct Tried<'a> {
-    place: &'a Place,
-    lesson: &'a Lesson,
-    language: &'a str,
+pub(super) struct Tried<'a> {
+    pub(super) place: &'a Place,
+    pub(super) lesson: &'a Lesson,
+    pub(super) language: &'a str,
     /// What it is called here.
-    name: &'a str,
+    pub(super) name: &'a str,
 }
 
 impl Tried<'_> {
-    /// Judges a text as the lesson's program at these stars. Each expects `held`, or the sign that
-    /// a learner must get a hint about.
-    fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
+    /// Judges a text as the lesson's program at these stars. Each expects `held`, [`REFUSED`], or
+    /// the sign that a learner must get a hint about.
+    pub(super) fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
         let Self { place, lesson, language, name } = self;
         if *language == "go" && Command::new("go").arg("version").output().is_err() {
             skipped("programs in Go: it is not installed");
@@ -147,6 +113,9 @@ impl Tried<'_> {
         if verdict == "held" {
             return Some(format!("held, not {expected}"));
         }
+        if expected == REFUSED {
+            return None;
+        }
         // Languages may show another sign first.
         if let Some((first, others)) = expected.split_once(", ") {
             return self.complaint(judged, first).and_then(|_| self.complaint(judged, others));
@@ -163,7 +132,7 @@ impl Tried<'_> {
     }
 }
 
-fn text<'t>(table: &'t Table, name: &str) -> &'t str {
+pub(super) fn text<'t>(table: &'t Table, name: &str) -> &'t str {
     table.get(name).and_then(toml::Value::as_str).unwrap_or_default()
 }
 

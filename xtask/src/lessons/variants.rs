@@ -1,0 +1,91 @@
+//! The programs that `mistakes.toml` lists: mistakes, lazy nodes and alternative solutions.
+
+use toml::{Table, Value};
+
+use super::programs::{REFUSED, Tried, solution, text};
+use super::{Check, Complaint, Lesson, Place, read, table};
+use crate::{Error, root};
+
+/// The lazy nodes in `testscripts/lazy`. Every lesson refuses each one or says why it need not.
+const LAZY: [&str; 4] = ["constant", "one-copy", "silent", "refusing"];
+/// The last line of a solution. A lazy node's code is inserted before it.
+const RUN: &str = "node.run()";
+
+/// One check per program. A piece for CI has only the first mistake.
+pub(super) fn checks<'a>(
+    place: &'a Place,
+    lesson: &'a Lesson,
+    is_piece: bool,
+) -> Result<Vec<Check<'a>>, Error> {
+    if lesson.list("star").is_empty() {
+        return Ok(Vec::new());
+    }
+    let listed = table(&read(&lesson.folder.join("mistakes.toml"))?, &lesson.folder)?;
+    let mut checks = Vec::new();
+    for kind in ["mistake", "correct"] {
+        let entries = listed.get(kind).and_then(Value::as_array).into_iter().flatten();
+        checks.extend(entries.filter_map(Value::as_table).cloned().map(|entry| Check {
+            name: format!("{} {kind} {}", lesson.name, text(&entry, "name")),
+            run: Box::new(move || prove(place, lesson, &entry, kind == "correct")),
+        }));
+    }
+    if is_piece {
+        checks.truncate(1);
+    }
+    for kind in LAZY {
+        let entry = listed.get("lazy").and_then(|lazy| lazy.get(kind)).cloned();
+        let is_exempt = entry.as_ref().and_then(Value::as_str).is_some_and(|why| !why.is_empty());
+        let is_left_out = is_piece && entry.is_some();
+        if !is_exempt && !is_left_out {
+            let run = move || prove_lazy(place, lesson, kind, entry.and_then(|it| it.as_integer()));
+            checks.push(Check { name: format!("{} lazy {kind}", lesson.name), run: Box::new(run) });
+        }
+    }
+    Ok(checks)
+}
+
+/// A mistake must miss its star and get its hint. An alternative solution must earn every star.
+fn prove(
+    place: &Place,
+    lesson: &Lesson,
+    entry: &Table,
+    is_correct: bool,
+) -> Result<Complaint, Error> {
+    let language = Some(text(entry, "language")).filter(|it| !it.is_empty()).unwrap_or("python");
+    let mut program = match text(entry, "program") {
+        "" => solution(lesson, language)?,
+        file => read(&lesson.folder.join(file))?,
+    };
+    for change in entry.get("changes").and_then(Value::as_array).into_iter().flatten() {
+        let part = |at: usize| change.get(at).and_then(Value::as_str).unwrap_or_default();
+        let (old, new) = (part(0), part(1));
+        if old.is_empty() || !program.contains(old) {
+            return Ok(Some(format!("the program has no {old:?}")));
+        }
+        program = program.replace(old, new);
+    }
+    let stars: Vec<_> = if is_correct {
+        (1..=lesson.list("star").len()).map(|star| (star, "held")).collect()
+    } else {
+        let star = entry.get("star").and_then(Value::as_integer);
+        vec![(star.and_then(|star| usize::try_from(star).ok()).unwrap_or(1), text(entry, "hint"))]
+    };
+    Tried { place, lesson, language, name: text(entry, "name") }.prove(&program, &stars)
+}
+
+fn prove_lazy(
+    place: &Place,
+    lesson: &Lesson,
+    kind: &str,
+    star: Option<i64>,
+) -> Result<Complaint, Error> {
+    let Some(star @ 1..=2) = star.and_then(|star| usize::try_from(star).ok()) else {
+        return Ok(Some(format!("[lazy] needs {kind} = 1, 2 or a reason why it may pass")));
+    };
+    let mut program = solution(lesson, "python")?;
+    let Some(end) = program.rfind(RUN) else {
+        return Ok(Some(format!("the solution has no {RUN}")));
+    };
+    program.insert_str(end, &read(&root().join(format!("testscripts/lazy/{kind}.py")))?);
+    Tried { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])
+}
