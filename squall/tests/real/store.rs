@@ -194,7 +194,7 @@ fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
             Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
         let answer = client.ask(&[b"GET", b"x"]).unwrap();
         assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
-        assert_eq!(peek(&cluster, &[b"GET", b"x"]), value, "{system}");
+        until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
         // A write is never done anyway.
         let answer = peek(&cluster, &[b"SET", b"x", b"2"]);
         assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
@@ -203,6 +203,29 @@ fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
         assert_eq!(client.ask(&[b"GET", b"x"]).unwrap(), value);
         assert_eq!(client.ask(&[b"READWRITE"]).unwrap(), Answer::Text("OK".into()));
         assert!(matches!(client.ask(&[b"GET", b"x"]).unwrap(), Answer::Error(_)));
+    }
+}
+
+/// A member that has just started has heard nobody yet, and has not replayed its log.
+#[test]
+fn readonly_never_reads_from_a_member_that_is_starting() {
+    for system in ["raft-kv", "store"] {
+        let mut cluster = Cluster::of(system, 3);
+        (0..3).for_each(|at| cluster.start(at, ""));
+        for value in [b"1", b"2", b"3"] {
+            cluster.kill(0);
+            cluster.ask(1, &[b"SET", b"x", value]);
+            cluster.start(0, "");
+            let mut read = None;
+            until("a read", || {
+                let requests: [&[&[u8]]; 2] = [&[b"READONLY"], &[b"GET", b"x"]];
+                let client = Client::connect(cluster.members[0].clients, PATIENCE);
+                let answers = client.and_then(|mut client| client.ask_all(requests.into_iter()));
+                read = answers.ok().and_then(|mut answers| answers.pop());
+                matches!(read, Some(Answer::Value(_)))
+            });
+            assert_eq!(read, Some(Answer::Value(Some(value.to_vec()))), "{system}");
+        }
     }
 }
 

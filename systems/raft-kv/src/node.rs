@@ -11,7 +11,7 @@ pub type Node = Replicated<Kv>;
 /// had is lost.
 #[must_use]
 pub const fn node(recovers: bool) -> Node {
-    with_options(Options::local(recovers))
+    with_options(Options::local(recovers)).stale_only_when_cut_off()
 }
 
 /// The node, whatever its clients speak: `squall run raft-kv` runs it on sockets and files, and

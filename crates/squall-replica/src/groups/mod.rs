@@ -44,7 +44,7 @@ use self::quorums::Quorums;
 use self::relay::Relayed;
 pub use self::versions::{Access, Exchange, Place, Version, Versioned};
 use crate::message::Message as Word;
-use crate::node::{Limit, Options, Replicated};
+use crate::node::{Contact, Limit, Options, Replicated};
 use crate::record::Forward;
 use crate::service::{Ask, Service};
 
@@ -169,6 +169,7 @@ pub struct Groups<S: Spread> {
     me: ActorId,
     names: BTreeMap<ActorId, String>,
     others: BTreeMap<ActorId, Other>,
+    contact: Contact,
     gathering: BTreeMap<u64, Gathering<S::Message>>,
     relayed: BTreeMap<u64, Relayed>,
     lanes: Lanes<S::Message>,
@@ -206,6 +207,7 @@ impl<S: Spread> Groups<S> {
             me: ActorId(0),
             names: BTreeMap::new(),
             others: BTreeMap::new(),
+            contact: Contact::new(Instant(0)),
             gathering: BTreeMap::new(),
             relayed: BTreeMap::new(),
             lanes: Lanes::new(),
@@ -249,7 +251,7 @@ impl<S: Spread> Groups<S> {
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let me = ctx.me();
         self.asked = FIRST_ASKED | u64::from(ctx.incarnation()) << 32;
-        self.me = me;
+        (self.me, self.contact) = (me, Contact::new(ctx.now()));
         self.stir = self.options.shuffle.take();
         let name = |&member: &ActorId| (member, ctx.name(member).unwrap_or_default().to_owned());
         self.names = ctx.members().iter().map(name).collect();
@@ -349,6 +351,14 @@ impl<S: Spread> Groups<S> {
         })
     }
 
+    /// Whether a read that accepts an old answer gets one. A replica that has not replayed its log
+    /// would report existing keys as missing.
+    fn may_be_stale(&self, group: u16, now: Instant) -> bool {
+        let members = self.places.members(group);
+        members.is_some_and(|members| self.contact.is_cut_off(self.me, &members.voters, now))
+            && self.kept.get(&group).is_none_or(|kept| kept.node().has_replayed())
+    }
+
     /// Tells the others what this member knows.
     fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.arm(NEWS_EVERY, Alarm::News);
@@ -364,6 +374,7 @@ impl<S: Spread> Groups<S> {
         let now = ctx.now();
         let before = self.others.get(&from).filter(|other| other.is_heard(now));
         let since = before.map_or(now, |other| other.since);
+        self.contact.hear(from, now);
         self.others.insert(from, Other { address: news.address, since, heard: now });
         for (group, term, leader) in news.leaders {
             self.hear_leader(group, term, leader);
@@ -478,7 +489,7 @@ impl<S: Spread> Node for Groups<S> {
             }
             Input::Message { from, body: Message::Anyway(question) } => {
                 let group = S::slot(&question).ok().flatten().map(|slot| self.layout.group(slot));
-                let is_cut_off = group.is_some_and(|group| self.is_cut_off(group, ctx.now()));
+                let is_cut_off = group.is_some_and(|group| self.may_be_stale(group, ctx.now()));
                 let level = if is_cut_off { Level::Stale } else { self.level_of(&question) };
                 self.ask(ctx, from, question, level);
             }
@@ -608,6 +619,7 @@ where
             me: self.me,
             names: self.names.clone(),
             others: self.others.clone(),
+            contact: self.contact.clone(),
             gathering: self.gathering.clone(),
             relayed: self.relayed.clone(),
             lanes: self.lanes.clone(),

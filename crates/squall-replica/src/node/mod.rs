@@ -2,6 +2,7 @@
 
 mod clients;
 mod clock;
+mod contact;
 mod handed;
 mod keeping;
 mod memory;
@@ -27,6 +28,7 @@ use self::clients::Clients;
 pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
 use self::clock::Clock;
+pub(crate) use self::contact::Contact;
 use self::handed::{NO_ANSWER, Waiting, try_again};
 use self::keeping::Keeping;
 pub(crate) use self::memory::Limit;
@@ -125,6 +127,8 @@ pub struct Replicated<S: Service> {
     founders: Option<Members>,
     /// Whether it announces also while it does not lead.
     announces_always: bool,
+    /// Whether it serves stale reads only while it is cut off.
+    guards_stale_reads: bool,
     memory_limit: Option<Limit>,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
@@ -179,6 +183,8 @@ struct Group<S: Service> {
     /// When the leader has shuffled the members last.
     shuffled: Instant,
     memory: Option<Memory>,
+    /// Kept only if stale reads depend on it.
+    contact: Option<Contact>,
 }
 
 impl<S: Service> Replicated<S> {
@@ -190,6 +196,7 @@ impl<S: Service> Replicated<S> {
             initial: S::initial,
             founders: None,
             announces_always: true,
+            guards_stale_reads: false,
             memory_limit: None,
             group: None,
         }
@@ -215,6 +222,14 @@ impl<S: Service> Replicated<S> {
     #[must_use]
     pub const fn announcing_as_leader(mut self) -> Self {
         self.announces_always = false;
+        self
+    }
+
+    /// The same, where [`Message::Anyway`] is answered from the local replica only while the member
+    /// is cut off, and is refused otherwise.
+    #[must_use]
+    pub const fn stale_only_when_cut_off(mut self) -> Self {
+        self.guards_stale_reads = true;
         self
     }
 
@@ -317,6 +332,7 @@ impl<S: Service> Replicated<S> {
             clock: Clock::new(ctx.now(), S::State::HAS_DEADLINES),
             clients: Clients::new(ctx.incarnation(), ctx.now()),
             waits: Waits::new(),
+            contact: self.guards_stale_reads.then(|| Contact::new(ctx.now())),
             shuffled: ctx.now(),
             memory: self.memory_limit.clone().map(Memory::new),
         };
@@ -373,6 +389,7 @@ impl<S: Service> Node for Replicated<S> {
                 if S::State::KNOWS_OWNERS {
                     group.hear(from.actor, ctx.now());
                 }
+                group.contact.iter_mut().for_each(|it| it.hear(from.actor, ctx.now()));
                 let input = squall_raft::Input::Message { from: from.actor, message };
                 group.raft.step(ctx, input);
             }
@@ -735,6 +752,7 @@ where
             clock: self.clock,
             clients: self.clients.clone(),
             waits: self.waits.clone(),
+            contact: self.contact.clone(),
             shuffled: self.shuffled,
             memory: self.memory.clone(),
         }

@@ -60,9 +60,16 @@ impl<S: Service> Group<S> {
         from: Sender,
         question: &S::Message,
     ) {
+        let (voters, has_replayed) = (&self.raft.members().voters, self.applied >= self.replay_end);
+        let may_be_stale = |contact: &super::Contact| {
+            has_replayed && contact.is_cut_off(ctx.me(), voters, ctx.now())
+        };
         let refusal = match S::ask(question) {
             Ok(_) if self.raft.is_recovering() => {
                 try_again("this member has lost its files, and is learning everything again")
+            }
+            Ok(Ask::Read(_)) if !self.contact.as_ref().is_none_or(may_be_stale) => {
+                try_again(NO_LEADER)
             }
             Ok(Ask::Read(query)) => {
                 let answer = S::State::query(&self.state.state.view(), &query);

@@ -1,0 +1,42 @@
+//! Whether a member is cut off from its group, and may therefore serve stale reads.
+
+use alloc::collections::BTreeMap;
+
+use squall_node::{ActorId, Duration, Instant};
+
+/// A member is cut off after this long without contact with a majority. That is longer than an
+/// election takes, and than a member that has just started needs to connect.
+pub(crate) const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
+
+/// When this member started, and when it last heard from each of the others.
+#[derive(Clone, Debug)]
+pub(crate) struct Contact {
+    started: Instant,
+    heard: BTreeMap<ActorId, Instant>,
+}
+
+impl Contact {
+    pub(crate) const fn new(started: Instant) -> Self {
+        Self { started, heard: BTreeMap::new() }
+    }
+
+    pub(crate) fn hear(&mut self, member: ActorId, now: Instant) {
+        self.heard.insert(member, now);
+    }
+
+    /// Whether `me` reaches at most half of the voters.
+    pub(crate) fn is_cut_off<'v>(
+        &self,
+        me: ActorId,
+        voters: impl IntoIterator<Item = &'v ActorId>,
+        now: Instant,
+    ) -> bool {
+        let (mut count, mut reached) = (0, 0);
+        for voter in voters {
+            let heard = *self.heard.get(voter).unwrap_or(&self.started);
+            count += 1;
+            reached += usize::from(*voter == me || now.since(heard) < CUT_OFF_AFTER);
+        }
+        2 * reached <= count
+    }
+}
