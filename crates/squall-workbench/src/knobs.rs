@@ -70,6 +70,8 @@ struct Knobs {
     #[serde(rename = "finish_us")]
     _finish_us: Option<u64>,
     outage: Option<String>,
+    #[serde(rename = "random_clients")]
+    _random_clients: Option<bool>,
     #[serde(rename = "failover_ms")]
     _failover_ms: Option<u64>,
 }

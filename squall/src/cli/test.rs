@@ -129,6 +129,10 @@ pub(crate) struct TestArgs {
         conflicts_with_all = ["nemesis", "nemesis_interval"]
     )]
     pub(crate) outage: Option<String>,
+    /// Let clients take strict turns. By default, lin-kv picks the next client of a program at
+    /// random.
+    #[arg(long, help_heading = "Network and faults")]
+    pub(crate) round_robin: bool,
     /// Add a defect on purpose, to see whether it is found: release-before-sync, lying-disk,
     /// no-checksums, or panic.
     #[arg(long, value_name = "NAME", help_heading = "Network and faults")]

@@ -193,6 +193,10 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         }
         options.push((name, value));
     }
+    // In strict turns, each node of lin-kv gets a change between any two reads, which hides caches.
+    if workload.name == "lin-kv" && !args.bin.is_empty() && !args.round_robin {
+        options.push(("random_clients", true.into()));
+    }
     match args.outage.as_deref() {
         Some(kind) if OUTAGE_KINDS.contains(&kind) => options.push(("outage", kind.into())),
         Some(kind) => return Err(Failure::usage(unknown("kind of outage", kind, OUTAGE_KINDS))),

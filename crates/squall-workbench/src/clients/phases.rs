@@ -116,7 +116,9 @@ impl Clients {
             return;
         }
         let count = self.regular_workers;
-        let first = usize::try_from(slot % count.max(1) as u64).unwrap_or(0);
+        let is_random = self.plan.knobs.get("random_clients").is_some_and(|knob| knob == true);
+        let turn = if is_random { draw_key(self.plan.seed, DOMAIN_SLOT, slot, 3) } else { slot };
+        let first = usize::try_from(turn % count.max(1) as u64).unwrap_or(0);
         let free = (0..count).map(|i| (first + i) % count).find(|&w| !self.workers[w].is_busy);
         let Some(worker) = free else {
             self.waiting = Some(slot);
