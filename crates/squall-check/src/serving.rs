@@ -22,7 +22,7 @@ use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 const SAMPLES_MIN: usize = 10;
 /// Failures within a shorter period than this may be due to one election.
 const PERIOD_NS_MIN: u64 = 500_000_000;
-/// The same between faults, where a short period is no sample of the whole run.
+/// The minimum period in a run with faults, where a short one says little about the whole run.
 const PERIOD_BETWEEN_FAULTS_NS_MIN: u64 = 3_000_000_000;
 /// Operations shown with an anomaly.
 const SHOWN_MAX: usize = 4;

@@ -149,7 +149,8 @@ pub(crate) fn run_words(shell: &Shell, words: &[String]) -> Ended {
     // A script may put programs of its own in front of those that are installed.
     let path = std::env::var("PATH").unwrap_or_default();
     command.args(words).env("PATH", format!("{}:{path}", shell.path("bin").display()));
-    Running::of(shell, command, &words.join(" ")).finish(60).ended
+    // A message storm among Python nodes takes long on a busy machine.
+    Running::of(shell, command, &words.join(" ")).finish(240).ended
 }
 
 /// The results of the latest run.

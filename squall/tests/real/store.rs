@@ -212,6 +212,8 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::of(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
+        // A new group begins only when all its members are there.
+        (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"x", b"0"])));
         for value in [b"1", b"2", b"3"] {
             cluster.kill(0);
             cluster.ask(1, &[b"SET", b"x", value]);

@@ -225,8 +225,8 @@ impl<S: Service> Replicated<S> {
         self
     }
 
-    /// The same, where [`Message::Anyway`] is answered from the local replica only while the member
-    /// is cut off, and is refused otherwise.
+    /// Answers [`Message::Anyway`] from the local replica only while the member is cut off, and
+    /// refuses it otherwise.
     #[must_use]
     pub const fn stale_only_when_cut_off(mut self) -> Self {
         self.guards_stale_reads = true;
