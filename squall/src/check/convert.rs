@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-/// What is left out of a report of etcd.
+/// Tells the user which parts of an etcd report were not checked.
 pub(super) const ETCD_NOTE: &str =
     "only the values of single keys were judged, not etcd's revisions or range reads";
 

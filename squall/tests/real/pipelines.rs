@@ -21,7 +21,7 @@ const KEYS: u64 = 16;
 /// Pairs of requests in one pipeline.
 const PAIRS: u64 = 400;
 
-/// What a read of one key may return.
+/// The values that a read of one key may return.
 #[derive(Clone, Default)]
 struct Key {
     /// The last value that was acknowledged or read.

@@ -7,7 +7,7 @@ use crate::message::Word;
 /// Replies to the commands of a transaction that need no node, such as `PING`, by position.
 pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
 
-/// What to do when a request is answered.
+/// The action to take when a request is answered.
 #[derive(Clone, Debug)]
 pub(super) enum Followup {
     /// A read after `READONLY`, which is repeated on the local copy if no leader can be reached.

@@ -132,7 +132,7 @@ fn forgeries(workload: &str, field: &str) -> &'static [Forgery] {
     EXCEPTIONS.iter().find(applies).map_or(usual, |it| it.2)
 }
 
-/// What became of the forgeries in one workload.
+/// The results of the forgeries in one workload.
 #[derive(Default)]
 struct Tally {
     /// Each field, with the number of forgeries tried.
