@@ -1,5 +1,5 @@
-//! Anomalies that need no graph: each is seen in one read, or in two of the same version. Those
-//! that only lists have, and how transactions contradict themselves, are with their family.
+//! Anomalies that are detectable without a graph, from one read or from two reads of the same
+//! version. List-specific anomalies and internal consistency are checked in each family's module.
 
 use squall_history::Value;
 
@@ -10,15 +10,15 @@ use crate::anomaly::{
     REQUEST_MISMATCH, THIN_AIR_READ,
 };
 
-/// Operations that one case of lost update names.
+/// Maximum number of operations listed for one lost update.
 const LOSERS_MAX: usize = 64;
 
-/// The operation of a transaction, for an anomaly.
+/// Returns a reference to a transaction's operation, for use in an anomaly.
 pub(super) fn op_of(txns: &Transactions<'_>, txn: u32) -> OpRef {
     OpRef::of(&txns.ops[txn as usize])
 }
 
-/// Finds anomalies of these transactions, and tells of them.
+/// Finds and describes the anomalies that need no dependency graph.
 #[derive(Clone, Copy)]
 pub(super) struct Finder<'a, 'h> {
     pub txns: &'a Transactions<'h>,
@@ -26,7 +26,8 @@ pub(super) struct Finder<'a, 'h> {
 }
 
 impl Finder<'_, '_> {
-    /// Those that all families have. `is_strict`: what nobody wrote must not be read.
+    /// Finds the anomalies common to all families. If `is_strict` is set, this includes reads of
+    /// values that were never written.
     pub(super) fn find(&self, is_strict: bool, found: &mut Anomalies) {
         self.mismatches(found);
         self.strange_elements(found, is_strict);
@@ -42,7 +43,7 @@ impl Finder<'_, '_> {
         self.txns.key_name(self.txns.mops[mop as usize].key)
     }
 
-    /// An anomaly of these transactions about a key.
+    /// Builds an anomaly that involves the given transactions.
     pub(super) fn about(
         &self,
         class: &'static Class,
@@ -63,7 +64,7 @@ impl Finder<'_, '_> {
         Anomaly::new(class, title, ops).with_details(details)
     }
 
-    /// What a read returned.
+    /// Returns the result of a read.
     pub(super) fn result(&self, mop: u32) -> Value {
         let read = self.txns.mops[mop as usize];
         match read.access {
@@ -78,24 +79,23 @@ impl Finder<'_, '_> {
         }
     }
 
-    /// That a transaction read what it wrote itself only later.
+    /// Reports that a transaction read a value before writing it itself.
     pub(super) fn future_read(&self, mop: u32, element: u32, found: &mut Anomalies) {
         found.add(&FUTURE_READ, || {
             let (key, value) = (self.key_of(mop), self.value(element));
             let (k, e, wrote) = (key.to_edn(), value.to_edn(), self.words.wrote);
-            let title = format!("T1 read {e} in key {k} before it {wrote} it");
+            let title = format!("T1 read {e} from key {k} before it {wrote} that value");
             let details = [("key", key.clone()), ("element", value.clone())];
             self.about(&FUTURE_READ, title, [self.txns.txn_of(mop)], &details)
         });
     }
 
-    /// That a read contradicts what the transaction had read or written before.
+    /// Reports a read that contradicts the transaction's own earlier reads or writes.
     pub(super) fn internal(&self, mop: u32, found: &mut Anomalies) {
         found.add(&INTERNAL, || {
             let (key, wrote) = (self.key_of(mop), self.words.wrote);
             let k = key.to_edn();
-            let title =
-                format!("T1's read of key {k} contradicts what it had read or {wrote} before");
+            let title = format!("T1's read of key {k} contradicts what it read or {wrote} earlier");
             let details = [("key", key.clone()), ("value", self.result(mop))];
             self.about(&INTERNAL, title, [self.txns.txn_of(mop)], &details)
         });
@@ -104,14 +104,15 @@ impl Finder<'_, '_> {
     fn mismatches(&self, found: &mut Anomalies) {
         for &txn in &self.txns.mismatches {
             found.add(&REQUEST_MISMATCH, || {
-                let title = "the answer to T1 does not have the operations that T1 asked for";
+                let title = "the response to T1 does not match the operations in its request";
                 let asked = self.txns.ops[txn as usize].invocation.value.clone();
                 self.about(&REQUEST_MISMATCH, title.to_owned(), [txn], &[("asked", asked)])
             });
         }
     }
 
-    /// Elements that nobody wrote, or whose transaction failed, each with its first reader.
+    /// Reports reads of elements that were never written or whose writer failed, each with its
+    /// first reader.
     fn strange_elements(&self, found: &mut Anomalies, is_strict: bool) {
         let wrote = self.words.wrote;
         let has_failed = |element: &Element<'_>| self.txns.has_failed(element.writer);
@@ -127,19 +128,21 @@ impl Finder<'_, '_> {
             let (k, e) = (key.to_edn(), element.value.to_edn());
             if has_failed(element) {
                 found.add(&G1A, || {
-                    let title = format!("T2 read {e} in key {k}, which T1 {wrote}, but T1 failed");
+                    let title =
+                        format!("T2 read {e} from key {k}, which T1 {wrote}, but T1 failed");
                     self.about(&G1A, title, [element.writer, reader], &details)
                 });
             } else {
                 found.add(&THIN_AIR_READ, || {
-                    let title = format!("T1 read {e} in key {k}, which nobody {wrote}");
+                    let title =
+                        format!("T1 read {e} from key {k}, but no transaction {wrote} that value");
                     self.about(&THIN_AIR_READ, title, [reader], &details)
                 });
             }
         }
     }
 
-    /// Reads of what was not the last write of its transaction to the key.
+    /// Reports reads of a write that was not its transaction's last write to the key.
     fn intermediate_reads(&self, found: &mut Anomalies) {
         for (mop, read) in (0..).zip(&self.txns.mops) {
             let Some(Some(last)) = self.txns.version(*read) else { continue };
@@ -154,7 +157,7 @@ impl Finder<'_, '_> {
             found.add(&G1B, || {
                 let (k, e) = (self.key_of(mop).to_edn(), element.value.to_edn());
                 let (saw, write) = ((self.words.saw)(&k, &e), self.words.write);
-                let title = format!("T2 read {saw}, in the middle of T1's {write}s");
+                let title = format!("T2 read {saw}, an intermediate state between T1's {write}s");
                 let details =
                     [("key", self.key_of(mop).clone()), ("element", element.value.clone())];
                 self.about(&G1B, title, [writer, reader], &details)
@@ -162,11 +165,12 @@ impl Finder<'_, '_> {
         }
     }
 
-    /// Transactions that first read the same version of a key and then wrote the next.
+    /// Reports transactions that read the same version of a key and then each wrote to it.
     fn lost_updates(&self, found: &mut Anomalies) {
         let mut first_read = vec![NONE; self.txns.keys_count()];
         let mut last_listed = vec![NONE; self.txns.keys_count()];
-        // By key and version, as one number. Versions of reads that contradict others have none.
+        // Key and version are packed into one integer. Conflicting reads have no version number,
+        // and go into `odd`.
         let mut updates: Vec<(u64, u32)> = Vec::new();
         let mut odd: Vec<u32> = Vec::new();
         for (txn, _) in (0..).zip(&self.txns.fates) {

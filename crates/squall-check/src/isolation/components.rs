@@ -2,10 +2,10 @@
 
 use crate::intern::{NONE, number};
 
-/// The number of the component of every vertex. A component has a greater number than those that
-/// can be reached from it.
+/// Returns the component number of every vertex. A component has a higher number than any component
+/// reachable from it.
 ///
-/// `next` tells the next successor of a vertex; its second argument is where it stopped, from 0.
+/// `next` returns the next successor of a vertex; its second argument is a cursor that starts at 0.
 pub(super) fn components(
     vertices_count: usize,
     mut next: impl FnMut(u32, &mut u32) -> Option<u32>,

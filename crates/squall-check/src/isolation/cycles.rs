@@ -1,4 +1,4 @@
-//! Cycles by class, after Adya (1999) and Elle (2020): does one exist, and which is the shortest.
+//! Finds the shortest cycle of each class, following Adya (1999) and Elle (2020).
 //!
 //! | class | edges |
 //! |---|---|
@@ -8,15 +8,17 @@
 //! | `G-nonadjacent-item` | ww, wr, rw; at least two rw, no two of them adjacent |
 //! | `G2-item` | ww, wr, rw; at least two rw |
 //!
-//! Each also with `-process` or `-realtime`, if at least one such edge is needed. The last three of
-//! a form are looked for from every rw edge: a way back from its end to its start closes a cycle.
-//! Components tell beforehand whether there is such a way, except for `G-single-item`, where it
-//! may not use a second rw edge; there they only narrow the search. A class that is implied by one
-//! that was found in the same component is not looked for.
+//! Each class also has a `-process` and a `-realtime` form, for cycles that need at least one such
+//! edge. The search for the last three classes starts from every rw edge: a path from its target
+//! back to its source closes a cycle. Strongly connected components show in advance whether such a
+//! path exists. The exception is `G-single-item`, whose path may not use a second rw edge; for it,
+//! they only narrow the search. A class is skipped if it is implied by one already found in the
+//! same component.
 //!
-//! For `G-nonadjacent-item` every vertex counts twice: as reached by an rw edge, from which no
-//! other rw edge leads on, and as reached by another. If the component also has `G0` or `G1c`, the
-//! shortest way back may visit a transaction twice; then no cycle of this class is told.
+//! For `G-nonadjacent-item`, every vertex has two states: reached by an rw edge, which no other rw
+//! edge may follow, and reached by any other edge. If the component also contains `G0` or `G1c`,
+//! the shortest return path may visit a transaction twice, in which case no cycle of this class is
+//! reported.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -30,19 +32,19 @@ use crate::anomaly::{
 };
 use crate::consistency;
 
-/// One way to look for cycles.
+/// The search parameters for one class of cycle.
 struct Search {
-    /// By form: plain, process, realtime.
+    /// Indexed by form: plain, process, realtime.
     classes: [&'static Class; 3],
-    /// What a cycle must contain.
+    /// The edge kind that a cycle must contain.
     anchor: u8,
-    /// What the rest of it may contain.
+    /// The edge kinds allowed in the rest of the cycle.
     path: u8,
-    /// Whether no two rw edges may be adjacent.
+    /// Whether adjacent rw edges are forbidden.
     is_layered: bool,
 }
 
-/// From severe to mild.
+/// The searches, in order of decreasing severity.
 const SEARCHES: [Search; 5] = [
     Search { classes: [&G0, &G0_PROCESS, &G0_REALTIME], anchor: WW, path: WW, is_layered: false },
     Search {
@@ -71,38 +73,40 @@ const SEARCHES: [Search; 5] = [
     },
 ];
 
-/// The edges that every form has.
+/// The edge kinds common to all forms.
 const DEPENDENCIES: u8 = WW | WR | RW;
-/// A form of classes, and the edges it adds.
+/// The edge kinds that each form adds.
 const FORMS: [u8; 3] = [0, PROCESS, REALTIME];
 
-/// The class of a cycle of this class that needs real time.
+/// Returns the `-realtime` form of a class.
 pub(super) fn in_real_time(class: &'static Class) -> &'static Class {
     let search = SEARCHES.iter().find(|search| search.classes.contains(&class));
     search.map_or(class, |search| search.classes[2])
 }
 
-/// The class of a cycle of this class that needs the order of processes.
+/// Returns the `-process` form of a class.
 pub(super) fn in_sessions(class: &'static Class) -> &'static Class {
     let search = SEARCHES.iter().find(|search| search.classes[0] == class);
     search.map_or(class, |search| search.classes[1])
 }
 
-/// A cycle: each transaction, and the kind of the edge to the next; the last leads to the first.
+/// A cycle, as a list of transactions, each with the kind of its edge to the next. The last edge
+/// leads back to the first transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cycle {
     pub class: &'static Class,
     pub steps: Vec<(u32, EdgeKind)>,
-    /// Whether it needs an edge of a key whose order can't be trusted.
+    /// Whether the cycle needs an edge from a key whose order is unreliable.
     pub is_tainted: bool,
 }
 
 impl Cycle {
-    /// Transactions that a reader can follow. A cycle with more of them is long.
+    /// Maximum number of transactions in a short cycle, one that is easy to follow in a report.
     pub(super) const SHORT_MAX: usize = 4;
 
-    /// A cycle of two of its transactions, if time alone contradicts one of its edges. `time` tells
-    /// how the first of two is known to come before the second.
+    /// Returns a cycle of just two of the transactions, if time order alone contradicts one of the
+    /// edges. `time` returns the kind of edge, if any, that orders its first argument before its
+    /// second.
     pub(super) fn shortcut(&self, time: impl Fn(u32, u32) -> Option<EdgeKind>) -> Option<Self> {
         let next = self.steps.iter().cycle().skip(1);
         self.steps.iter().zip(next).find_map(|(&(from, kind), &(to, _))| {
@@ -115,16 +119,16 @@ impl Cycle {
     }
 }
 
-/// What the search found.
+/// The result of a cycle search.
 #[derive(Default)]
 pub(crate) struct Cycles {
-    /// At most one of a class in each component: the shortest one.
+    /// The shortest cycle of each class in each component.
     pub list: Vec<Cycle>,
-    /// Whether the budget ended a search for a class, so that more may be there.
+    /// Whether a search ran out of budget, so that cycles may have been missed.
     pub is_exhausted: bool,
 }
 
-/// Looks for cycles in every component. The first `txns_count` vertices are transactions.
+/// Searches every component for cycles. The first `txns_count` vertices are transactions.
 pub(crate) fn find(graph: &Graph, txns_count: usize, steps_max: u64) -> Cycles {
     let component = components(graph.vertices_count(), |vertex, cursor| {
         let arc = graph.arcs_of(vertex).get(*cursor as usize)?;
@@ -145,8 +149,8 @@ pub(crate) fn find(graph: &Graph, txns_count: usize, steps_max: u64) -> Cycles {
     cycles
 }
 
-/// The components with at least two of the first `txns_count` vertices: small ones first, then by
-/// first member.
+/// Returns the components that contain at least two of the first `txns_count` vertices, sorted by
+/// size and then by first member.
 pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
     let mut sizes = vec![0_u32; component.len()];
     for &number in &component[..txns_count] {
@@ -169,21 +173,22 @@ pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
     groups
 }
 
-/// A component with vertices of its own numbers.
+/// A component of the graph, with locally numbered vertices.
 struct Part {
-    /// By own number: that in the graph.
+    /// Maps local vertex numbers to those in the full graph.
     members: Vec<u32>,
     graph: Graph,
-    /// Own numbers below this are transactions.
+    /// Local vertices below this number are transactions.
     txns_count: u32,
-    /// All kinds of its edges.
+    /// The union of all edge kinds in the component.
     kinds: u8,
-    /// By transaction: the barrier after its completion, and the last one before its invocation.
+    /// For each transaction, the barrier after its completion and the last one before its
+    /// invocation.
     barriers: Vec<[u32; 2]>,
 }
 
 impl Part {
-    /// `None` if there are no tainted edges and those are asked for.
+    /// Extracts a component. Returns `None` if `with_tainted` is set but it has no tainted edges.
     fn of(
         graph: &Graph,
         members: &[u32],
@@ -210,7 +215,7 @@ impl Part {
         Some(part)
     }
 
-    /// The edges between members, by their own numbers. See [`Part::of`].
+    /// Builds the subgraph induced by `members`, with local numbering. See [`Part::of`].
     fn graph(graph: &Graph, members: &[u32], local: &[u32], with_tainted: bool) -> Option<Graph> {
         let arcs = || {
             let arcs = (0..).zip(members).flat_map(|(own, &member)| {
@@ -232,7 +237,7 @@ impl Part {
         })
     }
 
-    /// Fills in what depends on the edges.
+    /// Computes `kinds` and `barriers` from the edges.
     fn note_kinds(&mut self) {
         let is_txn = |vertex: u32| vertex < self.txns_count;
         let has_barriers = self.members.len() > self.txns_count as usize;
@@ -261,11 +266,11 @@ impl Part {
         let mut paths = Paths::of(self, steps_max);
         for (form, extra) in FORMS.into_iter().enumerate() {
             let is_done = SEARCHES.iter().all(|search| found.contains(search.classes[form].name));
-            // Without edges of its own a form has the cycles of the one before.
+            // A form that adds no edges has the same cycles as the previous form.
             if is_done || extra & self.kinds != extra {
                 continue;
             }
-            // Every cycle of the form is within one of these.
+            // Every cycle of this form lies within one of these components.
             let circles = self.ranks(DEPENDENCIES | extra, false);
             if circles.iter().max().is_none_or(|&last| last as usize + 1 == circles.len()) {
                 continue;
@@ -289,7 +294,7 @@ impl Part {
         cycles.is_exhausted |= paths.is_exhausted;
     }
 
-    /// The first cycle of two transactions of a class: it needs no search.
+    /// Returns the first two-transaction cycle of a class, which can be found without a search.
     fn pair(&self, search: &Search, extra: u8) -> Option<Vec<(u32, EdgeKind)>> {
         let allowed = (search.path | extra) & if search.is_layered { !RW } else { CLEAN };
         let back = |from: u32, to: u32| {
@@ -313,8 +318,8 @@ impl Part {
         })
     }
 
-    /// The shortest cycle of a class, as own numbers. `circles`: the components that cycles of this
-    /// form are in.
+    /// Returns the shortest cycle of a class, in local numbering. `circles` maps each vertex to its
+    /// component in this form's graph.
     fn shortest(
         &self,
         search: &Search,
@@ -334,8 +339,8 @@ impl Part {
             &own_rank
         };
         let mut best: Option<Vec<(u32, EdgeKind)>> = None;
-        // Where the way back may use what the anchor is, components prove that there is one, and
-        // the first of them is found whatever it takes.
+        // If the return path may use the anchor's edge kind, the components prove that a cycle
+        // exists, so the search for the first one ignores the budget.
         let mut is_sure = allowed & search.anchor != 0;
         for from in 0..self.txns_count {
             let is_anchor = |arc: &&Arc| {
@@ -353,7 +358,7 @@ impl Part {
                 if paths.is_exhausted && !is_sure {
                     return best;
                 }
-                // A vertex v is the states 2v and 2v + 1, if it counts twice.
+                // In a layered search, vertex v has the states 2v and 2v + 1.
                 let (begin, end) = match search.is_layered {
                     true => (2 * arc.to + 1, 2 * from),
                     false => (arc.to, from),
@@ -371,7 +376,7 @@ impl Part {
         best
     }
 
-    /// Numbers of components, if only these kinds are there.
+    /// Returns the component number of each state, considering only the `allowed` edge kinds.
     fn ranks(&self, allowed: u8, is_layered: bool) -> Vec<u32> {
         if !is_layered {
             return components(self.members.len(), |vertex, cursor| {
@@ -398,24 +403,26 @@ impl Part {
     }
 }
 
-/// Where a path may lead.
+/// Constraints on a path search.
 struct Way<'r> {
     allowed: u8,
-    /// Component of each state; every arc leads to the same or a smaller one.
+    /// The component of each state. Arcs never lead to a higher-numbered component.
     rank: &'r [u32],
-    /// By vertex: the component that a cycle through it is in.
+    /// For each vertex, the component that contains every cycle through it.
     circles: &'r [u32],
     is_layered: bool,
-    /// Steps at most.
+    /// Maximum path length.
     bound: u32,
 }
 
-/// Breadth-first search. Steps between barriers count nothing, so a run over barriers is one step.
+/// Breadth-first search. Edges that leave a barrier cost nothing, so a path through consecutive
+/// barriers counts as one step.
 struct Paths<'p> {
     part: &'p Part,
     steps_left: u64,
     is_exhausted: bool,
-    /// By state: steps from the begin, the state before, and the kinds of the arc from there.
+    /// For each state, its distance from the start. `before` holds its predecessor and the kinds of
+    /// the arc between them.
     distance: Vec<u32>,
     before: Vec<(u32, u8)>,
     touched: Vec<u32>,
@@ -434,7 +441,8 @@ impl<'p> Paths<'p> {
         }
     }
 
-    /// The transactions of the shortest path, without its end, each with the kind of its next step.
+    /// Returns the transactions on the shortest path, excluding `end`, each with the kind of its
+    /// outgoing edge.
     fn back(&mut self, begin: u32, end: u32, way: &Way<'_>) -> Option<Vec<(u32, EdgeKind)>> {
         for state in self.touched.drain(..) {
             self.distance[state as usize] = NONE;
@@ -478,7 +486,7 @@ impl<'p> Paths<'p> {
         queue: &mut VecDeque<u32>,
     ) {
         let vertex = if way.is_layered { from / 2 } else { from };
-        // The step to the first barrier counts for the whole run.
+        // Only the step to the first of several consecutive barriers is counted.
         let is_free = vertex >= self.part.txns_count;
         let distance = self.distance[from as usize] + u32::from(!is_free);
         let known = self.distance[to as usize];
@@ -517,7 +525,7 @@ impl<'p> Paths<'p> {
     }
 }
 
-/// Of several kinds, the one that tells most.
+/// Returns the most informative edge kind in a bit set.
 fn kind_of(kinds: u8) -> EdgeKind {
     match kinds {
         kinds if kinds & WW != 0 => EdgeKind::Ww,
@@ -534,7 +542,7 @@ fn is_simple(cycle: &[(u32, EdgeKind)]) -> bool {
     vertices.windows(2).all(|pair| pair[0] != pair[1])
 }
 
-/// What a cycle is by its edges.
+/// Classifies a cycle by its edges.
 fn class_of(steps: &[(u32, EdgeKind)]) -> &'static Class {
     let has = |kind: EdgeKind| steps.iter().any(|step| step.1 == kind);
     let form = match (has(EdgeKind::Realtime), has(EdgeKind::Process)) {
@@ -556,8 +564,8 @@ fn class_of(steps: &[(u32, EdgeKind)]) -> &'static Class {
     SEARCHES[search].classes[form]
 }
 
-/// The same cycle told so that an rw edge closes it, and from the earliest transaction if that
-/// leaves a choice.
+/// Rotates a cycle so that it ends with an rw edge. Ties are broken by starting at the earliest
+/// transaction.
 fn rotated(steps: Vec<(u32, EdgeKind)>) -> Vec<(u32, EdgeKind)> {
     let count = steps.len();
     let closes_with_rw = |first: usize| steps[(first + count - 1) % count].1 == EdgeKind::Rw;

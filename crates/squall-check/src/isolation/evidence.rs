@@ -1,4 +1,4 @@
-//! What a family of transactions tells about who came before whom.
+//! The interface through which a transaction family supplies ordering evidence.
 
 use squall_history::Value;
 
@@ -6,61 +6,60 @@ use super::graph::{Arc, TAINT};
 use super::transactions::Transactions;
 use crate::anomaly::{Class, EdgeKind};
 
-/// Dependencies between transactions, and what proves them.
+/// Dependencies between transactions, with their proofs.
 pub(super) trait Evidence<'h> {
-    /// The transactions that it is about.
+    /// Returns the transactions being analyzed.
     fn txns(&self) -> &Transactions<'h>;
 
-    /// The words of this family.
+    /// Returns this family's vocabulary for reports.
     fn words(&self) -> &'static Words;
 
-    /// A number of edges, found quickly, that the graph has at least before those that are told
-    /// twice become one.
+    /// Returns a cheap lower bound on the number of edges, before duplicates are merged.
     fn edges_count_min(&self) -> u64;
 
-    /// All edges, with the key that each is of.
+    /// Emits every edge, with the key that it comes from.
     fn each(&self, tell: &mut dyn FnMut(Told));
 
-    /// Whether the order of a key can't be trusted.
+    /// Returns whether the version order of a key is unreliable.
     fn is_tainted(&self, key: u32) -> bool;
 
-    /// What proves that `a` must come before `b`; only by keys whose order can't be trusted, or
-    /// only by others.
+    /// Returns a proof that `a` must come before `b`, using only tainted keys or only untainted
+    /// keys.
     fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof>;
 
-    /// That in one sentence.
+    /// Explains a proof in one sentence.
     fn why(&self, names: (&str, &str), kind: EdgeKind, proof: &Proof) -> String;
 
-    /// Whether the place of an element in the order of its key is known.
+    /// Returns whether an element's position in its key's version order is known.
     fn is_placed(&self, element: u32) -> bool;
 
-    /// Writes of which nobody knows which ones they replaced.
+    /// Returns the number of blind writes, for which the overwritten version is unknown.
     fn blind_count(&self) -> u64 {
         0
     }
 
-    /// Whether an order of all transactions is known that explains them, whatever their
-    /// dependencies leave open.
+    /// Returns whether a valid serial order of all transactions is known, even if the dependencies
+    /// alone do not determine one.
     fn is_explained(&self) -> bool {
         false
     }
 
-    /// The class of a cycle whose edges are of these kinds.
+    /// Returns the class to report for a cycle, given the class that its edges indicate.
     fn class(&self, class: &'static Class) -> &'static Class {
         class
     }
 
-    /// The class whose name stands for this one where it is asked which models are ruled out.
+    /// Returns the class to use in place of `class` when determining which models are ruled out.
     fn refuting(&self, class: &'static str) -> &'static str {
         class
     }
 
-    /// What else the result says.
+    /// Returns additional fields for the result.
     fn more(&self) -> Vec<(&'static str, Value)> {
         Vec::new()
     }
 
-    /// Tells the edges to a graph.
+    /// Emits the edges as graph arcs.
     fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
         self.each(&mut |Told { from, to, kind, key }| {
             if let (Some(from), Some(to)) = (from, to)
@@ -72,7 +71,7 @@ pub(super) trait Evidence<'h> {
         });
     }
 
-    /// What is said of an element, or of the version before all of a key.
+    /// Returns the value of an element, or the key's initial value if `element` is `None`.
     fn text(&self, key: Option<u32>, element: Option<u32>) -> Value {
         match (element, key) {
             (Some(element), _) => self.txns().elements[element as usize].value.clone(),
@@ -81,13 +80,13 @@ pub(super) trait Evidence<'h> {
         }
     }
 
-    /// Place in its transaction of the micro-operation that wrote an element.
+    /// Returns the index, within its transaction, of the micro-operation that wrote an element.
     fn step_of_write(&self, element: u32) -> u32 {
         self.txns().step_of(self.txns().elements[element as usize].writer_mop)
     }
 }
 
-/// An edge, if both of its ends are transactions that may have happened.
+/// A candidate edge. It is used only if both ends are transactions that may have committed.
 pub(super) struct Told {
     pub from: Option<u32>,
     pub to: Option<u32>,
@@ -95,26 +94,26 @@ pub(super) struct Told {
     pub key: u32,
 }
 
-/// What proves an edge.
+/// The evidence for an edge.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Proof {
     pub key: Option<u32>,
-    /// The element that the first wrote, or the last of the version that it read.
+    /// The element that the first transaction wrote, or the last element of the version it read.
     pub before: Option<u32>,
-    /// The element that the second wrote.
+    /// The element that the second transaction wrote.
     pub after: Option<u32>,
     pub from_mop: Option<u32>,
     pub to_mop: Option<u32>,
 }
 
-/// What a family calls what it does.
+/// The vocabulary that reports use for a family's operations.
 pub(super) struct Words {
-    /// What somebody did: `appended`.
+    /// The verb for a write, in the past tense: `appended`.
     pub wrote: &'static str,
-    /// What that was: `append`, `an append`.
+    /// The noun for a write, without and with an article: `append`, `an append`.
     pub write: &'static str,
     pub a_write: &'static str,
-    /// What a read of this key saw, whose last write was this.
+    /// Describes the result of a read, given the key and the last element written.
     pub saw: fn(&str, &str) -> String,
 }
 
@@ -129,6 +128,6 @@ impl Words {
         wrote: "wrote",
         write: "write",
         a_write: "a write",
-        saw: |key, value| format!("{value} in key {key}"),
+        saw: |key, value| format!("{value} from key {key}"),
     };
 }

@@ -1,9 +1,10 @@
-//! The graph of dependencies: an edge from one transaction to another that must come after it.
+//! The dependency graph, with an edge from each transaction to those that must come after it.
 //!
-//! Real time takes one vertex and three edges for each transaction at most. A **barrier** stands
-//! for a run of completions; a transaction leads to the barrier of its completion, a barrier to
-//! the next one, and the last barrier before an invocation to that transaction. So *a* ended
-//! before *b* began exactly if a path over barriers leads from *a* to *b*.
+//! Real-time order takes at most one vertex and three edges per transaction. A **barrier** is a
+//! vertex that represents a run of consecutive completions. Edges lead from a transaction to the
+//! barrier of its completion, from each barrier to the next, and from the last barrier before an
+//! invocation to the invoked transaction. Thus *a* ended before *b* began if and only if a path
+//! through barriers leads from *a* to *b*.
 
 use squall_history::Operation;
 
@@ -11,7 +12,7 @@ use super::evidence::Evidence;
 use super::transactions::{Fate, number};
 use crate::anomaly::EdgeKind;
 
-/// Kinds of edges, as bits. Those of a key whose order can't be trusted are shifted by [`TAINT`].
+/// Edge kinds, as bit flags. For a key whose order is unreliable, they are shifted by [`TAINT`].
 pub(crate) const WW: u8 = 1;
 /// See [`WW`].
 pub(crate) const WR: u8 = 2;
@@ -21,29 +22,29 @@ pub(crate) const RW: u8 = 4;
 pub(crate) const PROCESS: u8 = 8;
 /// See [`WW`].
 pub(crate) const REALTIME: u8 = 16;
-/// How far a tainted kind is shifted.
+/// Number of bits by which a tainted edge kind is shifted.
 pub(crate) const TAINT: u8 = 5;
-/// All kinds that can be relied on.
+/// Mask of all untainted edge kinds.
 pub(crate) const CLEAN: u8 = (1 << TAINT) - 1;
 
-/// Which order of transactions is in the graph beside their dependencies.
+/// The time order that the graph includes in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clock {
     None,
-    /// That of each process.
+    /// The order of transactions within each process.
     Process,
-    /// That of completions before invocations.
+    /// Real-time order: a transaction precedes those invoked after it completed.
     Realtime,
 }
 
-/// An edge as it lies in the graph.
+/// An entry in an adjacency list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Arc {
     pub to: u32,
     pub kinds: u8,
 }
 
-/// How many edges there are of each kind.
+/// The number of edges of each kind.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct EdgeCounts {
     pub ww: u64,
@@ -53,7 +54,7 @@ pub(crate) struct EdgeCounts {
     pub realtime: u64,
 }
 
-/// A graph as lists of successors in one column.
+/// A graph whose adjacency lists are stored in a single array.
 #[derive(Default)]
 pub(crate) struct Graph {
     starts: Vec<u32>,
@@ -71,8 +72,8 @@ impl Graph {
         &self.arcs[self.starts[vertex] as usize..self.starts[vertex + 1] as usize]
     }
 
-    /// The graph of arcs that `each` tells; it is asked twice and tells the same both times.
-    /// `None` if they are more than `arcs_max`.
+    /// Builds a graph from the arcs that `each` emits. It is called twice and must emit the same
+    /// arcs both times. Returns `None` if there are more than `arcs_max`.
     pub(crate) fn of(
         vertices_count: usize,
         arcs_max: usize,
@@ -104,7 +105,7 @@ impl Graph {
         Some(graph)
     }
 
-    /// Sorts successors; of two arcs to one vertex makes one with the kinds of both.
+    /// Sorts each adjacency list and merges parallel arcs, combining their kinds.
     fn merge(&mut self) {
         let mut kept = 0;
         for vertex in 0..self.vertices_count() {
@@ -129,8 +130,8 @@ impl Graph {
     }
 }
 
-/// The graph of a history. Vertices are transactions, then barriers. `None` if it has more edges
-/// than `arcs_max`.
+/// Builds the dependency graph of a history. Its vertices are the transactions, followed by the
+/// barriers. Returns `None` if it has more than `arcs_max` edges.
 pub(super) fn dependencies<'h>(
     evidence: &impl Evidence<'h>,
     clock: Clock,
@@ -162,24 +163,25 @@ pub(super) fn dependencies<'h>(
     Some(graph)
 }
 
-/// The edges of a clock.
+/// The process or realtime edges for a [`Clock`].
 pub(crate) struct Times {
     order: Order,
     txns_count: u32,
     pub barriers_count: u32,
 }
 
-/// What those edges are made of.
+/// The data from which time-order edges are generated.
 enum Order {
     None,
     /// See [`processes`].
     Processes(Vec<(u32, u32)>),
-    /// They are three a transaction, so they are found anew whenever they are told.
+    /// There are three edges per transaction, so they are generated on demand rather than stored.
     Realtime(Vec<Moment>),
 }
 
 impl Times {
-    /// Those of operations that ended so, which are the first vertices of the graph.
+    /// Computes the time order of `ops`, given their outcomes. The operations are the first
+    /// vertices of the graph.
     pub(crate) fn of(ops: &[Operation<'_>], fates: &[Fate], clock: Clock) -> Self {
         debug_assert!(ops.is_sorted_by_key(|op| op.start));
         let order = match clock {
@@ -194,7 +196,7 @@ impl Times {
         times
     }
 
-    /// Tells all of them.
+    /// Emits all edges.
     pub(crate) fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
         match &self.order {
             Order::None => {}
@@ -207,7 +209,7 @@ impl Times {
         }
     }
 
-    /// The number of barriers.
+    /// Emits the realtime edges and returns the number of barriers.
     fn realtime(&self, moments: &[Moment], tell: &mut dyn FnMut(u32, u32)) -> u32 {
         let mut barriers_count = 0;
         let mut barrier = None;
@@ -240,8 +242,9 @@ impl Times {
     }
 }
 
-/// Each committed transaction with those of its process that come next and may have happened: up to
-/// the next committed one. As with real time, nothing follows what may happen later.
+/// Pairs each committed transaction with its successors in the same process that did not fail, up
+/// to the next committed one. As with real time, a transaction with an unknown outcome has no
+/// successors, because it may take effect later.
 fn processes(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<(u32, u32)> {
     let is_possible = |txn: &u32| fates[*txn as usize] != Fate::Failed;
     let mut order: Vec<u32> = (0..number(ops.len())).filter(is_possible).collect();
@@ -260,7 +263,7 @@ fn processes(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<(u32, u32)> {
     pairs
 }
 
-/// How one operation is known to come before another, if time tells.
+/// Returns the kind of time-order edge from `first` to `second`, if there is one.
 pub(super) fn time(
     ops: &[Operation<'_>],
     fates: &[Fate],
@@ -278,18 +281,18 @@ pub(super) fn time(
     }
 }
 
-/// What happens at a place of a history.
+/// The event at one position in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
-    /// Nothing that matters.
+    /// An event that does not affect the order.
     Idle,
-    /// This operation begins, which may have happened.
+    /// The invocation of an operation that may have taken effect.
     Begin(u32),
-    /// This one ends, which has happened.
+    /// The completion of an operation that took effect.
     End(u32),
 }
 
-/// By place of the history: what happens there.
+/// Returns the event at each position in the history.
 pub(crate) fn moments(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<Moment> {
     let ends = ops.iter().filter_map(|op| op.end).max();
     let starts = ops.iter().map(|op| op.start).max();

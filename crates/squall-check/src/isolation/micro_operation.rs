@@ -1,14 +1,14 @@
-//! How a micro-operation is written: `["r", key, result]`, `["w", key, value]`,
-//! `["append", key, value]`.
+//! The syntax of micro-operations: `["r", key, result]`, `["w", key, value]`, `["append", key,
+//! value]`.
 //!
-//! Some tools write `read` and `write` in full, and leave out the result of a read that has none:
-//! `["r", key]`. A transaction is a list of these, whatever its operation is called.
+//! Some tools spell out `read` and `write`, and omit the result of a read that has none: `["r",
+//! key]`. A transaction is a list of micro-operations, regardless of the operation's name.
 
 use squall_history::{Event, History, Value};
 
 use crate::parallel;
 
-/// What a micro-operation does to its key.
+/// The kind of a micro-operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Function {
     Read,
@@ -16,20 +16,19 @@ pub(crate) enum Function {
     Append,
 }
 
-/// One step of a transaction, as the history has it.
+/// One step of a transaction, as recorded in the history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MicroOperation<'h> {
     pub function: Function,
     pub key: &'h Value,
-    /// What is written or appended, or what a read returned.
+    /// The value written or appended, or the result of a read.
     pub value: &'h Value,
-    /// Whether this is a read without a place for its result. Its value is nil then, which says
-    /// nothing.
+    /// Whether this is a read without a result field. If so, `value` is nil and has no meaning.
     pub is_open: bool,
 }
 
 impl<'h> MicroOperation<'h> {
-    /// `None` if the value has another shape.
+    /// Parses a micro-operation. Returns `None` if the value has a different shape.
     pub(crate) fn of(value: &'h Value) -> Option<Self> {
         let (name, key, value) = match value.as_list()? {
             [name, key, value] => (name, key, Some(value)),
@@ -48,17 +47,17 @@ impl<'h> MicroOperation<'h> {
     }
 }
 
-/// Whether a value is a transaction: a list of micro-operations, at least one.
+/// Returns whether a value is a transaction: a non-empty list of micro-operations.
 pub(crate) fn is_transaction(value: &Value) -> bool {
     let is_step = |step: &Value| MicroOperation::of(step).is_some();
     value.as_list().is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_step))
 }
 
-/// What the transactions of a history write with, if all its operations are transactions:
-/// [`Function::Append`] if one of them appends, otherwise [`Function::Write`] if one of them
-/// writes. `None` if none does, because pairs of a key `r` and a value look like reads.
+/// Returns the write function of a history that consists only of transactions: [`Function::Append`]
+/// if any of them appends, otherwise [`Function::Write`] if any of them writes. Returns `None` if
+/// there are only reads, because those could also be key-value pairs with the key `r`.
 pub(crate) fn writes_of(history: &History) -> Option<Function> {
-    // Most histories have none, which their first events show.
+    // Most histories are not transactional, which is evident from their first events.
     let (first, rest) = history.events.split_at(history.events.len().min(EVENTS_FIRST));
     let mut found = strongest(first)?;
     for part in parallel::parts(rest, strongest) {
@@ -67,10 +66,11 @@ pub(crate) fn writes_of(history: &History) -> Option<Function> {
     Some(found).filter(|found| *found != Function::Read)
 }
 
-/// Events that are looked at before all others.
+/// Number of events checked before the rest are scanned in parallel.
 const EVENTS_FIRST: usize = 1_000;
 
-/// The function of these transactions that tells most; `None` if one of them is none.
+/// Returns the most specific function used in these events, or `None` if any of them is not a
+/// transaction.
 fn strongest(events: &[Event]) -> Option<Function> {
     let mut found = Function::Read;
     for event in events.iter().filter(|event| event.process.is_client()) {

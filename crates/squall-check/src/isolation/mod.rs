@@ -1,5 +1,5 @@
-//! Isolation of transactions: which consistency models does a history rule out (after Adya 1999 and
-//! *Elle*, Kingsbury and Alvaro 2020).
+//! Transaction isolation: determines which consistency models a history rules out (following Adya
+//! 1999 and *Elle*, Kingsbury and Alvaro 2020).
 //!
 //! A transaction is a list of micro-operations on keys. There are two families of them:
 //!
@@ -8,49 +8,52 @@
 //! | [`list_append`] | `["append", key, value]`, `["r", key, list]` | `list_append/` |
 //! | [`rw_register`] | `["w", key, value]`, `["r", key, value]` | `rw_register/` |
 //!
-//! Usually no value is written to a key twice, so a read tells who wrote what it returned; a list
-//! tells the order of the writes, too, and of a register some of that is known (`versions.rs`).
-//! Nothing is searched for then: dependencies are recovered from the reads, and a cycle among them
-//! refutes a model. Where a value was written twice, an order of the transactions is searched for
-//! (`repeated.rs`), and also where reads leave the order of the writes of a small history open.
+//! Usually no value is written to a key twice, so a read identifies the writer of the value it
+//! returned. A list also reveals the order of its writes; for a register, that order is only partly
+//! known (`versions.rs`). No search is needed in this case: dependencies are inferred from the
+//! reads, and a dependency cycle refutes a model. The checker searches for a serial order
+//! (`repeated.rs`) only if a value was written twice, or if the reads of a small history leave the
+//! write order undetermined.
 //!
 //! | edge | from → to |
 //! |---|---|
-//! | ww | who wrote a version → who wrote one that comes after it |
-//! | wr | who wrote a version → who read it |
-//! | rw | who read a version → who wrote one that comes after it |
-//! | process | a committed transaction → the next ones of its process, up to a committed one |
+//! | ww | the writer of a version → the writer of a later version |
+//! | wr | the writer of a version → a reader of that version |
+//! | rw | a reader of a version → the writer of a later version |
+//! | process | a committed transaction → its successors in its process, up to the next commit |
 //! | realtime | a transaction → one that began after it had ended |
 //!
-//! An element of a list that nobody read comes after all that were read. Realtime edges are used if
-//! one of the models asks for them, process edges if one asks for these and none for realtime.
-//! Where the history has no real time, a model that asks for it can be broken, but not held. That
-//! is also so if it has completions only.
+//! List elements that were never read are ordered after all those that were. Realtime edges are
+//! used if any model requires them; otherwise, process edges are used if any model requires those.
+//! If the history has no real-time order, or contains only completions, a model that requires real
+//! time can be *broken* but never *held*.
 //!
-//! Besides cycles (`cycles.rs`) there are anomalies that need no graph (`alone.rs`). What each of
-//! them rules out is in [`consistency`]. A model that forbids nothing by itself, as *causal* does,
-//! is held only if a stronger one is left that forbids something. Some forbid what is not looked
-//! for, as *read-atomic* does fractured reads; they are held only if nothing was found that may be
-//! one.
+//! Besides cycles (`cycles.rs`), some anomalies are detectable without a graph (`alone.rs`).
+//! [`consistency`] defines the models that each anomaly rules out. A model that prohibits no
+//! anomaly itself, such as *causal*, holds only if a stronger model that does prohibit some is not
+//! ruled out. Some models prohibit anomalies that are not checked for, such as fractured reads
+//! under *read-atomic*; they hold only if no detected anomaly could be one of those.
 //!
-//! Whether cycles of a class exist is never left open, but for `G-single-item` where the budget
-//! ends; so a cycle is always told with its transactions, and `<model>-cycle-exists`, which says
-//! that there is one but not which, would add nothing.
+//! The search always determines whether a class of cycle exists, except for `G-single-item` when
+//! the budget runs out. Every cycle is therefore reported with its transactions, and there is no
+//! need for `<model>-cycle-exists`, which reports a cycle without identifying it.
 //!
-//! **Sound**: a history that has an explanation in the asked models is never *broken*. Complete for
-//! cycles among the recovered edges only; `:coverage` tells how much of the history that is. Cycles
-//! that need an edge of a key on which reads contradict each other, or contain an element twice,
-//! are **tainted**: they are told, but do not break a promise by themselves.
+//! **Soundness**: a history that the requested models allow is never *broken*. The check is
+//! complete only for cycles among the inferred edges; `:coverage` reports how much of the history
+//! they cover. A cycle is **tainted** if it needs an edge from a key whose reads contradict each
+//! other or contain a duplicate element. Tainted cycles are reported, but do not violate a
+//! guarantee on their own.
 //!
-//! Results of transactions that did not succeed are never used; what they wrote is, from the
-//! moment somebody read it.
+//! The reads of transactions that did not succeed are never used. Their writes are used once
+//! another transaction has read them.
 //!
-//! Result: `:models`; `:anomaly-types` and `:anomalies` (type to at most eight cases), those that
-//! the asked models prohibit; `:not` and `:also-not`, the weakest models ruled out and all stronger
-//! ones, by anything found; `:not-ruled-out`, the strongest that are left, at most three, and
-//! `:not-ruled-out-others`, the number of the others; `:coverage`; `:note`, if most orders are
-//! unknown; of registers also `:version-sources`, what the order of versions was taken from, and
-//! `:assumed`, those of them that hold only if a guarantee does which the models don't give.
+//! The result contains `:models`; `:anomaly-types` and `:anomalies` (at most eight cases per type),
+//! limited to anomalies that the requested models prohibit; `:not` and `:also-not`, the weakest
+//! models that any detected anomaly rules out and all stronger ones; `:not-ruled-out`, up to three
+//! of the strongest remaining models, and `:not-ruled-out-others`, the number of other remaining
+//! models; `:coverage`; and `:note`, if the order of most writes is unknown. For registers it also
+//! contains `:version-sources`, the sources of the version order, and `:assumed`, the sources that
+//! rely on a guarantee that the models do not provide.
 
 pub(crate) mod micro_operation;
 
@@ -96,33 +99,33 @@ const STEPS_USUAL: u64 = 50_000_000;
 /// See [`Options::edges_max`].
 const EDGES_USUAL: usize = 50_000_000;
 
-/// What was promised, and how much may be spent.
+/// The consistency models to check, and the budget for checking them.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The models that were promised. Usually strict serializability. Where there are none, nothing
-    /// is held: the verdict is *not exercised*, or *broken* by what nothing explains.
+    /// The models to check. Default: strict serializability. If empty, the verdict is *not
+    /// exercised*, or *broken* if there is an anomaly that no model allows.
     pub models: Vec<Model>,
-    /// Whether the order of the events is that of real time. Otherwise only the order within each
-    /// process means something.
+    /// Whether the events are in real-time order. If not, only the order within each process is
+    /// meaningful.
     pub has_real_time: bool,
-    /// Edges that may be followed in search of the shortest cycles, per component of the graph.
-    /// Usually 50,000,000: about a second. Beyond that cycles are not the shortest, and where
-    /// `G-single-item` is, only a class may be told that it implies.
+    /// Maximum number of edges traversed per graph component in the search for the shortest cycles.
+    /// Default: 50,000,000, about one second. Beyond this limit, reported cycles may not be the
+    /// shortest, and a `G-single-item` may be reported only as a class that it implies.
     pub steps_max: u64,
-    /// Edges that the graph may have. Usually 50,000,000, which take 0.4 GB, and 1 GB more while
-    /// cycles are looked for if all of them are in one component. A history of a right store has
-    /// about seven a transaction.
+    /// Maximum number of edges in the graph. Default: 50,000,000, which take 0.4 GB, plus 1 GB
+    /// during cycle detection if they are all in one component. A history of a correct database has
+    /// about seven edges per transaction.
     pub edges_max: usize,
 }
 
 impl Options {
-    /// Strict serializability with the usual budget.
+    /// Returns options for strict serializability with the default budget.
     #[must_use]
     pub fn strict_serializable() -> Self {
         Self::models([Model::STRICT_SERIALIZABLE])
     }
 
-    /// These models with the usual budget, of a history with real time.
+    /// Returns options for the given models with the default budget, assuming real-time order.
     #[must_use]
     pub fn models(models: impl IntoIterator<Item = Model>) -> Self {
         Self {
@@ -133,8 +136,8 @@ impl Options {
         }
     }
 
-    /// The order of transactions that these models ask for. If one has no rule of its own, stronger
-    /// ones must tell, so all of it.
+    /// Returns the transaction order that the models require. A model without rules of its own is
+    /// decided through stronger models, so it requires the strongest order available.
     fn clock(&self, prohibited: &BTreeSet<&str>) -> Clock {
         let has = |form: &str| prohibited.iter().any(|name| name.ends_with(form));
         let is_open = self.models.iter().any(|model| !consistency::has_rules(*model));
@@ -147,40 +150,41 @@ impl Options {
     }
 }
 
-/// What a read of a value says that nobody wrote.
+/// How to treat a read of a value that was never written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThinAir {
-    /// That something is wrong.
+    /// Report it as an anomaly.
     Broken,
-    /// That the register may have had that value at first.
+    /// Accept it as a possible initial value of the register.
     Initial,
 }
 
-/// What is known of registers, or assumed: where the order of their versions is taken from.
+/// Facts and assumptions about registers, from which their version order is inferred.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registers {
-    /// Who reads a version and writes the next puts the second after the first. It holds from
-    /// read-committed up, and is used if all asked models are at least that. Usually on.
+    /// Writes follow reads: a version that a transaction writes comes after the one it read. This
+    /// holds from read-committed up, and is used only if all requested models are at least that
+    /// strong. Default: on.
     pub wfr_keys: bool,
-    /// Each key by itself is assumed to be sequentially consistent: what a process touches later
-    /// is no older version. Usually off; it follows from strong session snapshot isolation, and a
-    /// history that has to keep such a model is judged by it, too.
+    /// Assume that each key is sequentially consistent: a process never goes back to an older
+    /// version. Default: off. Strong session snapshot isolation implies this, so a history checked
+    /// against such a model is also checked under this assumption.
     pub sequential_keys: bool,
-    /// Each key by itself is assumed to be linearizable. Not used of a history without real time.
-    /// Usually off; if strict serializability is asked for, that it is so follows, and a history
-    /// that looks right otherwise is judged by it, too.
+    /// Assume that each key is linearizable. Ignored if the history has no real-time order.
+    /// Default: off. Strict serializability implies this, so if that model is requested, an
+    /// otherwise valid history is also checked under this assumption.
     pub linearizable_keys: bool,
-    /// What somebody who knows says about the order of a key's values, from old to new; values may
-    /// be missing. Usually nothing.
+    /// Externally known order of each key's values, oldest first. Values may be omitted. Default:
+    /// empty.
     pub version_order: Vec<(Value, Vec<Value>)>,
-    /// What keys hold at first, beside nil.
+    /// Initial values of keys, in addition to nil.
     pub initial: Vec<(Value, Value)>,
-    /// Usually [`ThinAir::Broken`].
+    /// Default: [`ThinAir::Broken`].
     pub thin_air: ThinAir,
 }
 
 impl Registers {
-    /// Writes follow reads, and nothing is assumed.
+    /// Returns the defaults: writes follow reads, with no further assumptions.
     #[must_use]
     pub fn usual() -> Self {
         Self {
@@ -198,7 +202,7 @@ impl Registers {
     }
 }
 
-/// Judges transactions of reads and appends.
+/// Checks transactions that read and append to lists.
 #[must_use]
 pub fn list_append(history: &History, options: &Options) -> Outcome {
     judge(history, options, Family::ListAppend, |txns, judgement| {
@@ -213,7 +217,7 @@ pub fn list_append(history: &History, options: &Options) -> Outcome {
     })
 }
 
-/// Judges transactions of reads and writes of registers.
+/// Checks transactions that read and write registers.
 ///
 /// ```
 /// use squall_check::isolation::{Options, Registers, rw_register};
@@ -249,11 +253,11 @@ pub fn rw_register(history: &History, options: &Options, registers: &Registers) 
             return outcome;
         }
         let implies = |name: &str| {
-            let weaker = Model::named(name).expect("a name of `MODELS`");
+            let weaker = Model::named(name).expect("the name is in `MODELS`");
             judgement.options.models.iter().any(|model| model.implies(weaker))
         };
-        // With its snapshots in real time each key by itself is linearizable; with those of each
-        // session in order it is sequentially consistent.
+        // Snapshots in real-time order make each key linearizable; snapshots in session order make
+        // it sequentially consistent.
         if !implies("strong-snapshot-isolation") {
             let follows = implies("strong-session-snapshot-isolation");
             let stricter = (follows && !registers.sequential_keys)
@@ -303,14 +307,14 @@ fn judge<'h>(
     outcome.capped_by(problems)
 }
 
-/// Whether a history tells when operations began. Elle's examples have completions only, so that
-/// all one knows is what each process did after what.
+/// Returns whether the history records when operations began. Elle's examples contain only
+/// completions, so only the order within each process is known.
 pub(crate) fn has_invocations(history: &History) -> bool {
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
     clients.any(|event| event.kind == Kind::Invoke)
 }
 
-/// The operations of a history that has completions only.
+/// Returns the operations of a history that contains only completions.
 fn answers(history: &History) -> Operations<'_> {
     let clients = history.events.iter().enumerate().filter(|(_, event)| event.process.is_client());
     let operation = |(place, event)| Operation {
@@ -330,21 +334,21 @@ fn values_not_unique(txns: &Transactions<'_>, twice: &Twice) -> Reason {
     let (text, first) = match twice.first {
         NONE => {
             let text = format!(
-                "operation {second} wrote {value} to key {key}, which held it from the beginning, \
-                 so reads don't tell which of the two they returned"
+                "operation {second} wrote {value} to key {key}, which already had that initial \
+                 value, so reads of it are ambiguous"
             );
             (text, None)
         }
         first => {
             let first = index(first);
             let text = format!(
-                "operations {first} and {second} both wrote {value} to key {key}, so reads don't \
-                 tell whose write they returned"
+                "operations {first} and {second} both wrote {value} to key {key}, so reads of \
+                 that value are ambiguous"
             );
             (text, Some(("first", first)))
         }
     };
-    let how = "write every value at most once to a key";
+    let how = "write each value to a key at most once";
     let mut reason = Reason::new(ReasonCode::ValuesNotUnique, text, how);
     reason.numbers = first.into_iter().chain([("second", second)]).collect();
     reason

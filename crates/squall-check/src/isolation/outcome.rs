@@ -1,4 +1,4 @@
-//! From what was found to what is answered.
+//! Turns the detected anomalies into a verdict and a result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,20 +13,20 @@ use crate::anomaly::{Anomalies, Anomaly};
 use crate::consistency::{self, Model};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// Anomalies that break every promise: nothing explains what was answered.
+/// Anomalies that violate every model, because no execution can explain the response.
 const ALWAYS_REPORTED: &[&str] = &["thin-air-read", "request-mismatch"];
 
-/// What is asked of a history.
+/// The requirements that a history is checked against.
 pub(super) struct Judgement<'o> {
     pub options: &'o Options,
-    /// What the models prohibit.
+    /// Names of the anomalies that the models prohibit.
     pub prohibited: BTreeSet<&'static str>,
     pub clock: Clock,
 }
 
 impl Judgement<'_> {
-    /// The outcome of these transactions, of which `alone` is known without their graph. `doubt`:
-    /// why nothing can be held.
+    /// Computes the outcome of the check. `alone` holds the anomalies found without the graph, and
+    /// `doubt` is a reason, if any, why the verdict cannot be *held*.
     pub(super) fn of<'h>(
         &self,
         evidence: &impl Evidence<'h>,
@@ -74,7 +74,8 @@ impl Judgement<'_> {
         outcome
     }
 
-    /// The outcome if the graph would be too large: what is broken without it is broken.
+    /// Computes the outcome when the graph would be too large. Anomalies found without the graph
+    /// still make the verdict *broken*.
     fn outcome_without_graph(&self, mut found: Found) -> Outcome {
         found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
         if found.anomalies.is_empty() {
@@ -94,8 +95,8 @@ impl Judgement<'_> {
             return (Verdict::Broken, None);
         }
         if self.options.models.is_empty() {
-            let text = "no consistency model was asked for";
-            let how = "name the models that were promised, such as serializable";
+            let text = "no consistency model was specified";
+            let how = "specify the models to check, such as serializable";
             let reason = Reason::new(ReasonCode::Empty, text, how);
             return (Verdict::NotExercised, Some(reason));
         }
@@ -127,21 +128,21 @@ impl Judgement<'_> {
     }
 }
 
-/// What was found, whether the models prohibit it or not.
+/// All detected anomalies, whether or not the models prohibit them.
 #[derive(Default)]
 struct Found {
     anomalies: Vec<Anomaly>,
-    /// Names of all classes that were found without doubt.
+    /// Names of the classes that were found with certainty.
     certain: BTreeSet<&'static str>,
-    /// The same, as far as they rule out models.
+    /// The classes in `certain`, mapped to the names that determine which models they rule out.
     refuting: BTreeSet<&'static str>,
     is_exhausted: bool,
     has_edges: bool,
 }
 
 impl Found {
-    /// Adds the cycles: those without doubt first, then the shortest. A long one is told after the
-    /// short one that time makes of it, which is easier to see.
+    /// Adds the cycles, untainted ones first and then by length. If time order reduces a long cycle
+    /// to a short one, the short one is reported first because it is easier to follow.
     fn search<'h>(
         &mut self,
         evidence: &impl Evidence<'h>,
@@ -211,14 +212,14 @@ impl Found {
     }
 }
 
-/// The outcome of transactions for which an order was found that explains all of them.
+/// Returns the outcome for transactions that have a valid serial order.
 pub(super) fn serializable(options: &Options) -> Outcome {
     Outcome::new(Verdict::Held, Found::default().pairs(options))
 }
 
-/// The outcome of transactions that no order explains.
+/// Returns the outcome for transactions that have no valid serial order.
 pub(super) fn without_order(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
-    // What strict serializability forbids, and no weaker model.
+    // Only strict serializability prohibits this anomaly.
     let refuting = BTreeSet::from(["PL-SS-cycle-exists"]);
     let found = Found { anomalies, refuting, ..Found::default() };
     let mut outcome = Outcome::new(Verdict::Broken, found.pairs(options));
@@ -243,40 +244,40 @@ pub(super) fn undecided(reason: Reason) -> Outcome {
     outcome
 }
 
-/// That nothing was read which another transaction wrote.
+/// Returns the reason used when no transaction read another's write.
 pub(super) fn independent() -> Reason {
     let text = "no transaction depends on another";
     Reason::new(ReasonCode::Empty, text, Remedy::FewerKeys)
 }
 
 fn too_many_edges(options: &Options) -> Reason {
-    let text = "the graph of dependencies has more edges than allowed";
-    let how = "judge a shorter run, or one with more keys; or allow more edges";
+    let text = "the dependency graph exceeds the edge limit";
+    let how = "check a shorter run, use more keys, or raise the edge limit";
     let mut reason = Reason::new(ReasonCode::BudgetMemory, text, how);
     reason.numbers = vec![("edges-max", options.edges_max as u64)];
     reason
 }
 
 fn exhausted(options: &Options) -> Reason {
-    let text = "there are cycles, but the step budget ran out before it was clear whether these \
-                models allow them";
-    let how = "judge a shorter run, or allow more steps";
+    let text = "the history has cycles, but the step budget ran out before the checker could \
+         determine whether these models allow them";
+    let how = "check a shorter run, or raise the step budget";
     let mut reason = Reason::new(ReasonCode::BudgetSteps, text, how);
     reason.numbers = vec![("steps-max", options.steps_max)];
     reason
 }
 
 fn tainted() -> Reason {
-    let text = "there are cycles, but only on keys whose reads contradict each other or contain \
-                an element twice";
-    let how = "judge the history for read-committed, which shows the other anomalies";
+    let text = "the history has cycles, but only on keys whose reads contradict each other or \
+         contain duplicate elements";
+    let how = "check the history against read-committed to see the other anomalies";
     Reason::new(ReasonCode::Undecided, text, how)
 }
 
 fn no_real_time(model: Model) -> Reason {
     let text = format!(
-        "{} needs real time, and this form of history has none: it tells only the order within \
-         each session",
+        "{} requires real-time order, but this history format records only the order within each \
+         session",
         model.friendly()
     );
     let weaker = ["strong-session-serializable", "strong-session-snapshot-isolation"];
@@ -286,33 +287,33 @@ fn no_real_time(model: Model) -> Reason {
     let advice = weaker.into_iter().find(|other| model.implies(*other));
     let how = match advice {
         Some(other) => {
-            format!("judge it for {}, or record when operations begin and end", other.friendly())
+            format!("check against {}, or record when operations begin and end", other.friendly())
         }
         None => "record when operations begin and end".to_owned(),
     };
     Reason::new(ReasonCode::NoRealTime, text, how)
 }
 
-/// Why nobody can say whether a model holds that is not ruled out.
+/// Explains why a model that is not ruled out still cannot be shown to hold.
 fn no_witness(model: Model, found: &BTreeSet<&'static str>) -> Reason {
     let name = model.friendly();
     let Some((what, found)) = consistency::doubt(model, found.iter().copied()) else {
         let text = format!(
-            "no anomaly that is looked for can break {name} itself, and the stronger models that \
-             could show it to hold are ruled out"
+            "the checker detects no anomalies that violate {name} directly, and the stronger \
+             models that would imply it are ruled out"
         );
-        let how = "judge it for a model with rules of its own, such as serializable or \
-                   read-committed";
+        let how = "check against a model that can be tested directly, such as serializable or \
+             read-committed";
         return Reason::new(ReasonCode::Undecided, text, how);
     };
     let text = format!(
-        "{name} forbids {what}, which are not looked for, and the {found} that was found may be \
-         one of these"
+        "{name} forbids {what}, which the checker does not detect directly, and the {found} that \
+         it found may be one of them"
     );
     let (stronger, weaker) = consistency::neighbours(model);
     let advice = [(stronger, "stronger"), (weaker, "weaker")]
         .into_iter()
-        .filter_map(|(other, is)| Some(format!("for {}, which is {is}", other?.friendly())));
-    let how = format!("judge it {}", advice.collect::<Vec<_>>().join(", or "));
+        .filter_map(|(other, is)| Some(format!("against {}, which is {is}", other?.friendly())));
+    let how = format!("check {}", advice.collect::<Vec<_>>().join(", or "));
     Reason::new(ReasonCode::Undecided, text, how)
 }

@@ -1,15 +1,15 @@
-//! Transactions that wrote a value more than once to a key: reads don't tell who wrote what they
-//! returned, so the dependencies are not known. Instead an order of all transactions is searched
-//! for, in which each takes place at one moment.
+//! Checks histories in which a value was written to a key more than once. Reads then do not
+//! identify their writers, so the dependencies are unknown. Instead, this module searches for a
+//! serial order in which each transaction takes effect atomically.
 //!
-//! | search | what follows |
+//! | search result | conclusion |
 //! |---|---|
-//! | there is an order | the history is strictly serializable, so every model holds |
-//! | there is none | strict serializability is broken; nothing is known of weaker models |
-//! | the budget is used up | nothing |
+//! | an order exists | the history is strictly serializable, so every model holds |
+//! | no order exists | strict serializability is violated; weaker models are undecided |
+//! | budget exhausted | none |
 //!
-//! So are small histories of registers whose values are unique, where reads leave the order of some
-//! writes open: [`open_order`].
+//! The search also handles small register histories with unique values, if their reads leave the
+//! order of some writes undetermined: see [`open_order`].
 
 use squall_history::{History, Value};
 
@@ -22,14 +22,14 @@ use crate::linear::specs::TxnMap;
 use crate::linear::{self, Call, Misfit, Spec, check_spec};
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
-/// Configurations that the search may arrive at. Each holds the values of all keys.
+/// Maximum number of configurations that the search visits. Each holds the values of all keys.
 const STEPS_MAX: u64 = 400_000;
 
-/// Transactions among which an order is searched for although most of it may be known. With more of
-/// them the verdict is that of their dependencies, and a note says what these leave open.
+/// Maximum number of transactions for a search that resolves a partly known write order. Larger
+/// histories are checked by their dependencies alone, with a note on the undetermined writes.
 const OPEN_TXNS_MAX: usize = 256;
 
-/// Searches for an order of all transactions of a history. `None` if that decides nothing.
+/// Searches for a serial order of all transactions. Returns `None` if the search is inconclusive.
 pub(super) fn by_search(
     history: &History,
     txns: &Transactions<'_>,
@@ -48,9 +48,9 @@ pub(super) fn by_search(
     }
 }
 
-/// Whether an order explains transactions whose dependencies do not contradict each other, but
-/// leave the order of some writes open. An error is the outcome without one. `None`: nobody asked
-/// for strict serializability, or there are too many transactions to search.
+/// Searches for a serial order when the dependencies are consistent but leave the order of some
+/// writes undetermined. If none is found, the error holds the outcome. Returns `None` if strict
+/// serializability was not requested or there are too many transactions.
 pub(super) fn open_order(
     history: &History,
     txns: &Transactions<'_>,
@@ -78,13 +78,13 @@ fn is_strict(options: &Options) -> bool {
 }
 
 fn too_many_orders() -> Reason {
-    let text =
-        "reads leave the order of some writes open, and there are too many orders to try all";
-    let how = "let transactions read what they replace, or judge a shorter run";
+    let text = "the reads do not determine the order of some writes, and there are too many \
+         possible orders to try";
+    let how = "have transactions read each key before they write it, or check a shorter run";
     Reason::new(ReasonCode::Undecided, text, how)
 }
 
-/// What the search came to. `None` if it cannot say anything about these models.
+/// Runs the search. Returns `None` if it does not apply to this history and these models.
 fn search(
     history: &History,
     judgement: &Judgement<'_>,
@@ -107,8 +107,8 @@ fn search(
     Some(check_spec(&Store { initial }, history, &budget))
 }
 
-/// A map on which transactions run at one moment each, and what its keys hold at first. As
-/// everywhere with registers, nil stands for that, too.
+/// A map on which transactions execute atomically, with the initial values of its keys. As with all
+/// registers, nil also denotes the initial value.
 struct Store<'r> {
     initial: &'r [(Value, Value)],
 }
@@ -118,7 +118,7 @@ impl Store<'_> {
         self.initial.iter().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 
-    /// A transaction with what a key holds at first in the place of nil.
+    /// Replaces each nil in a transaction with the key's initial value.
     fn spelled_out(&self, txn: &Value) -> Value {
         let step = |step: &Value| match MicroOperation::of(step) {
             Some(MicroOperation { function, key, value: Value::Nil, is_open: false }) => {
@@ -140,7 +140,7 @@ impl Spec for Store<'_> {
     type Op = <TxnMap as Spec>::Op;
 
     fn initial(&self) -> Self::State {
-        // Of two values of a key the first one counts.
+        // If a key is listed twice, the first value wins.
         self.initial.iter().rev().cloned().collect()
     }
 

@@ -1,4 +1,4 @@
-//! What is said about a cycle, and the figures of a result.
+//! Descriptions of cycles, and coverage statistics.
 
 use squall_history::Value;
 
@@ -9,16 +9,16 @@ use super::graph::{Graph, PROCESS, REALTIME};
 use super::transactions::{Fate, number};
 use crate::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 
-/// Transactions of a cycle that a title names one by one.
+/// Maximum number of transactions that a title lists individually.
 const NAMED_MAX: usize = 4;
 
-/// Tells about cycles of these transactions.
+/// Describes cycles for reports.
 pub(super) struct Teller<'a, E> {
     pub evidence: &'a E,
 }
 
 impl<'h, E: Evidence<'h>> Teller<'_, E> {
-    /// The anomaly of a cycle. Its details have the form of Elle: `:type`, `:cycle`, `:steps`.
+    /// Builds the anomaly for a cycle. Its details use Elle's format: `:type`, `:cycle`, `:steps`.
     pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
         let ops =
             cycle.steps.iter().take(OPS_MAX).map(|&(txn, _)| op_of(self.evidence.txns(), txn));
@@ -50,8 +50,7 @@ impl<'h, E: Evidence<'h>> Teller<'_, E> {
             .with_details(Value::record(details))
     }
 
-    /// What proves that `a` must come before `b`: on a key whose order can be trusted if there is
-    /// one.
+    /// Returns a proof that `a` must come before `b`, preferring an untainted key.
     fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Proof {
         let keys_tried = if is_tainted { [false, true].as_slice() } else { &[false] };
         let proof = |&tainted: &bool| self.evidence.proof(a, b, kind, tainted);
@@ -68,7 +67,7 @@ impl<'h, E: Evidence<'h>> Teller<'_, E> {
                 let process = process.to_value().to_edn();
                 format!("client {process} ran {} before {}", names.0, names.1)
             }
-            EdgeKind::Realtime => format!("{} had finished before {} began", names.0, names.1),
+            EdgeKind::Realtime => format!("{} finished before {} began", names.0, names.1),
         };
         let value = if kind == EdgeKind::Rw { proof.after } else { proof.before };
         Edge {
@@ -100,8 +99,8 @@ impl<'h, E: Evidence<'h>> Teller<'_, E> {
     }
 }
 
-/// What happened, in one sentence. All edges but the last lead from the first transaction to the
-/// last, so the first must come before it.
+/// Summarizes a cycle in one sentence. All edges but the last form a path from the first
+/// transaction to the last, so the first must precede the last.
 fn title(cycle: &Cycle, edges: &[Edge], words: &Words) -> String {
     let Words { wrote, write, a_write, .. } = words;
     let names = names(cycle.steps.len());
@@ -110,7 +109,7 @@ fn title(cycle: &Cycle, edges: &[Edge], words: &Words) -> String {
         let (a, b) = (edge.from + 1, edge.to + 1);
         match edge.kind {
             EdgeKind::Process => Some((a, b, format!("the same client ran T{a} before T{b}"))),
-            EdgeKind::Realtime => Some((a, b, format!("T{a} had finished before T{b} began"))),
+            EdgeKind::Realtime => Some((a, b, format!("T{a} finished before T{b} began"))),
             EdgeKind::Ww | EdgeKind::Wr | EdgeKind::Rw => None,
         }
     };
@@ -129,17 +128,17 @@ fn title(cycle: &Cycle, edges: &[Edge], words: &Words) -> String {
                     format!("T{a} read key {key} both with and without T{b}'s {write} of {value}")
                 }
                 (2, None, _) if is_same => format!("{said}, but {wrote} after it"),
-                (2, None, EdgeKind::Wr) => format!("{said}, but saw another {write} of T{b}"),
-                (2, None, _) => format!("{said}, but {wrote} after another {write} of T{b}"),
+                (2, None, EdgeKind::Wr) => format!("{said}, but saw another {write} by T{b}"),
+                (2, None, _) => format!("{said}, but {wrote} after another {write} by T{b}"),
                 (_, None, _) => format!("{said}, but depends on it through other transactions"),
                 (_, Some(_), _) => format!("{said}, although T{b} must come before T{a}"),
             }
         }
         (0, _, None) if count(EdgeKind::Wr) == 0 => {
-            format!("the {write}s of {names} are ordered in a cycle")
+            format!("the {write}s of {names} have a cyclic order")
         }
         (0, _, None) => {
-            format!("{names} depend on each other's {write}s in a cycle")
+            format!("{names} have a cyclic dependency on each other's {write}s")
         }
         (0, _, Some((a, b, clock))) if clocks.next().is_none() => {
             format!("T{b} must come before T{a}, although {clock}")
@@ -148,11 +147,11 @@ fn title(cycle: &Cycle, edges: &[Edge], words: &Words) -> String {
             format!("{names} did not see each other's {write}s, so neither can come first")
         }
         (missed_count, _, None) if missed_count == edges.len() => {
-            format!("each of {names} did not see {a_write} of the next one, in a cycle")
+            format!("{names} form a cycle in which each missed {a_write} by the next")
         }
-        (_, _, None) => format!("no order of {names} explains what they read"),
+        (_, _, None) => format!("no serial order of {names} explains their reads"),
         (_, _, Some((.., clock))) => {
-            format!("no order of {names} explains what they read, because {clock}")
+            format!("no serial order of {names} explains their reads, because {clock}")
         }
     }
 }
@@ -165,7 +164,7 @@ fn names(count: usize) -> String {
     format!("{} and T{count}", names.join(", "))
 }
 
-/// How much of a history its graph is about.
+/// Statistics on how much of a history its dependency graph covers.
 pub(super) struct Coverage {
     writes_count: u64,
     writes_placed_count: u64,
@@ -176,15 +175,16 @@ pub(super) struct Coverage {
     blind_count: u64,
     /// See [`Evidence::is_explained`].
     is_explained: bool,
-    /// Reads of what was written at the same node, and at another one.
+    /// Number of reads at the writer's own node; `far_count` counts those at other nodes.
     near_count: u64,
     far_count: u64,
-    /// Whether clients asked more than one node.
+    /// Whether clients sent requests to more than one node.
     has_nodes: bool,
     edges: Value,
 }
 
-/// After so many reads at the writer's own node, none at another says something.
+/// Minimum number of reads at the writer's own node for the absence of reads at other nodes to be
+/// significant.
 const NEAR_MIN: u64 = 20;
 
 impl Coverage {
@@ -251,18 +251,19 @@ impl Coverage {
         coverage
     }
 
-    /// What may be wrong all the same if nothing was found.
+    /// Returns a caveat, if any, for a result without anomalies.
     pub(super) fn note(&self) -> Option<String> {
         if self.has_nodes && self.near_count >= NEAR_MIN && self.far_count == 0 {
-            let note = "no read returned a write of another node: the replicas never converged";
+            let note =
+                "no read returned a value written on another node: the replicas never converged";
             return Some(note.to_owned());
         }
         if self.is_explained {
             return None;
         }
         if self.writes_placed_count * 2 < self.writes_count {
-            let note =
-                "the order of most writes is unknown, so G0 and many other cycles would be missed";
+            let note = "the order of most writes is unknown, so G0 and many other cycles would go \
+                 undetected";
             return Some(note.to_owned());
         }
         let (writes, they, them) = match self.blind_count {
@@ -271,8 +272,8 @@ impl Coverage {
             count => (format!("{count} writes"), "they", "them"),
         };
         Some(format!(
-            "the order of {writes} is only partly known, because nobody read what {they} replaced; \
-             a cycle through {them} may be missed"
+            "the order of {writes} is only partly known, because {they} overwrote a value without \
+             reading it; a cycle through {them} may go undetected"
         ))
     }
 

@@ -1,7 +1,8 @@
-//! From operations to columns: transactions, their micro-operations, keys and elements as numbers.
+//! Converts operations to a columnar form, in which transactions, micro-operations, keys and
+//! elements are identified by number.
 //!
-//! An **element** is a value that somebody wrote to a key, or that was met in a read of it: an
-//! element of a list, or a version of a register.
+//! An **element** is a value that was written to a key or observed in a read of it: either a list
+//! element or a register version.
 
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
@@ -11,40 +12,40 @@ use super::micro_operation::{Function, MicroOperation};
 use crate::intern::{FixedMap, Interner, SmallInts};
 pub(crate) use crate::intern::{NONE, number};
 
-/// The version of a register that nobody wrote.
+/// The initial version of a register, which has no writer.
 pub(super) const INITIAL: u32 = u32::MAX - 1;
 
-/// What is known about the end of a transaction.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It took effect, and its reads are true.
+    /// The transaction took effect, and its read results are valid.
     Ok,
-    /// It may have taken effect; nothing is known about its reads.
+    /// The transaction may have taken effect; its read results are unknown.
     Unknown,
-    /// It had no effect.
+    /// The transaction had no effect.
     Failed,
 }
 
-/// What transactions do to their keys.
+/// The data model that transactions operate on.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Family<'h> {
-    /// Append to lists and read them.
+    /// Lists, with appends and reads.
     ListAppend,
-    /// Write registers and read them.
+    /// Registers, with writes and reads.
     RwRegister(&'h Registers),
 }
 
-/// What a micro-operation does to its key.
+/// The kind of access that a micro-operation makes to its key.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Access {
     /// Appends this element, or writes this version.
     Write(u32),
-    /// Returned the first `len` elements of the key's list; or of those from `odd` on in the odd
-    /// lists, unless that is [`NONE`].
+    /// A read that returned the first `len` elements of the key's list or, unless `odd` is
+    /// [`NONE`], the `len` elements at offset `odd` in the storage for conflicting reads.
     List { len: u32, odd: u32 },
-    /// Returned this version, which may be [`INITIAL`].
+    /// A read that returned this version, which may be [`INITIAL`].
     Version(u32),
-    /// A read of which nobody knows the result.
+    /// A read whose result is unknown.
     Unread,
 }
 
@@ -55,71 +56,71 @@ pub(super) struct MicroOp {
     pub access: Access,
 }
 
-/// A value of a key: written by somebody, or met in a read.
+/// A value that was written to a key or observed in a read of it.
 pub(super) struct Element<'h> {
     pub key: u32,
     pub value: &'h Value,
-    /// The transaction that wrote it, a possible one if there is any.
+    /// The transaction that wrote this element, preferring one that did not fail.
     pub writer: u32,
-    /// The micro-operation that did.
+    /// The micro-operation that wrote this element.
     pub writer_mop: u32,
-    /// Whether the writer wrote nothing to the key after it.
+    /// Whether this is its transaction's last write to the key.
     pub is_final: bool,
-    /// Whether it was written more than once, so that a read doesn't tell by whom.
+    /// Whether the element was written more than once, which makes its writer ambiguous.
     pub is_twice: bool,
-    /// Place in the list of the key; the first one if it is there twice.
+    /// Index of the element's first occurrence in the key's list.
     pub place: u32,
-    /// The first read that contains it.
+    /// The first read that contains this element.
     pub reader_mop: u32,
 }
 
-/// What is kept per key.
+/// Per-key state.
 #[derive(Default)]
 struct Key<'h> {
-    /// What a register holds at first, if that is not nil.
+    /// The register's initial value, unless it is nil.
     initial: Option<&'h Value>,
-    /// Whether somebody wrote what it holds at first.
+    /// Whether any transaction wrote the initial value.
     is_initial_written: bool,
-    /// Elements by value, as far as these are small integers.
+    /// Lookup table for elements whose values are small integers.
     small: SmallInts,
-    /// The last transaction that wrote, and what.
+    /// The last transaction that wrote to the key, and the element it wrote.
     written: Option<(u32, u32)>,
 }
 
-/// A pair of key and value that two possible transactions wrote.
+/// A value written to the same key by two transactions that may have committed.
 pub(super) struct Twice {
     pub element: u32,
-    /// [`NONE`] if the key had the value at first.
+    /// The first writer, or [`NONE`] if the value is the key's initial value.
     pub first: u32,
     pub second: u32,
 }
 
-/// All transactions of a history. Those with the same number in `ops`, `fates` belong together.
+/// All transactions of a history. `ops` and `fates` are indexed by transaction number.
 pub(super) struct Transactions<'h> {
     family: Family<'h>,
     /// In order of invocation.
     pub ops: Vec<Operation<'h>>,
     pub fates: Vec<Fate>,
-    /// Where the micro-operations of each begin, and the end of the last.
+    /// Offset of each transaction's first micro-operation, followed by the total count.
     first_mop: Vec<u32>,
     pub mops: Vec<MicroOp>,
     pub elements: Vec<Element<'h>>,
     keys: Vec<Key<'h>>,
     pub lists: Lists<'h>,
-    /// Transactions whose completion is not about what was asked.
+    /// Transactions whose completion does not match their invocation.
     pub mismatches: Vec<u32>,
-    /// The first pair that was written twice.
+    /// The first duplicate write.
     pub twice: Option<Twice>,
-    /// Whether there is a transaction of which nobody can say what it writes.
+    /// Whether any transaction is so malformed that its writes are unknown.
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
     names: Interner<'h>,
     by_value: FixedMap<(u32, &'h Value), u32>,
-    /// Those of the transaction that is being added.
+    /// Scratch buffer for the shapes of the transaction being added.
     shapes: Vec<Shape<'h>>,
 }
 
-/// How a micro-operation reads in the history.
+/// The syntactic form of a micro-operation in the history.
 #[derive(Clone, Copy)]
 enum Shape<'h> {
     Write {
@@ -130,11 +131,11 @@ enum Shape<'h> {
         key: &'h Value,
         result: &'h Value,
     },
-    /// A read without a place for its result.
+    /// A read without a result field.
     OpenRead {
         key: &'h Value,
     },
-    /// A read whose result cannot be one.
+    /// A read whose result has an invalid type.
     BadRead {
         key: &'h Value,
     },
@@ -142,7 +143,7 @@ enum Shape<'h> {
 }
 
 impl<'h> Shape<'h> {
-    /// Whether a completion may have `other` where its invocation has this.
+    /// Returns whether `other` is a valid completion of this micro-operation.
     fn asks_for(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Write { key, value }, Self::Write { key: other_key, value: other_value }) => {
@@ -180,7 +181,7 @@ impl<'h> Family<'h> {
         }
     }
 
-    /// What its transactions look like.
+    /// Describes the expected syntax of this family's transactions.
     fn grammar(self) -> &'static str {
         match self {
             Self::ListAppend => {
@@ -194,8 +195,8 @@ impl<'h> Family<'h> {
 }
 
 impl<'h> Transactions<'h> {
-    /// Takes every operation for a transaction, whatever its function is called. One that is none
-    /// is a problem of the history.
+    /// Treats every operation as a transaction, regardless of its function name. Malformed
+    /// transactions are recorded in `problems`.
     pub(super) fn of(operations: Vec<Operation<'h>>, family: Family<'h>) -> Self {
         let mut all = Self {
             family,
@@ -228,18 +229,18 @@ impl<'h> Transactions<'h> {
         self.keys.len()
     }
 
-    /// Numbers of the micro-operations of a transaction.
+    /// Returns the range of micro-operations that belong to a transaction.
     pub(super) fn mops_of(&self, txn: u32) -> std::ops::Range<usize> {
         self.first_mop[txn as usize] as usize..self.first_mop[txn as usize + 1] as usize
     }
 
-    /// The transaction that a micro-operation belongs to.
+    /// Returns the transaction that a micro-operation belongs to.
     pub(super) fn txn_of(&self, mop: u32) -> u32 {
         let after = self.first_mop.partition_point(|&first| first <= mop);
         number(after - 1)
     }
 
-    /// Place of a micro-operation in its transaction.
+    /// Returns the index of a micro-operation within its transaction.
     pub(super) fn step_of(&self, mop: u32) -> u32 {
         mop - self.first_mop[self.txn_of(mop) as usize]
     }
@@ -248,7 +249,7 @@ impl<'h> Transactions<'h> {
         self.names.value(key)
     }
 
-    /// What a read of a list returned, as elements.
+    /// Returns the elements observed by a list read.
     pub(super) fn contents(&self, mop: MicroOp) -> &[u32] {
         match mop.access {
             Access::List { len, odd } => self.lists.contents(mop.key, len, odd),
@@ -256,13 +257,13 @@ impl<'h> Transactions<'h> {
         }
     }
 
-    /// Whether a read returned anything, be it nil.
+    /// Returns whether any read has a result, even if it is nil.
     pub(super) fn has_result(&self) -> bool {
         self.mops.iter().any(|mop| matches!(mop.access, Access::List { .. } | Access::Version(_)))
     }
 
-    /// The version that a read returned: the element that was written last, or `Some(None)` if
-    /// none was. `None` if this is no read, or if the version can't be told from others.
+    /// Returns the version that a read observed: the last element written, or `Some(None)` for the
+    /// initial version. Returns `None` if `mop` is not a read or the version is ambiguous.
     pub(super) fn version(&self, mop: MicroOp) -> Option<Option<u32>> {
         match mop.access {
             Access::List { .. } => Some(self.contents(mop).last().copied()),
@@ -276,7 +277,7 @@ impl<'h> Transactions<'h> {
         }
     }
 
-    /// Who wrote an element, if that may have happened and is known.
+    /// Returns the writer of an element, if it is unambiguous and did not fail.
     pub(super) fn possible_writer(&self, element: u32) -> Option<u32> {
         let Element { writer, is_twice, .. } = self.elements[element as usize];
         let is_possible = writer != NONE && self.fates[writer as usize] != Fate::Failed;
@@ -287,13 +288,13 @@ impl<'h> Transactions<'h> {
         txn != NONE && self.fates[txn as usize] == Fate::Failed
     }
 
-    /// Whether somebody wrote what the key holds at first, so that reads don't tell one version
-    /// from the other.
+    /// Returns whether any transaction wrote the key's initial value, which makes reads of that
+    /// value ambiguous.
     pub(super) fn is_initial_written(&self, key: u32) -> bool {
         self.keys[key as usize].is_initial_written
     }
 
-    /// What a register holds at first.
+    /// Returns the initial value of a register.
     pub(super) fn initial(&self, key: u32) -> Value {
         self.keys[key as usize].initial.cloned().unwrap_or_default()
     }
@@ -324,7 +325,7 @@ impl<'h> Transactions<'h> {
         }
         if let (Fate::Ok, Some(asked), Some(answered)) = (fate, asked, answered) {
             let mut pairs = asked.iter().zip(answered).zip(&shapes);
-            // What is written stands in both, most often as the same list.
+            // Writes appear in both the invocation and the completion, usually as one shared list.
             let agrees = |((asked, answered), shape): ((&'h Value, &Value), _)| {
                 let is_same = match (asked.as_list(), answered.as_list()) {
                     (Some(asked), Some(answered)) => std::ptr::eq(asked, answered),
@@ -408,12 +409,12 @@ impl<'h> Transactions<'h> {
         }
     }
 
-    /// Whether a register holds this before anybody writes it.
+    /// Returns whether `value` is the register's initial value.
     pub(super) fn is_initial(&self, key: u32, value: &Value) -> bool {
         value.is_nil() || self.keys[key as usize].initial == Some(value)
     }
 
-    /// The element of a value that a read contains.
+    /// Returns the element for a value observed in a read, and records its first reader.
     pub(super) fn met(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
         let element = self.element(key, value);
         let reader = &mut self.elements[element as usize].reader_mop;
@@ -421,7 +422,7 @@ impl<'h> Transactions<'h> {
         element
     }
 
-    /// The number of a key, and that of a value of it, if somebody wrote or read them.
+    /// Looks up the numbers of a key and one of its values, if they were ever written or read.
     pub(super) fn known(&self, key: &Value, value: &Value) -> Option<(u32, Option<u32>)> {
         let key = self.names.known(key)?;
         let small = self.keys[key as usize].small.get(value);

@@ -1,79 +1,79 @@
-//! From operations to columns: what each of them sent and polled, keys and messages as numbers.
+//! Converts sends and polls to a columnar form, in which keys and messages are identified by
+//! number.
 //!
-//! A micro-operation is `["send", key, value]`, which is completed as `["send", key, [offset,
-//! value]]` (the offset may be nil), or `["poll"]`, completed as `["poll", {key: [[offset, value],
-//! …]}]`. The completion counts, whatever the outcome: what a failed poll brought is true, as a
-//! poller is only given what is safe.
+//! A micro-operation is `["send", key, value]`, completed as `["send", key, [offset, value]]` (the
+//! offset may be nil), or `["poll"]`, completed as `["poll", {key: [[offset, value], …]}]`. The
+//! completion is used regardless of the outcome: even a failed poll returns valid messages, because
+//! consumers receive only committed ones.
 
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use crate::intern::{FixedMap, Interner};
 use crate::isolation::{Fate, NONE, number};
 
-/// What an operation is.
+/// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Act {
-    /// It sends and polls.
+    /// Sends or polls messages.
     Moves,
-    /// It says which keys its process polls from now on: `assign`, `subscribe`.
+    /// Sets the keys that the process polls from now on: `assign` or `subscribe`.
     Assigns,
-    /// Anything else.
+    /// Any other operation.
     Other,
 }
 
-/// One message that an operation sent, or one that it polled.
+/// One message that an operation sent or polled.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
     pub message: u32,
     pub offset: Option<u64>,
     pub is_send: bool,
-    /// Place of the micro-operation.
+    /// Index of the micro-operation within its operation.
     pub mop: u32,
 }
 
-/// A value of a key.
+/// A value that was sent to or polled from a key.
 pub(super) struct Message<'h> {
     pub key: u32,
     pub value: &'h Value,
-    /// The operation that sent it, a possible one if there is any.
+    /// The operation that sent this message, preferring one that did not fail.
     pub writer: u32,
-    /// The first successful operation that polled it.
+    /// The first successful operation that polled this message.
     pub reader: u32,
-    /// The first operation of any outcome that polled it.
+    /// The first operation that polled this message, regardless of its outcome.
     pub poller: u32,
 }
 
-/// A message that two possible operations sent, or one of them twice.
+/// A message that was sent twice by operations that did not fail.
 pub(super) struct Twice {
     pub message: u32,
     pub first: u32,
     pub second: u32,
 }
 
-/// All operations of a history. Those with the same number in `ops`, `acts`, `fates` belong
-/// together.
+/// All operations of a history. `ops`, `acts` and `fates` are indexed by operation number.
 #[derive(Default)]
 pub(super) struct Columns<'h> {
     /// In order of invocation.
     pub ops: Vec<Operation<'h>>,
     pub acts: Vec<Act>,
     pub fates: Vec<Fate>,
-    /// Where the steps of each begin, and the end of the last.
+    /// Offset of each operation's first step, followed by the total count.
     first_step: Vec<u32>,
     pub steps: Vec<Step>,
     pub messages: Vec<Message<'h>>,
     keys: Interner<'h>,
-    /// Operations whose completion is not about what was asked.
+    /// Operations whose completion does not match their invocation.
     pub mismatches: Vec<u32>,
     /// The first message that was sent twice.
     pub twice: Option<Twice>,
-    /// Whether there is an operation of which nobody can say what it sent.
+    /// Whether any operation is so malformed that its sends are unknown.
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
     by_value: FixedMap<(u32, &'h Value), u32>,
 }
 
-/// How a micro-operation reads in the history.
+/// The syntactic form of a micro-operation in the history.
 enum Shape<'h> {
     Send { key: &'h Value, value: &'h Value },
     Poll(Vec<(&'h Value, &'h [Value])>),
@@ -93,13 +93,13 @@ impl<'h> Shape<'h> {
     }
 }
 
-/// What was polled of a key: pairs of offset and value.
+/// Validates the offset-value pairs polled from one key.
 fn of_key<'h>(key: &'h Value, list: &'h Value) -> Option<(&'h Value, &'h [Value])> {
     let list = list.as_list()?;
     list.iter().all(|pair| offset_and_value(pair).is_some()).then_some((key, list))
 }
 
-/// What was polled, in its order.
+/// Parses the result of a poll, preserving the order of keys.
 fn polled_by_key(polled: &Value) -> Option<Vec<(&Value, &[Value])>> {
     if polled.is_nil() {
         return Some(Vec::new());
@@ -107,7 +107,7 @@ fn polled_by_key(polled: &Value) -> Option<Vec<(&Value, &[Value])>> {
     polled.as_pairs()?.into_iter().map(|(key, list)| of_key(key, list)).collect()
 }
 
-/// An offset, which may be nil, and a value.
+/// Parses an `[offset, value]` pair. The offset may be nil.
 fn offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
     let (offset, value) = pair.as_pair()?;
     match offset {
@@ -117,7 +117,7 @@ fn offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
 }
 
 impl<'h> Columns<'h> {
-    /// The operations of the clients of a log.
+    /// Builds the columns from the clients' operations.
     pub(super) fn of(operations: &[Operation<'h>]) -> Self {
         let mut all = Self { first_step: vec![0], ..Self::default() };
         for operation in operations {
@@ -130,13 +130,13 @@ impl<'h> Columns<'h> {
         all
     }
 
-    /// Numbers of the steps of an operation.
+    /// Returns the steps of an operation.
     pub(super) fn steps_of(&self, op: u32) -> &[Step] {
         let (from, to) = (self.first_step[op as usize], self.first_step[op as usize + 1]);
         &self.steps[from as usize..to as usize]
     }
 
-    /// Every step with its operation.
+    /// Returns every step, paired with its operation.
     pub(super) fn all_steps(&self) -> impl Iterator<Item = (u32, Step)> {
         (0..number(self.ops.len())).flat_map(|op| self.steps_of(op).iter().map(move |s| (op, *s)))
     }
@@ -149,19 +149,19 @@ impl<'h> Columns<'h> {
         self.keys.value(key)
     }
 
-    /// The number of a key, if somebody sent or polled it.
+    /// Returns the number of a key, if it appears in any send or poll.
     pub(super) fn key_number(&self, name: &Value) -> Option<u32> {
         self.keys.known(name)
     }
 
-    /// What is known about the sender of a message, if there is one.
+    /// Returns the outcome of the operation that sent a message, if there is one.
     pub(super) fn writer_fate(&self, message: u32) -> Option<Fate> {
         let writer = self.messages[message as usize].writer;
         (writer != NONE).then(|| self.fates[writer as usize])
     }
 
-    /// Whether an operation certainly happened: it succeeded, or a successful one polled something
-    /// that it sent.
+    /// Returns whether an operation definitely took effect: either it succeeded, or a successful
+    /// operation polled one of its messages.
     pub(super) fn is_proven(&self, op: u32) -> bool {
         let is_read = |step: &Step| {
             let message = &self.messages[step.message as usize];
@@ -185,7 +185,7 @@ impl<'h> Columns<'h> {
         let op = number(self.ops.len());
         let begun = operation.invocation.value.as_list();
         let answered = operation.completion.and_then(|completion| completion.value.as_list());
-        // Without an invocation there is only what was answered.
+        // Without an invocation, the only event holds the response.
         let (asked, answered) =
             if operation.has_invocation() { (begun, answered) } else { (None, begun) };
         let mut fate = fate_of(operation);
@@ -279,9 +279,9 @@ impl<'h> Columns<'h> {
 
     fn problem(&mut self, operation: &Operation<'h>) {
         if self.problems.len() < PROBLEMS_MAX {
-            let hint = "expected a list of steps, as [[\"send\",\"k\",5]] with the answer \
-                        [[\"send\",\"k\",[0,5]]], or [[\"poll\"]] with the answer \
-                        [[\"poll\",{\"k\":[[0,5]]}]], where 0 is the offset";
+            let hint = "expected a list of steps, such as [[\"send\",\"k\",5]] with the response \
+                 [[\"send\",\"k\",[0,5]]], or [[\"poll\"]] with the response \
+                 [[\"poll\",{\"k\":[[0,5]]}]], where 0 is the offset";
             self.problems.push(operation.misfit(hint));
         }
     }

@@ -1,16 +1,17 @@
-//! Committed offsets: what was committed is not forgotten.
+//! Checks that committed offsets are never lost.
 //!
-//! The committed offset of a key and group is a register that clients may also set back. A listing
-//! of it may return what the last commit before it set, or any that was under way at the same time
-//! as that or as the listing. A listing that returns less than all of these is a **regression**; so
-//! is one without an offset, once a commit has succeeded. A listing beyond every offset that any
-//! client had tried to commit is a **phantom**. It may be 0 before the first commit, and one past a
-//! commit, since both name the next message to read.
+//! The committed offset for a key and group is a register, which clients may also move backward. A
+//! listing may return the offset of the last commit before it, or of any commit concurrent with
+//! that commit or with the listing. A listing lower than all of these is a **regression**, as is
+//! one that returns no offset after a commit has succeeded. A listing higher than every offset that
+//! any client has tried to commit is a **phantom**. However, it may be 0 before the first commit,
+//! or one past a commit, since both denote the next message to read.
 //!
-//! Both may be operations of their own, `commit_offsets` and `list_committed_offsets`. In the
-//! workload `kafka` they are parts of others: a poll commits what it has brought, and who assigns
-//! looks where to begin. Then the field `committed` of the completion has the offsets, and `group`
-//! the node that was asked: nodes may hear of each other's commits later.
+//! Commits and listings may be separate operations, `commit_offsets` and `list_committed_offsets`.
+//! In the `kafka` workload they are part of other operations: a poll commits the offsets it
+//! returned, and an assignment looks up where to start. In that case, the completion's `committed`
+//! field holds the offsets and `group` holds the node that served the request, because commits may
+//! take time to reach other nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,51 +19,52 @@ use squall_history::{Event, Kind, Name, Operation, Value};
 
 use crate::minimal::ties::Traffic;
 
-/// A listing that is lower than a commit before it.
+/// A listing that is lower than an earlier commit.
 pub(super) struct Regression<'h> {
     pub key: &'h Value,
     pub committed: u64,
-    /// `None`: the listing has no offset for the key.
+    /// The listed offset, or `None` if the listing has none for the key.
     pub listed: Option<u64>,
     pub commit: Operation<'h>,
     pub listing: Operation<'h>,
-    /// Whether another commit may have come later.
+    /// Whether another commit may have moved the offset back.
     is_excused: bool,
 }
 
-/// A commit of one key.
+/// A commit for one key.
 #[derive(Clone, Copy)]
 struct Commit<'h> {
     offset: u64,
     op: &'h Operation<'h>,
 }
 
-/// What is known of a key and group at one moment.
+/// The commit state of one key and group at a point in time.
 #[derive(Default)]
 struct Track<'h> {
-    /// Commits that may be the last one, without those of which nobody knows if they happened.
+    /// Successful commits that may be the most recent one.
     candidates: Vec<Commit<'h>>,
-    /// The least offset of the latter: they may come at any later moment.
+    /// The lowest offset among commits with unknown outcomes, which may take effect at any later
+    /// time.
     lowest_unknown: Option<u64>,
-    /// Of those that have succeeded the one that began last, and the highest.
+    /// The successful commit that began last. `highest` is the highest offset committed so far.
     last: Option<Commit<'h>>,
     highest: u64,
-    /// Listings under way.
+    /// Listings in progress.
     listings: Vec<Listing<'h>>,
 }
 
-/// A listing of one key, under way.
+/// A listing in progress for one key.
 struct Listing<'h> {
     op: &'h Operation<'h>,
     listed: Option<u64>,
-    /// What was so when it began.
+    /// The track's `last` and `highest` when the listing began.
     last: Commit<'h>,
     highest: u64,
-    /// The least that it may return.
+    /// The lowest offset that the listing may return.
     lowest: u64,
 }
 
-/// Finds them all.
+/// Finds all regressions of committed offsets.
 pub(super) fn regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression<'h>> {
     let mut found = lower_listings(operations);
     found.retain(|listing| !listing.is_excused);
@@ -73,7 +75,7 @@ pub(super) fn regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression
 pub(super) struct Phantom<'h> {
     pub key: &'h Value,
     pub listed: u64,
-    /// The highest offset that a client of any group had tried to commit.
+    /// The highest offset that any client, in any group, had tried to commit.
     pub highest: Option<u64>,
     pub listing: &'h Operation<'h>,
 }
@@ -104,7 +106,7 @@ pub(super) fn phantoms<'h>(operations: &'h [Operation<'h>]) -> Vec<Phantom<'h>> 
     found
 }
 
-/// Ties listings that are excused to the commits of their keys.
+/// Makes each excused listing depend on the commits for its keys.
 pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
     let name = |op: &Operation<'_>| {
         let group = group(op).cloned();
@@ -131,7 +133,8 @@ pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
     }
 }
 
-/// The group is the field `group` of an event; events without it are of one group.
+/// Finds listings that are lower than an earlier commit in the same group. Events without a `group`
+/// field all belong to one group.
 fn lower_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression<'h>> {
     let is_about = |op: &&Operation<'_>| match act(op) {
         Some((Act::Commit, _)) => op.outcome() != Kind::Fail,
@@ -187,7 +190,7 @@ impl<'h> Track<'h> {
     }
 
     fn end(&mut self, commit: Commit<'h>) {
-        // What had ended when this one began is over.
+        // Commits that ended before this one began are superseded.
         self.candidates.retain(|other| other.op.end > Some(commit.op.start));
         if self.last.is_none_or(|last| last.op.start < commit.op.start) {
             self.last = Some(commit);
@@ -195,7 +198,7 @@ impl<'h> Track<'h> {
         self.highest = commit.offset.max(self.highest);
     }
 
-    /// Before anything is committed, every listing is right.
+    /// Starts tracking a listing, unless nothing has been committed yet.
     fn begin_listing(&mut self, op: &'h Operation<'h>, listed: Option<u64>) {
         let Some(last) = self.last else { return };
         let candidates = self.candidates.iter().map(|commit| commit.offset);
@@ -203,7 +206,7 @@ impl<'h> Track<'h> {
         self.listings.push(Listing { op, listed, last, highest: self.highest, lowest });
     }
 
-    /// The listing, if it is lower than a commit before it.
+    /// Completes a listing, and returns it if it is lower than an earlier commit.
     fn end_listing(&mut self, key: &'h Value, op: &Operation<'_>) -> Option<Regression<'h>> {
         let at = self.listings.iter().position(|listing| listing.op.start == op.start)?;
         let Listing { op, listed, last, highest, lowest } = self.listings.swap_remove(at);
@@ -218,14 +221,14 @@ impl<'h> Track<'h> {
     }
 }
 
-/// What an operation has to do with committed offsets.
+/// An operation's role with respect to committed offsets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Act {
     Commit,
     List,
 }
 
-/// That, and the offsets by key.
+/// Returns an operation's role and its offsets by key.
 fn act<'h>(op: &'h Operation<'h>) -> Option<(Act, Vec<(&'h Value, &'h Value)>)> {
     let committed = field(&op.last_event().other, "committed");
     let (act, offsets) = match (op.f(), committed) {

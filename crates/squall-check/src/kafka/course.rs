@@ -1,4 +1,4 @@
-//! How a log went, for pictures and figures beside the verdict.
+//! Log statistics for diagrams and metrics. They do not affect the verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,54 +10,54 @@ use super::orders::Orders;
 use crate::anomaly::OpRef;
 use crate::isolation::{Fate, number};
 
-/// What happened to the messages of a history.
+/// Delivery statistics for the messages in a history.
 #[derive(Clone, Debug, Default)]
 pub struct Course {
-    /// By key: from when on, in ns, so many acknowledged messages had been polled by nobody.
+    /// For each key, a time series of the number of messages acknowledged but not yet polled. Times
+    /// are in nanoseconds.
     pub unseen: Vec<(Value, Vec<(u64, u64)>)>,
-    /// Polls that may have been behind, in no order.
+    /// Measurements of poll lag, in no particular order.
     pub lags: Vec<Behind>,
-    /// Numbers of successful polls of a message by the same process, with how many messages were
-    /// polled so often.
+    /// A histogram of how many times a single process successfully polled a message.
     pub consumed: BTreeMap<u64, u64>,
-    /// By key and message: how often, where that was more than once.
+    /// Poll counts by key and message, for messages that one process polled more than once.
     pub repeated: BTreeMap<Value, BTreeMap<Value, u64>>,
 }
 
-/// How far a poll was behind real time.
+/// How far a poll lagged behind real time.
 #[derive(Clone, Debug)]
 pub struct Behind {
-    /// Who polled.
+    /// The process that polled.
     pub process: Value,
-    /// What.
+    /// The key that was polled.
     pub key: Value,
-    /// When, ns.
+    /// The poll's invocation time, in nanoseconds.
     pub time_ns: u64,
-    /// How long it had been known that there was something newer, ns.
+    /// How long a newer message had been known to exist, in nanoseconds.
     pub lag_ns: u64,
 }
 
-/// The log of a key, as operations saw it.
+/// The log of one key, as observed by the operations.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// The offsets that were used, ascending.
+    /// The offsets in use, in ascending order.
     pub offsets: Vec<u64>,
-    /// In order of invocation: who sent or polled what, by place in `offsets`.
+    /// The messages that each operation sent or polled, in order of invocation.
     pub seen: Vec<(OpRef, Vec<Sight>)>,
 }
 
 /// A message at an offset.
 #[derive(Clone, Debug)]
 pub struct Sight {
-    /// Place in [`Log::offsets`].
+    /// Index into [`Log::offsets`].
     pub place: usize,
     /// The message.
     pub value: Value,
-    /// Whether the operation sent it; else it polled it.
+    /// Whether the operation sent the message rather than polled it.
     pub is_sent: bool,
 }
 
-/// How a log went.
+/// Computes the delivery statistics of a history.
 #[must_use]
 pub fn course(history: &History) -> Course {
     let columns = &Columns::of(&history.operations().list);
@@ -86,7 +86,7 @@ pub fn course(history: &History) -> Course {
     course
 }
 
-/// The logs of these keys, as far as anybody used them.
+/// Returns the logs of the given keys, omitting keys that were never used.
 #[must_use]
 pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Value, Log)> {
     let columns = &Columns::of(&history.operations().list);
@@ -102,7 +102,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
         let offsets = (0..orders.len(*key)).map(|index| orders.at(*key, index)[0].offset);
         log.offsets = offsets.collect();
     }
-    // By key, the last operation that is in its log.
+    // For each key, the last operation added to its log.
     let mut latest = BTreeMap::new();
     for (op, step) in columns.all_steps() {
         let message = &columns.messages[step.message as usize];
@@ -120,7 +120,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
     logs.into_iter().map(|(key, log)| (columns.key_name(key).clone(), log)).collect()
 }
 
-/// By key: how many messages were acknowledged and not polled, at each time at which that changed.
+/// Returns, for each key, a time series of the number of messages acknowledged but not yet polled.
 fn unseen(columns: &Columns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
     let ended = |op: u32| columns.ops[op as usize].completion.map(|completion| completion.time);
     let mut polled: BTreeMap<u32, u64> = BTreeMap::new();
@@ -155,7 +155,7 @@ fn unseen(columns: &Columns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
     keys.zip(counts).collect()
 }
 
-/// The keys about which a history has anomalies of the classes whose logs are worth a look.
+/// Returns the keys with anomalies that a diagram of their log helps to explain.
 #[must_use]
 pub fn suspects(outcome: &crate::Outcome) -> BTreeSet<Value> {
     const WORTH: [&str; 5] = ["inconsistent-offsets", "duplicate", "lost-write", "G1a", "unseen"];

@@ -1,4 +1,5 @@
-//! Cycles: operations that saw each other's messages in a circle, or against real time.
+//! Finds cycles: operations that observed each other's messages circularly, or in violation of
+//! real-time order.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use crate::isolation::cycles::{self, Cycle, Cycles};
 use crate::isolation::graph::{Arc, Clock, Graph, Times, WR, WW};
 use crate::isolation::{Fate, NONE, number};
 
-/// What the search for cycles came to; `None` if the graph would be too large.
+/// Searches for cycles. Returns `None` if the graph would be too large.
 pub(super) fn find(columns: &Columns<'_>, orders: &Orders, options: &Options) -> Option<Cycles> {
     let clock = if options.is_realtime { Clock::Realtime } else { Clock::Process };
     let times = Times::of(&columns.ops, &columns.fates, clock);
@@ -31,7 +32,7 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, options: &Options) ->
     Some(found)
 }
 
-/// From who sent a message to every successful operation that polled it.
+/// Emits an edge from each message's sender to every successful operation that polled it.
 fn tell_reads(columns: &Columns<'_>, tell: &mut dyn FnMut(u32, Arc)) {
     for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
         let writer = possible_writer(columns, step.message);
@@ -43,7 +44,7 @@ fn tell_reads(columns: &Columns<'_>, tell: &mut dyn FnMut(u32, Arc)) {
     }
 }
 
-/// From who sent the message at one index to who sent that at the next.
+/// Emits an edge from the sender of each message to the sender of the next one in its key.
 fn tell_order(columns: &Columns<'_>, orders: &Orders, tell: &mut dyn FnMut(u32, Arc)) {
     for key in 0..number(columns.keys_count()) {
         for index in 1..orders.len(key) {
@@ -63,7 +64,7 @@ fn possible_writer(columns: &Columns<'_>, message: u32) -> Option<u32> {
 }
 
 impl Teller<'_, '_> {
-    /// The anomaly of a cycle.
+    /// Builds the anomaly for a cycle.
     pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
         let next = cycle.steps.iter().cycle().skip(1);
         let mut edges = Vec::new();
@@ -87,22 +88,22 @@ impl Teller<'_, '_> {
                 let (writer, reader) = (wr.from + 1, wr.to + 1);
                 let value = text(&wr.value);
                 format!(
-                    "T{reader} polled {value} from key {} and ended before T{writer}, which sent \
-                         it, began",
+                    "T{reader} polled {value} from key {} and finished before its sender, \
+                     T{writer}, began",
                     text(&wr.key)
                 )
             }
             (count, _) => {
                 let against = if whys.contains(&EdgeKind::Realtime) {
-                    ", or came after it in real time"
+                    ", or ran after it in real time"
                 } else if whys.contains(&EdgeKind::Process) {
-                    ", or came after it in its process"
+                    ", or ran after it in the same process"
                 } else {
                     ""
                 };
                 format!(
-                    "T1 to T{count} form a cycle: each followed or polled a message of the one \
-                         before{against}"
+                    "T1 to T{count} form a cycle: each polled or appended after a message from \
+                     the previous one{against}"
                 )
             }
         };
@@ -135,7 +136,7 @@ impl Teller<'_, '_> {
                 if let Some(polled) = polled {
                     let (key, value) = self.key_and_value(polled.message);
                     edge.why = format!(
-                        "{b_name} polled {} of key {}, which {a_name} sent",
+                        "{b_name} polled {} from key {}, which {a_name} sent",
                         value.to_edn(),
                         key.to_edn()
                     );
@@ -157,7 +158,7 @@ impl Teller<'_, '_> {
                     let (key, value) = self.key_and_value(before);
                     let next = self.key_and_value(step.message).1;
                     edge.why = format!(
-                        "{b_name}'s {} comes right after {a_name}'s {} in key {}",
+                        "{b_name}'s {} directly follows {a_name}'s {} in key {}",
                         next.to_edn(),
                         value.to_edn(),
                         key.to_edn()
@@ -169,9 +170,9 @@ impl Teller<'_, '_> {
             EdgeKind::Process => {
                 let process = &columns.ops[b as usize].invocation.process;
                 let process = process.to_value().to_edn();
-                edge.why = format!("process {process} did {a_name} before {b_name}");
+                edge.why = format!("process {process} ran {a_name} before {b_name}");
             }
-            EdgeKind::Realtime => edge.why = format!("{a_name} had ended when {b_name} began"),
+            EdgeKind::Realtime => edge.why = format!("{a_name} finished before {b_name} began"),
         }
         edge
     }

@@ -1,4 +1,4 @@
-//! The rules that look at one message, one offset or one key.
+//! Checks that involve a single message, offset or key.
 
 use squall_history::Value;
 
@@ -16,14 +16,14 @@ use crate::anomaly::{
 use crate::isolation::{Fate, NONE, number};
 use crate::requests;
 
-/// Cases that are kept of contradictions about offsets, which are about the log as a whole.
+/// Maximum number of cases listed for offset conflicts, which concern the log as a whole.
 const OFFSETS_SHOWN_MAX: usize = 32;
-/// Values that one case lists.
+/// Maximum number of values listed per case.
 const VALUES_MAX: usize = 32;
-/// Skipped values that one case lists.
+/// Maximum number of skipped values listed per case.
 const SKIPPED_MAX: usize = 8;
 
-/// Applies them all.
+/// Runs all the checks in this module.
 pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings) {
     let teller = Teller { columns, orders };
     found.tell(&REQUEST_MISMATCH, &columns.mismatches, |&op| {
@@ -41,7 +41,7 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings)
 }
 
 impl Teller<'_, '_> {
-    /// Offsets with more than one message.
+    /// Reports offsets that hold more than one message.
     fn inconsistent_offsets(&self, found: &mut Findings) {
         let keys = 0..number(self.columns.keys_count());
         let offsets = keys.flat_map(|key| (0..self.orders.len(key)).map(move |at| (key, at)));
@@ -71,7 +71,7 @@ impl Teller<'_, '_> {
         });
     }
 
-    /// Messages at more than one offset.
+    /// Reports messages that appear at more than one offset.
     fn duplicates(&self, found: &mut Findings) {
         let is_double =
             |&message: &u32| self.orders.first_index(message) != self.orders.last_index(message);
@@ -83,7 +83,7 @@ impl Teller<'_, '_> {
             let places: Vec<Entry> = places.take(VALUES_MAX).collect();
             let offsets = places.iter().map(|entry| Value::uint(entry.offset));
             let title = format!(
-                "message {} is in key {} twice, at offsets {} and {}",
+                "message {} appears twice in key {}, at offsets {} and {}",
                 value.to_edn(),
                 key.to_edn(),
                 places[0].offset,
@@ -94,7 +94,7 @@ impl Teller<'_, '_> {
         });
     }
 
-    /// Messages of failed operations, and of nobody, that were polled.
+    /// Reports polled messages whose send failed or that were never sent.
     fn strange_reads(&self, found: &mut Findings) {
         let message = |message: u32| &self.columns.messages[message as usize];
         let is_aborted = |&m: &u32| {
@@ -104,7 +104,7 @@ impl Teller<'_, '_> {
         found.tell(&G1A, &aborted, |&m| {
             let (writer, reader) = (message(m).writer, message(m).reader);
             let title = format!(
-                "client {} polled {} from {}, but client {} had failed to send it",
+                "client {} polled {} from {}, but client {}'s send of it failed",
                 self.client(reader),
                 self.value(m).to_edn(),
                 self.place(m, reader),
@@ -113,7 +113,7 @@ impl Teller<'_, '_> {
             self.about_message(&G1A, title, [writer, reader], m, &[])
         });
         if self.columns.is_unreadable {
-            // Somebody sent what nobody can read.
+            // A malformed operation could have sent any message, so phantoms cannot be detected.
             return;
         }
         let is_phantom = |&m: &u32| message(m).writer == NONE && message(m).poller != NONE;
@@ -130,7 +130,7 @@ impl Teller<'_, '_> {
         });
     }
 
-    /// Operations that polled what they sent themselves.
+    /// Reports operations that polled their own messages.
     fn own_reads(&self, found: &mut Findings) {
         let is_own = |&(op, step): &(u32, Step)| {
             let mut steps = self.columns.steps_of(op).iter();
@@ -154,10 +154,11 @@ impl Teller<'_, '_> {
         });
     }
 
-    /// Messages that nobody polled, although somebody polled what comes after them.
+    /// Reports messages that were never polled, although later ones were.
     fn lost_writes(&self, found: &mut Findings) {
         let messages = &self.columns.messages;
-        // By key: the highest index that was polled, by its first occurrence, and of what.
+        // For each key, the highest index polled and its message. Duplicates count at their first
+        // index.
         let mut bounds: Vec<Option<(u32, u32)>> = vec![None; self.columns.keys_count()];
         for message in self.messages().filter(|&m| messages[m as usize].reader != NONE) {
             let bound = &mut bounds[messages[message as usize].key as usize];
@@ -199,7 +200,7 @@ impl Teller<'_, '_> {
         });
     }
 
-    /// Skips and steps back.
+    /// Reports skips and backward moves.
     fn movements(&self, found: &mut Findings) {
         let Jumps { inner_skips, inner_backs, skips, backs } =
             walks::jumps(self.columns, self.orders, Along::Polls);
@@ -228,15 +229,15 @@ impl Teller<'_, '_> {
         let how = match jump.delta {
             2 => "skipping 1 message".to_owned(),
             3.. => format!("skipping {} messages", jump.delta - 1),
-            0 => "the same message again".to_owned(),
-            _ => "an earlier message".to_owned(),
+            0 => "repeating the same message".to_owned(),
+            _ => "going back to an earlier message".to_owned(),
         };
         let when = if first == second { " in the same operation" } else { "" };
-        // Within one operation the same value is found at its first offset only.
+        // Within one operation, only the first offset of a repeated value can be looked up.
         let is_again = first == second && jump.delta == 0;
         let place = if is_again { String::new() } else { self.at_offset(after, second) };
         let title = format!(
-            "client {} {did} {}{} of key {}, then{when} {}{}, {how}",
+            "client {} {did} {}{} on key {}, then{when} {}{}, {how}",
             self.client(second),
             earlier.to_edn(),
             self.at_offset(before, first),
@@ -255,7 +256,7 @@ impl Teller<'_, '_> {
         self.about(class, title, ops, &details)
     }
 
-    /// By key: messages that were acknowledged and never polled.
+    /// Reports, for each key, the messages that were acknowledged but never polled.
     fn unseen(&self, found: &mut Findings) {
         let messages = &self.columns.messages;
         let mut by_key: Vec<Vec<u32>> = vec![Vec::new(); self.columns.keys_count()];
@@ -273,7 +274,7 @@ impl Teller<'_, '_> {
                 _ => ("messages", "were never polled; the first is"),
             };
             let title = format!(
-                "{count} acknowledged {them} of key {} {first} {}, sent by client {}",
+                "{count} acknowledged {them} on key {} {first} {}, sent by client {}",
                 key.to_edn(),
                 value.to_edn(),
                 self.client(messages[unseen[0] as usize].writer)
@@ -297,7 +298,7 @@ impl Teller<'_, '_> {
                 .listed
                 .map_or_else(|| "no offset".to_owned(), |at| format!("offset {at}"));
             let title = format!(
-                "client {} committed offset {} of key {}, but client {} later got {listed}",
+                "client {} committed offset {} for key {}, but client {} later got {listed}",
                 client(&regression.commit),
                 regression.committed,
                 regression.key.to_edn(),

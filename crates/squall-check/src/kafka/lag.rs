@@ -1,8 +1,8 @@
-//! How far behind real time polls were: a figure, and no promise.
+//! Measures how far polls lag behind real time. This is a metric, not a guarantee.
 //!
-//! The **lag** of a key in a poll is how long before its invocation it was known that there is a
-//! message beyond the last one that the process has seen. As long as a process sees nothing new on
-//! a key its lag there grows, so only the last poll before each news is looked at.
+//! The **lag** of a poll on a key is the time between the moment a newer message than the process
+//! has seen was known to exist and the poll's invocation. Lag keeps growing until the process sees
+//! a new message on the key, so only the last poll before each new message is measured.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +12,19 @@ use super::columns::{Act, Columns};
 use super::walks::assigned;
 use crate::isolation::Fate;
 
-/// The worst lag of a history.
+/// The worst lag in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lag {
-    /// Nanoseconds.
+    /// The lag, in nanoseconds.
     pub lag_ns: u64,
-    /// When the poll was invoked.
+    /// The poll's invocation time.
     pub time_ns: u64,
     pub process: Value,
     pub key: u32,
 }
 
-/// By key: from when on an offset was known to be in use, both strictly rising.
+/// For each key, pairs of a time and the highest offset known to exist by then. Both are strictly
+/// increasing.
 struct Known(Vec<Vec<(u64, u64)>>);
 
 impl Known {
@@ -50,7 +51,7 @@ impl Known {
         Self(known)
     }
 
-    /// From when on something beyond an offset was known to be there.
+    /// Returns the earliest time at which an offset higher than `seen` was known to exist.
     fn expired(&self, key: u32, seen: Option<u64>) -> Option<u64> {
         let stairs = &self.0[key as usize];
         let place = stairs.partition_point(|&(_, offset)| Some(offset) <= seen);
@@ -58,17 +59,17 @@ impl Known {
     }
 }
 
-/// Where a process is on a key: the highest offset seen, and the operation that began with that.
+/// The highest offset that a process has seen on each key.
 type Seen = BTreeMap<u32, Option<u64>>;
 
 #[derive(Default)]
 struct Reader {
     seen: Seen,
-    /// When its last successful poll was invoked.
+    /// Invocation time of the process's last successful poll.
     polled_ns: Option<u64>,
 }
 
-/// The worst lag over all polls; `None` if no process polled a key that it was to read.
+/// Returns the worst lag of all polls, or `None` if no process polled a key assigned to it.
 pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
     let mut worst: Option<Lag> = None;
     each(columns, &mut |behind| {
@@ -80,7 +81,7 @@ pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
     worst
 }
 
-/// Tells how far each last poll before news was behind.
+/// Reports the lag of the last poll before each new message.
 pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
     let mut lags = Lags { known: Known::of(columns), tell };
     let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
@@ -129,11 +130,11 @@ pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
     }
 }
 
-/// A poll that may be behind.
+/// The lag of one poll on one key.
 pub(super) struct Behind<'p> {
-    /// Nanoseconds.
+    /// The lag, in nanoseconds.
     pub lag_ns: u64,
-    /// When the poll was invoked.
+    /// The poll's invocation time.
     pub time_ns: u64,
     pub process: &'p Process,
     pub key: u32,
@@ -145,7 +146,8 @@ struct Lags<'t> {
 }
 
 impl Lags<'_> {
-    /// Looks at the last poll of a reader, which did not bring more of a key than it knows.
+    /// Reports the lag of the reader's last poll, which returned nothing beyond its current
+    /// position on `key`.
     fn tell(&mut self, process: &Process, key: u32, reader: &Reader) {
         let (Some(polled_ns), Some(&seen)) = (reader.polled_ns, reader.seen.get(&key)) else {
             return;

@@ -1,11 +1,11 @@
-//! Logs: keys with messages at offsets, which producers send and consumers poll (Maelstrom's
-//! `kafka`, after the checker of Jepsen).
+//! Checks Kafka-style logs, in which producers send messages to keys and consumers poll them by
+//! offset (Maelstrom's `kafka` workload, following Jepsen's checker).
 //!
-//! Operations are lists of micro-operations (`columns.rs`): `send`, `poll`, and `txn` with any
-//! number of both; `assign` and `subscribe`, whose value is a list of keys, say what a process
-//! polls from now on; `commit_offsets` (value: key to offset) and `list_committed_offsets` (value:
-//! keys, completed as key to offset) are about what a group has consumed. No value is sent to a key
-//! twice. Offsets are integers from 0 and may leave gaps; the **index** of an offset is its rank
+//! The operations `send`, `poll` and `txn`, which can mix both, are lists of micro-operations
+//! (`columns.rs`). `assign` and `subscribe` take a list of keys, which the process polls from then
+//! on. `commit_offsets` (a map from key to offset) and `list_committed_offsets` (a list of keys,
+//! completed with such a map) track a consumer group's progress. No value is sent to a key twice.
+//! Offsets are non-negative integers and may have gaps; the **index** of an offset is its rank
 //! among those in use (`orders.rs`).
 //!
 //! | class | rule | |
@@ -13,34 +13,35 @@
 //! | `inconsistent-offsets` | an offset has two values | |
 //! | `duplicate` | a value has two offsets | |
 //! | `G1a` | polled, but its send failed | |
-//! | `phantom` | polled, but nobody sent it | |
-//! | `lost-write` | sent, and never polled, although what comes after it was | |
+//! | `phantom` | polled, but never sent | |
+//! | `lost-write` | sent but never polled, although a later message was | |
 //! | `precommitted-read` | polled by the operation that sent it | |
-//! | `poll-skip`, `nonmonotonic-poll` | a process passes over a message; goes back | 1 |
-//! | `int-poll-skip`, `int-nonmonotonic-poll` | the same within one operation | |
-//! | `nonmonotonic-send` | a process sends a message, and the next one gets an earlier place | |
-//! | `int-nonmonotonic-send`, `int-send-skip` | the same, or a gap, within one operation | 2 |
+//! | `poll-skip`, `nonmonotonic-poll` | a process skips a message, or moves backward | 1 |
+//! | `int-poll-skip`, `int-nonmonotonic-poll` | a skip or backward move within one operation | |
+//! | `nonmonotonic-send` | a process's next message gets a lower offset | |
+//! | `int-nonmonotonic-send`, `int-send-skip` | a lower offset or a gap in one operation | 2 |
 //! | `G1c`, `G1c-process`, `G1c-realtime` | cycles of sends and polls (`cycles.rs`) | 3 |
 //! | `G0`, `G0-process`, `G0-realtime` | cycles of sends, with [`Options::ww_deps`] | 4 |
-//! | `unseen` | acknowledged, and never polled by the end | 5 |
+//! | `unseen` | acknowledged, but never polled | 5 |
 //! | `committed-regression` | a committed offset is forgotten (`committed.rs`) | |
 //! | `committed-phantom` | a listed offset is ahead of every commit (`committed.rs`) | |
 //!
-//! 1: told, and not broken, if somebody subscribed: keys may then come and go. 2: a gap within a
-//! send is told, and not broken. 3: told, and not broken, with [`Options::ww_deps`]. 4: told, and
-//! not broken. 5: broken if the history has a final phase; without one that decides nothing.
+//! Notes: (1) Reported but allowed if any process subscribed, because keys may then be reassigned.
+//! (2) A gap within a send is reported but allowed. (3) Reported but allowed if
+//! [`Options::ww_deps`] is set. (4) Reported but allowed. (5) A violation if the history has a
+//! final phase, and inconclusive otherwise.
 //!
-//! A send that may have happened counts from the moment somebody polled it. What a failed poll
-//! brought is true; but it moves no process, so a client whose poll failed must poll the same
-//! again.
+//! A send with an unknown outcome counts as successful once its message is polled. Messages
+//! returned by a failed poll are valid, but do not advance the process's position, so the client
+//! must poll them again.
 //!
-//! **Sound**, and complete for these rules. Takes time in proportion to the history, and to its
-//! logarithm for sorting.
+//! The checker is **sound**, and complete for these rules. It runs in linear time, apart from
+//! sorting.
 //!
-//! Result: `:error-types`, `:bad-error-types`; each of the former as `{:count :errs}` with at most
-//! eight cases (32 of `duplicate` and `inconsistent-offsets`), and `:unseen` as `{:time :unseen
-//! :messages}`; `:info-txn-causes`, the errors of sends and polls of which nobody knows whether
-//! they happened; `:worst-realtime-lag` (`lag.rs`).
+//! The result contains `:error-types` and `:bad-error-types`; a `{:count :errs}` map for each error
+//! type, with at most eight cases (32 for `duplicate` and `inconsistent-offsets`); `:unseen`, as
+//! `{:time :unseen :messages}`; `:info-txn-causes`, the errors of sends and polls with unknown
+//! outcomes; and `:worst-realtime-lag` (`lag.rs`).
 
 mod columns;
 
@@ -79,17 +80,17 @@ pub(crate) use ties::traffic;
 
 pub use course::{Behind, Course, Log, Sight, course, logs, suspects};
 
-/// Causes that the result lists.
+/// Maximum number of entries in `:info-txn-causes`.
 const CAUSES_MAX: usize = 32;
 
-/// What was promised, and how much may be spent.
+/// The guarantees to check, and the budget for checking them.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Whether an operation that had ended comes before one that begins; else only the operations
-    /// of a process are ordered.
+    /// Whether operations are ordered by real time. If not, they are ordered only within each
+    /// process.
     pub is_realtime: bool,
-    /// Whether the order of a key counts among the dependencies of operations. Then what a real
-    /// Kafka allows is told and not broken: cycles of sends and polls.
+    /// Whether the order of a key's messages creates write-write dependencies. If so, cycles of
+    /// sends and polls are reported but allowed, as they are in Kafka itself.
     pub ww_deps: bool,
     /// See [`crate::isolation::Options::steps_max`].
     pub steps_max: u64,
@@ -98,7 +99,7 @@ pub struct Options {
 }
 
 impl Default for Options {
-    /// Real time, no order of sends, and the usual budget.
+    /// Returns options with real-time order, no write-write dependencies and the default budget.
     fn default() -> Self {
         let usual = crate::isolation::Options::strict_serializable();
         let (steps_max, edges_max) = (usual.steps_max, usual.edges_max);
@@ -106,7 +107,7 @@ impl Default for Options {
     }
 }
 
-/// Judges the sends and polls of a log.
+/// Checks the sends and polls of a log.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -138,7 +139,7 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
         class if [&INT_SEND_SKIP, &G0, &G0_PROCESS, &G0_REALTIME].contains(&class) => false,
         class if [&G1C, &G1C_PROCESS, &G1C_REALTIME].contains(&class) => !options.ww_deps,
         class if [&POLL_SKIP, &NONMONOTONIC_POLL].contains(&class) => !is_subscribed,
-        // Nobody knows what the polls have brought, and committed, that were still under way.
+        // In a truncated history, polls still in flight may have returned or committed anything.
         class if [&LOST_WRITE, &COMMITTED_REGRESSION, &COMMITTED_PHANTOM].contains(&class) => {
             is_whole
         }
@@ -152,12 +153,14 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     } else if cycles.is_exhausted {
         (Verdict::Unknown, Some(exhausted(options)))
     } else if !is_whole {
-        let text = "the run was cut off: what is missing might have come";
-        let how = "let it run to its end, or give it a shorter time";
+        let text = "the run ended early, so the missing messages might still have arrived";
+        let how = "let the run finish, or shorten its time limit";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::Undecided, text, how)))
     } else if found.has(&UNSEEN) {
-        let text = "acknowledged messages were never polled, and there is no final phase";
-        let how = "end the run with polls of every key from its beginning, marked as final";
+        let text =
+            "some acknowledged messages were never polled, and the history has no final phase";
+        let how =
+            "end the run by polling every key from the beginning, and mark those polls as final";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, how)))
     } else {
         (Verdict::Held, None)
@@ -173,7 +176,7 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     outcome
 }
 
-/// Why nothing was checked, if nothing was.
+/// Returns the reason why the history exercises nothing, if that is the case.
 fn idle(columns: &Columns<'_>) -> Option<Reason> {
     let has = |is_send: bool| {
         let mut steps = columns.all_steps();
@@ -223,7 +226,7 @@ fn pairs<'f>(
     pairs
 }
 
-/// Different errors of sends and polls that ended unknown.
+/// Returns the distinct errors of sends and polls with unknown outcomes.
 fn causes(columns: &Columns<'_>) -> Value {
     let ends = columns.acts.iter().zip(&columns.fates);
     let open =
@@ -232,7 +235,7 @@ fn causes(columns: &Columns<'_>) -> Value {
     errors.into_iter().take(CAUSES_MAX).map(squall_history::named_error).collect()
 }
 
-/// What was never polled, by key.
+/// Summarizes the messages that were never polled, by key.
 fn unseen(columns: &Columns<'_>, errs: &[Value]) -> Value {
     let by_key = |name: &'static str| {
         let pair = |err: &Value| Some((err.get("key")?.clone(), err.get(name)?.clone()));
@@ -261,30 +264,31 @@ fn values_not_unique(columns: &Columns<'_>, twice: &Twice) -> Reason {
     let message = &columns.messages[twice.message as usize];
     let index = |op: u32| columns.ops[op as usize].last_event().index;
     let text = format!(
-        "{} was sent to key {} by operation {} and again by operation {}, so polls don't tell who \
-         sent what",
+        "{} was sent to key {} by operation {} and again by operation {}, so polls do not \
+         identify its sender",
         message.value.to_edn(),
         columns.key_name(message.key).to_edn(),
         index(twice.first),
         index(twice.second)
     );
-    let how = "send every value at most once to a key";
+    let how = "send each value to a key at most once";
     let mut reason = Reason::new(ReasonCode::ValuesNotUnique, text, how);
     reason.numbers = vec![("first", index(twice.first)), ("second", index(twice.second))];
     reason
 }
 
 fn too_many_edges(options: &Options) -> Reason {
-    let text = "the graph of sends and polls has more edges than allowed";
-    let how = "judge a shorter run; or allow more edges";
+    let text = "the graph of sends and polls exceeds the edge limit";
+    let how = "check a shorter run, or raise the edge limit";
     let mut reason = Reason::new(ReasonCode::BudgetMemory, text, how);
     reason.numbers = vec![("edges-max", options.edges_max as u64)];
     reason
 }
 
 fn exhausted(options: &Options) -> Reason {
-    let text = "cycles exist, but the budget ended the search for those that break the promise";
-    let how = "judge a shorter run, or allow more steps";
+    let text = "the history has cycles, but the step budget ran out before the checker could \
+         determine whether any violates the guarantee";
+    let how = "check a shorter run, or raise the step budget";
     let mut reason = Reason::new(ReasonCode::BudgetSteps, text, how);
     reason.numbers = vec![("steps-max", options.steps_max)];
     reason

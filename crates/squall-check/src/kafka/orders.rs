@@ -1,9 +1,9 @@
-//! The order of each key: its messages by offset, and the places of offsets among those in use.
+//! Orders each key's messages by offset, and ranks the offsets in use.
 
 use super::columns::Columns;
 use crate::isolation::{NONE, number};
 
-/// That a message has an offset, and who said so.
+/// An observation of a message at an offset, with the operation that made it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {
     pub key: u32,
@@ -14,21 +14,24 @@ pub(super) struct Entry {
 
 /// The logs of all keys.
 ///
-/// The **index** of an offset is its rank among the offsets of its key at which a message is known
-/// to be: offsets may leave any gaps.
+/// Offsets may have arbitrary gaps. The **index** of an offset is its rank among the key's offsets
+/// that are known to hold a message.
 pub(super) struct Orders {
-    /// By key, offset and message; each three once, with the first operation that tells of it.
+    /// One entry per distinct key, offset and message, sorted in that order. Each names the first
+    /// operation that observed it.
     entries: Vec<Entry>,
-    /// Where the entries of an offset begin: in the order of the keys, and the end of the last.
+    /// Position in `entries` of each offset's first entry, in key order, followed by the total
+    /// count.
     offsets: Vec<u32>,
-    /// By key: its first place in `offsets`, and the end of the last.
+    /// Position in `offsets` of each key's first offset, followed by the total count.
     keys: Vec<u32>,
-    /// By message: the first and the last index at which it is; [`NONE`] if it is at none.
+    /// The first and last index of each message, or [`NONE`] if it has no offset.
     spans: Vec<(u32, u32)>,
 }
 
 impl Orders {
-    /// From the sends that certainly happened and what was polled, whatever became of the poll.
+    /// Builds the logs from the sends that definitely took effect and from all polls, regardless of
+    /// their outcome.
     pub(super) fn of(columns: &Columns<'_>) -> Self {
         let mut entries = Vec::new();
         let mut proven = (NONE, false);
@@ -60,7 +63,7 @@ impl Orders {
         orders
     }
 
-    /// Gives the entry its index.
+    /// Assigns an index to the entry at position `at`.
     fn place(&mut self, at: usize) {
         let entry = self.entries[at];
         let before = at.checked_sub(1).map(|before| self.entries[before]);
@@ -74,30 +77,30 @@ impl Orders {
         *span = (span.0.min(index), index);
     }
 
-    /// How many offsets of a key are in use.
+    /// Returns the number of offsets in use for a key.
     pub(super) fn len(&self, key: u32) -> u32 {
         self.keys[key as usize + 1] - self.keys[key as usize]
     }
 
-    /// What is at an index of a key.
+    /// Returns the entries at an index of a key.
     pub(super) fn at(&self, key: u32, index: u32) -> &[Entry] {
         let place = (self.keys[key as usize] + index) as usize;
         &self.entries[self.offsets[place] as usize..self.offsets[place + 1] as usize]
     }
 
-    /// The first index of a message.
+    /// Returns the first index of a message.
     pub(super) fn first_index(&self, message: u32) -> Option<u32> {
         let index = self.spans[message as usize].0;
         (index != NONE).then_some(index)
     }
 
-    /// The last index of a message: the one that counts where a message has one place.
+    /// Returns the last index of a message, which is the one used when a single position is needed.
     pub(super) fn last_index(&self, message: u32) -> Option<u32> {
         let index = self.spans[message as usize].1;
         (index != NONE).then_some(index)
     }
 
-    /// Every offset at which a message is, with who said so.
+    /// Returns an entry for every offset at which a message was observed.
     pub(super) fn offsets_of(&self, key: u32, message: u32) -> impl Iterator<Item = Entry> {
         let (first, last) = self.spans[message as usize];
         let indices = if first == NONE { 0..0 } else { first..last + 1 };
@@ -105,7 +108,7 @@ impl Orders {
         entries.filter(move |entry| entry.message == message).copied()
     }
 
-    /// How far one message is behind another; 1 if nobody knows.
+    /// Returns the distance in indices from one message to another, or 1 if it is unknown.
     pub(super) fn distance(&self, from: u32, to: u32) -> i64 {
         match (self.last_index(from), self.last_index(to)) {
             (Some(from), Some(to)) => i64::from(to) - i64::from(from),

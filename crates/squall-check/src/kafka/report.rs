@@ -1,4 +1,4 @@
-//! What is said about what was found.
+//! Collects and describes the anomalies found in a log.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use super::columns::Columns;
 use super::orders::Orders;
 use crate::anomaly::{Anomalies, Anomaly, Class, OpRef};
 
-/// Cases of a class that the result lists, unless a rule says otherwise.
+/// Default limit on the number of cases listed per class.
 const SHOWN_MAX: usize = 8;
 
-/// Tells about the operations of a log.
+/// Describes log operations for reports.
 #[derive(Clone, Copy)]
 pub(super) struct Teller<'a, 'h> {
     pub columns: &'a Columns<'h>,
@@ -36,13 +36,13 @@ impl Teller<'_, '_> {
         (self.columns.key_name(key).clone(), self.value(message))
     }
 
-    /// The key of a message, and where it is there to an operation, or to anybody.
+    /// Formats a message's key and offset, preferring the offset that `op` observed.
     pub(super) fn place(&self, message: u32, op: u32) -> String {
         let key = self.key_and_value(message).0;
         format!("key {}{}", key.to_edn(), self.at_offset(message, op).replace(" at", ","))
     }
 
-    /// ` at offset 3`; nothing if it is unknown.
+    /// Formats a message's offset as ` at offset 3`, or as an empty string if it is unknown.
     pub(super) fn at_offset(&self, message: u32, op: u32) -> String {
         let key = self.columns.messages[message as usize].key;
         let mut steps = match self.columns.ops.get(op as usize) {
@@ -82,11 +82,11 @@ impl Teller<'_, '_> {
     }
 }
 
-/// What was found of each class.
+/// The anomalies found, grouped by class.
 #[derive(Default)]
 pub(super) struct Findings {
     pub anomalies: Anomalies,
-    /// Class, number of cases, and those that the result lists.
+    /// For each class, the number of cases and the details of those listed in the result.
     pub rows: Vec<(&'static Class, usize, Vec<Value>)>,
 }
 
@@ -101,7 +101,7 @@ impl Findings {
         self.tell_most(class, cases, SHOWN_MAX, build);
     }
 
-    /// Adds the cases of a class, of which the result lists so many.
+    /// Adds the cases of a class, listing at most `shown_max` of them in the result.
     pub(super) fn tell_most<T>(
         &mut self,
         class: &'static Class,

@@ -1,15 +1,15 @@
-//! Which operations on a log must leave its history together, so that a right one stays right.
+//! Determines which log operations must be removed together for a valid history to stay valid.
 //!
-//! - With a message leave all who polled it. With the last who polled it leaves who sent it: it
-//!   would be lost.
-//! - What a process polled of a key has no gaps. So who leaves takes with it what the process had
-//!   polled there before, since its last assignment. (What came later could leave as well. But what
-//!   is wrong is at the end.)
-//! - What a process sent to a key may have gaps, if its messages are in order wherever it was
-//!   assigned.
-//! - Where somebody subscribed much is allowed: with the last who did so leave all polls.
-//! - A listing that is lower than a commit rests on every commit of its key, as one of them excuses
-//!   it.
+//! - Removing a send removes every poll of its message. Removing the last poll of a message removes
+//!   its send, which would otherwise appear lost.
+//! - A process's polls of a key must have no gaps. Removing one therefore removes the process's
+//!   earlier polls of that key, back to its last assignment. (Removing the later ones would also
+//!   work, but the anomaly is usually at the end.)
+//! - A process's sends to a key may have gaps, provided that they are in order across all its
+//!   assignments.
+//! - Subscriptions relax the rules, so removing the last one removes all polls.
+//! - A listing that is lower than a commit depends on every commit for its key, because one of them
+//!   excuses it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -76,12 +76,11 @@ fn tie_subscribers(columns: &Columns<'_>, all: &mut [Traffic]) {
     }
 }
 
-/// The operations of a process that polled a key, or sent to it, and those that made it forget
-/// where it was.
+/// A process's polls of, or sends to, one key, along with the assignments that reset its position.
 struct Row {
     name: Value,
     steps: Vec<(u32, Place)>,
-    /// The last index, and whether all of them rise.
+    /// The last index seen. `is_rising` records whether the indices are strictly increasing.
     last: Option<u32>,
     is_rising: bool,
 }

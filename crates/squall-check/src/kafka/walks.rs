@@ -1,7 +1,8 @@
-//! Movements along a key: within one operation, and from one operation of a process to its next.
+//! Tracks how processes move along each key, both within an operation and from one operation to the
+//! next.
 //!
-//! Two successive messages should be one index apart. More is a skip, less than one is a step
-//! back; a message without an index is taken to be in its place.
+//! Consecutive messages should be one index apart. A larger distance is a skip, and a smaller one
+//! is a backward move. A message without an index is assumed to be in order.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +12,19 @@ use super::columns::{Act, Columns, Step};
 use super::orders::Orders;
 use crate::isolation::{Fate, NONE, number};
 
-/// A movement that should not be.
+/// A skip or a backward move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Jump {
-    /// How many indices.
+    /// The distance, in indices.
     pub delta: i64,
-    /// The operations, which are one if the movement is within it, and their messages.
+    /// The operation and message at each end. Both operations are the same for a jump within one
+    /// operation.
     pub from: (u32, u32),
     pub to: (u32, u32),
 }
 
-/// The movements of one kind, skips by largest delta first, the others by smallest.
+/// The jumps of either polls or sends. Skips are sorted by descending delta, and backward moves by
+/// ascending delta.
 #[derive(Default)]
 pub(super) struct Jumps {
     pub inner_skips: Vec<Jump>,
@@ -41,12 +44,12 @@ impl Jumps {
     }
 }
 
-/// Whose movements.
+/// Which messages to track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Along {
-    /// Messages that were polled. Only a successful operation moves its process.
+    /// Polled messages. Only successful operations advance a process's position.
     Polls,
-    /// Messages that were sent. An operation that may have happened moves its process.
+    /// Sent messages. Any operation that did not fail advances a process's position.
     Sends,
 }
 
@@ -55,7 +58,7 @@ impl Along {
         step.is_send == (self == Self::Sends)
     }
 
-    /// Whether an operation that ended so is compared with the one before it.
+    /// Returns whether an operation with this outcome is compared with its predecessor.
     pub(super) fn compares(self, fate: Fate) -> bool {
         self == Self::Polls || fate != Fate::Failed
     }
@@ -65,10 +68,11 @@ impl Along {
     }
 }
 
-/// Where a process is on each key: the last operation that moved it, and its last message.
+/// A process's position on each key: the last operation that advanced it, and that operation's last
+/// message.
 type Positions = BTreeMap<u32, (u32, u32)>;
 
-/// Finds the movements of all processes.
+/// Finds the jumps of all processes.
 pub(super) fn jumps(columns: &Columns<'_>, orders: &Orders, along: Along) -> Jumps {
     let mut walk = Walk {
         columns,
@@ -100,9 +104,8 @@ pub(super) fn jumps(columns: &Columns<'_>, orders: &Orders, along: Along) -> Jum
     walk.found
 }
 
-/// The keys of an assignment in ascending order, and whether the process goes back to their
-/// beginning, by its field `seek-to-beginning?`. If it does not, it stays where it is on a key that
-/// it had.
+/// Returns an assignment's keys in ascending order, and whether its `seek-to-beginning?` field is
+/// set. If it is not, the process keeps its position on keys that it already had.
 pub(super) fn assigned(columns: &Columns<'_>, operation: &Operation<'_>) -> (Vec<u32>, bool) {
     let other = operation.invocation.other.iter().chain(&operation.last_event().other);
     let is_true = |(name, value): &(Name, Value)| {
@@ -122,8 +125,8 @@ fn keys_of(columns: &Columns<'_>, names: &Value) -> Vec<u32> {
     names.iter().filter_map(|name| columns.key_number(name)).collect()
 }
 
-/// The keys that were given to or taken from a process during an operation, by its field
-/// `rebalance-log`: a list of maps with `keys`.
+/// Returns the keys assigned to or revoked from a process during an operation. They come from its
+/// `rebalance-log` field, a list of maps with `keys`.
 fn rebalanced(columns: &Columns<'_>, operation: &Operation<'_>) -> Vec<u32> {
     let other = &operation.last_event().other;
     let log = other.iter().find(|(name, _)| name == "rebalance-log").map(|(_, log)| log);
@@ -137,14 +140,15 @@ struct Walk<'a, 'h> {
     orders: &'a Orders,
     along: Along,
     found: Jumps,
-    /// By key: the first and the last message of the operation at hand.
+    /// For each key, the first and last message of the current operation.
     ends: Vec<(u32, u32)>,
-    /// The keys that have any.
+    /// The keys that have an entry in `ends`.
     touched: Vec<u32>,
 }
 
 impl Walk<'_, '_> {
-    /// Compares successive messages of one operation, and notes the ends.
+    /// Compares consecutive messages within one operation, and records the first and last for each
+    /// key.
     fn within(&mut self, op: u32) {
         for key in self.touched.drain(..) {
             self.ends[key as usize] = (NONE, NONE);
@@ -174,7 +178,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Compares with where the process was, and moves it.
+    /// Compares an operation with its process's previous position, then advances that position.
     fn between(&mut self, op: u32, fate: Fate, positions: &mut Positions) {
         self.touched.sort_unstable();
         for &key in &self.touched {
@@ -197,7 +201,7 @@ impl Walk<'_, '_> {
     }
 }
 
-/// The messages that a skip passed over, as many as are told.
+/// Returns up to `max` of the messages that a jump skipped.
 pub(super) fn skipped(
     columns: &Columns<'_>,
     orders: &Orders,

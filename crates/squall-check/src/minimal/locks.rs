@@ -1,4 +1,4 @@
-//! What of a lock's history leaves together: who takes it, and who gives it back.
+//! Dependencies in lock histories: an acquisition and its release are removed together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,24 +6,24 @@ use squall_history::{Kind, Operation, Process, Value};
 
 use super::ties::{Rules, Traffic, split};
 
-/// What an operation may have done to a lock.
+/// The effect that an operation may have had on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     Take,
     GiveBack,
-    /// It found the lock taken.
+    /// The lock was already held.
     Refused,
 }
 
-/// An operation on a lock that did not fail.
+/// A lock operation that did not fail.
 struct Step<'h> {
-    /// Its place in the list of all.
+    /// Index in the list of all operations.
     op: usize,
     key: &'h Value,
     act: Act,
     process: &'h Process,
     start: usize,
-    /// `None`: nobody knows whether it happened.
+    /// The position of the completion, or `None` if the outcome is unknown.
     end: Option<usize>,
 }
 
@@ -48,8 +48,9 @@ fn is_refused(value: &Value) -> bool {
     matches!(value, Value::Bool(false)) || value.as_pair().is_some_and(|(_, got)| is_refused(got))
 }
 
-/// Locks with an owner: taking and giving back belong together, as brackets do. That a lock was
-/// taken rests on all who took it. After the last who took it nobody misses that it was given back.
+/// Dependencies for locks with an owner. Acquisitions and releases are matched like parentheses,
+/// and a refusal depends on every acquisition. Releases after the last acquisition can be removed
+/// on their own.
 pub(crate) fn owned(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let mut all: Vec<Traffic> = operations.iter().map(|_| Traffic::default()).collect();
     let steps = steps(operations, rules.is_keyed);
@@ -57,9 +58,9 @@ pub(crate) fn owned(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     all
 }
 
-/// Locks that anybody gives back. Where every client gives back what it took, and nothing else, no
-/// other order is possible than that of a lock with an owner. Else nobody knows who gave back what,
-/// and only an end of the history can leave.
+/// Dependencies for locks that any client may release. If every client releases only what it
+/// acquired, the lock behaves like one with an owner. Otherwise, releases cannot be matched to
+/// acquisitions, so only a suffix of the history can be removed.
 pub(crate) fn anybody(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let mut all: Vec<Traffic> = operations.iter().map(|_| Traffic::default()).collect();
     let steps = steps(operations, rules.is_keyed);
@@ -75,7 +76,7 @@ pub(crate) fn anybody(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic
 }
 
 fn tie_owners(steps: &[&Step<'_>], all: &mut [Traffic]) {
-    // By key: when the last who took it had it.
+    // For each key, the position at which its last acquisition completed.
     let mut last: BTreeMap<&Value, usize> = BTreeMap::new();
     for step in steps.iter().filter(|step| step.act == Act::Take) {
         let last = last.entry(step.key).or_default();
@@ -103,7 +104,8 @@ fn tie_owners(steps: &[&Step<'_>], all: &mut [Traffic]) {
     }
 }
 
-/// The keys of which somebody gave back what it had not certainly taken, or took what it had.
+/// Returns the locks that a client released without definitely holding them, or acquired while
+/// already holding them.
 fn given_back_by_others<'h>(steps: &[Step<'h>]) -> BTreeSet<&'h Value> {
     let mut holders: BTreeSet<(&Value, &Process)> = BTreeSet::new();
     let mut strange = BTreeSet::new();
@@ -121,8 +123,8 @@ fn given_back_by_others<'h>(steps: &[Step<'h>]) -> BTreeSet<&'h Value> {
     strange
 }
 
-/// Whoever leaves takes with it all that had not ended when it began: what stays is how every
-/// possible order begins.
+/// Removing an operation also removes all those that had not completed when it began, so the
+/// remainder is a prefix of every possible order.
 fn tie_ends(steps: &[&Step<'_>], all: &mut [Traffic]) {
     let changes = || steps.iter().filter(|step| step.act != Act::Refused);
     let mut ends: Vec<(usize, usize)> =

@@ -1,11 +1,11 @@
-//! The smallest part of a broken history that is broken in the same way.
+//! Minimizes a broken history to the smallest part that shows the same anomaly.
 //!
-//! Delta debugging (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*,
-//! IEEE TSE 2002): leave out halves, quarters, … and at last single operations, as long as what is
-//! left is broken in the same way. Of a part it can only be said that it is broken if a right
-//! history stays right without what was left out: a read whose write is left out proves nothing. So
-//! operations leave together with all that depend on them, and which these are every checker says
-//! (`ties.rs`, for locks `locks.rs`, for logs `kafka/ties.rs`).
+//! This is delta debugging (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing
+//! Input*, IEEE TSE 2002): remove halves, then quarters, and finally single operations, as long as
+//! the remainder still shows the anomaly. A broken remainder is meaningful only if the same removal
+//! would keep a valid history valid; a read whose write was removed proves nothing. Operations are
+//! therefore removed together with all their dependents. Each checker defines these dependencies
+//! (`ties.rs`, `locks.rs` for locks, `kafka/ties.rs` for logs).
 
 pub(crate) mod ties;
 
@@ -27,27 +27,27 @@ use crate::verdict::{Outcome, Verdict};
 use sources::Writers;
 use ties::{Rules, Ties, Traffics};
 
-/// Events that are judged again and again until no more is left out.
+/// Budget for minimization, as the total number of events checked across all trials.
 const EVENTS_MAX: usize = 1_000_000;
-/// Steps of a search for each of these judgements; what is not decided by then is not broken.
+/// Search budget for each trial, in steps. An undecided trial counts as not broken.
 const STEPS_MAX: u64 = 20_000;
-/// Operations of a large history that a core is looked for in.
+/// Maximum number of operations extracted from a large history for minimization.
 const LARGE_PART_MAX: usize = 40_000;
-/// Classes of one history that get a core.
+/// Maximum number of anomaly classes minimized per history.
 const CLASSES_MAX: usize = 4;
 
-/// The smallest part of a history that is broken in the same way.
+/// The smallest part of a history that shows the same anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Core {
-    /// Its operations in order of invocation.
+    /// The core's operations, in order of invocation.
     pub ops: Vec<OpRef>,
-    /// Whether nothing more can be left out: without any operation of it, and what depends on that
-    /// one, the rest is not broken in this way. Without that one alone it may be: a sum that nobody
-    /// can have read is as wrong if fewer numbers were added, but that proves nothing.
+    /// Whether the core is minimal: removing any operation together with its dependents makes the
+    /// anomaly disappear. Removing the operation alone might not, but that proves nothing: an
+    /// impossible sum, for example, stays impossible if an addition is removed.
     pub is_minimal: bool,
-    /// How many parts were judged.
+    /// Number of candidate subsets checked.
     pub trials: u32,
-    /// How many operations the history has.
+    /// Number of operations in the full history.
     pub history_ops: usize,
 }
 
@@ -60,7 +60,7 @@ impl Core {
         ])
     }
 
-    /// The events of the part.
+    /// Extracts the core's events from `history`.
     #[must_use]
     pub fn of(&self, history: &History) -> History {
         let wanted: BTreeSet<u64> = self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
@@ -70,7 +70,7 @@ impl Core {
     }
 }
 
-/// Finds the core of the first anomaly of each class, the gravest classes first.
+/// Finds the core of the first anomaly of each class, starting with the most severe.
 pub(crate) fn add_to(
     outcome: &mut Outcome,
     checker: &Checker,
@@ -128,13 +128,13 @@ pub(crate) fn add_to(
 }
 
 impl Anomaly {
-    /// What is left in the end may be another case of the same class. Then that one is told: the
-    /// sentence is about the operations that are shown beneath it.
+    /// If the core contains a different case of the same class, reports that case instead, so that
+    /// the title matches the operations shown below it.
     fn tell_of_core(&mut self, history: &History, check: impl Fn(&History) -> Outcome) {
         let Some(core) = &self.core else { return };
         let is_in = |op: &OpRef| core.ops.iter().any(|other| other.invoke == op.invoke);
-        // A sentence about one operation says in which states it may have found the object. Without
-        // the operations that were left out others would seem possible.
+        // A title about a single operation lists the states that it could have observed.
+        // Recomputing it from the core would give different states.
         let is_about_one = self.details.get("met").is_some();
         if self.ops.iter().all(is_in) || is_about_one && self.ops.first().is_some_and(is_in) {
             return;
@@ -149,8 +149,8 @@ impl Anomaly {
     }
 }
 
-/// Whether it is wrong that a value was there at all. Only registers and sets are tied in another
-/// way then.
+/// Returns whether the anomaly is about a value that should never have existed. This changes the
+/// dependencies only for registers and sets.
 fn is_about_sources(checker: &Checker, class: &Class) -> bool {
     let classes = [&THIN_AIR_READ, &ABORTED_READ, &FUTURE_READ, &PHANTOM, &DUPLICATED];
     ["register", "set-full"].contains(&checker.name) && classes.contains(&class)
@@ -160,7 +160,7 @@ impl Rules {
     fn of(history: &History, reading: &Reading, is_about_sources: bool) -> Self {
         Self {
             is_keyed: reading.has_keys(history),
-            // Whether a value was there at all, no refusal has a say in.
+            // Failed compare-and-sets have no bearing on whether a value ever existed.
             has_refusals: !is_about_sources
                 && (reading.failed_cas == FailedCas::Observe || refusals::are_judged(history)),
             is_about_sources,
@@ -168,7 +168,7 @@ impl Rules {
     }
 }
 
-/// Transactions of which there are too many to judge all of them again.
+/// A transactional history that is too large to recheck in full.
 struct Large<'h> {
     operations: Vec<Operation<'h>>,
     writers: Writers,
@@ -180,8 +180,8 @@ impl<'h> Large<'h> {
         Self { writers: Writers::of(&operations), operations }
     }
 
-    /// Those that an anomaly names, with all that they rest on, if they are few enough to be judged
-    /// again and again.
+    /// Returns the anomaly's transactions and their transitive dependencies, if they are few enough
+    /// to recheck repeatedly.
     fn around(
         &self,
         anomaly: &Anomaly,
@@ -201,9 +201,9 @@ impl<'h> Large<'h> {
     }
 }
 
-/// Some operations of a history, in its order, and which of them leave it together.
+/// A subset of a history's operations, in order, with the dependencies between them.
 struct Part<'h> {
-    /// How many operations the history has.
+    /// Number of operations in the full history.
     history_ops: usize,
     operations: Vec<Operation<'h>>,
     /// See [`ends`].
@@ -214,7 +214,7 @@ struct Part<'h> {
 }
 
 impl<'h> Part<'h> {
-    /// All of them.
+    /// Returns the part that contains all operations of a history.
     fn of(checker: &Checker, history: &'h History, rules: Rules) -> Self {
         Self::only_of(checker, history, history.operations().list, rules)
     }
@@ -231,7 +231,7 @@ impl<'h> Part<'h> {
         Self { history_ops: operations.len(), operations, ends, ties, traffics, rules }
     }
 
-    /// Only these of them. What others had done no longer ties anybody.
+    /// Restricts the part to the `kept` operations and recomputes their dependencies.
     fn only(&self, kept: &[usize]) -> Self {
         let operations: Vec<Operation<'h>> = kept.iter().map(|&op| self.operations[op]).collect();
         let ends = kept.iter().map(|&op| self.ends[op]).collect();
@@ -244,7 +244,7 @@ impl<'h> Part<'h> {
     }
 }
 
-/// Where the last event of each operation stands, also if it ends nothing.
+/// Returns the position of each operation's completion, including `info` completions.
 fn ends(history: &History, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
     let events = history.events.iter().enumerate();
     let infos = events.filter(|(_, event)| event.kind == Kind::Info);
@@ -282,11 +282,11 @@ struct Shrinking<'a, 'h> {
 }
 
 impl<'h> Shrinking<'_, 'h> {
-    /// The core of an anomaly, unless it is too large to be of help.
+    /// Returns the core of an anomaly, unless it is too large to be useful.
     fn core(&mut self, anomaly: &Anomaly) -> Option<Core> {
         let mut part = self.whole.only(&self.beginning(anomaly)?);
-        // What was wiped out leaves at once; what is left then may be wiped out itself, or be tied
-        // to less.
+        // Overwritten operations are removed in bulk. Repeat, because the remainder may have
+        // further overwritten operations or fewer dependencies.
         let is_minimal = loop {
             let mut kept = part.all();
             self.wipe_out(&part, &mut kept);
@@ -308,8 +308,8 @@ impl<'h> Shrinking<'_, 'h> {
         })
     }
 
-    /// Where to begin: the operations that the anomaly names with all that they rest on, or
-    /// everything until the last of them has ended, or everything.
+    /// Returns the first starting set that shows the anomaly: its operations and their
+    /// dependencies, the history up to the end of the last of them, or the whole history.
     fn beginning(&mut self, anomaly: &Anomaly) -> Option<Vec<usize>> {
         let Part { operations, ties, .. } = self.whole;
         let all = self.whole.all();
@@ -330,10 +330,10 @@ impl<'h> Shrinking<'_, 'h> {
         self.is_still_broken(self.whole, &all).then_some(all)
     }
 
-    /// Leaves out what the latest possible operation wipes out.
+    /// Removes the operations overwritten by the latest reset that preserves the anomaly.
     fn wipe_out(&mut self, of: &Part<'h>, kept: &mut Vec<usize>) {
         for reset in kept.clone().into_iter().rev().filter(|&op| of.ties.is_reset(op)) {
-            // To look costs as much as to judge.
+            // A scan costs as much as a trial.
             self.events_left = self.events_left.saturating_sub(kept.len());
             if self.events_left == 0 {
                 return;
@@ -342,7 +342,7 @@ impl<'h> Shrinking<'_, 'h> {
             if gone.is_empty() {
                 continue;
             }
-            // Both come in the order of the history.
+            // Both lists are in history order.
             let mut gone = gone.into_iter().peekable();
             let stays = |op: &usize| gone.next_if_eq(op).is_none();
             let part: Vec<usize> = kept.iter().copied().filter(stays).collect();
@@ -353,12 +353,12 @@ impl<'h> Shrinking<'_, 'h> {
         }
     }
 
-    /// Leaves out what can be left out. Whether it came to an end.
+    /// Removes as many operations as possible. Returns `false` if the budget ran out.
     fn shrink(&mut self, of: &Part<'h>, kept: &mut Vec<usize>) -> bool {
         let mut length = kept.len().div_ceil(2);
         loop {
             let mut is_smaller = false;
-            // From the end: what depends on others comes after them.
+            // Work backward, because dependents come after their dependencies.
             let mut end = kept.len();
             while end > 0 {
                 let begin = end.saturating_sub(length);
@@ -368,7 +368,8 @@ impl<'h> Shrinking<'_, 'h> {
                 }
                 if self.is_still_broken(of, &part) {
                     is_smaller = true;
-                    // What stands before `begin` stays where it is, unless it has left as well.
+                    // Continue with the remaining operations before `begin`, some of which may have
+                    // been removed too.
                     end = part.iter().filter(|&&op| op < kept[begin]).count();
                     *kept = part;
                 } else {

@@ -1,5 +1,5 @@
-//! What a few transactions of a large history rest on. To tie all operations of such a history to
-//! each other would take more time and memory than to judge it.
+//! Finds the dependencies of a few transactions in a large history. Computing them for every
+//! operation would take more time and memory than the check itself.
 
 use std::hash::{BuildHasher, BuildHasherDefault};
 
@@ -8,11 +8,11 @@ use squall_history::{Operation, Value};
 use crate::intern::{FixedHasher, number};
 use crate::isolation::micro_operation::{Function, MicroOperation};
 
-/// Elements of reads whose writers are looked up for one anomaly. Beyond that it gets no core.
+/// Maximum number of writer lookups for one anomaly. An anomaly that needs more gets no core.
 const ELEMENTS_MAX: usize = 4_000_000;
 
-/// By what is written, as a hash of key and value: the transactions that write it. Two things with
-/// one hash only make a part larger than it must be.
+/// An index from the hash of a key and value to the transactions that wrote them. A hash collision
+/// only makes a part larger than necessary.
 pub(super) struct Writers(Vec<(u64, u32)>);
 
 fn hash(key: &Value, value: &Value) -> u64 {
@@ -41,8 +41,8 @@ impl Writers {
         self.0[first..].iter().take_while(move |(hash, _)| *hash == wanted).map(|&(_, op)| op)
     }
 
-    /// The places of these operations and of all that wrote what they read, and so on, in order.
-    /// `None` if they are more than `count_max`.
+    /// Returns the sorted indices of the `named` operations and, transitively, of the writers of
+    /// everything they read. Returns `None` if there are more than `count_max`.
     pub(super) fn rested_on(
         &self,
         operations: &[Operation<'_>],

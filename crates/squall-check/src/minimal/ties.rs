@@ -1,4 +1,4 @@
-//! Which operations must leave a history together, so that a right history stays right.
+//! Determines which operations must be removed together for a valid history to stay valid.
 
 use squall_history::{Kind, Operation, Value};
 
@@ -6,33 +6,33 @@ use crate::intern::FixedMap;
 use crate::isolation::micro_operation::{Function, MicroOperation};
 use crate::linear::met_no_key;
 
-/// What an operation puts into the system, and what it meets there. Whoever leaves takes all with
-/// it that meet what it has put.
+/// The values that an operation produces (`puts`) and observes (`meets`). Removing an operation
+/// also removes all those that observe its values.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     puts: Vec<Value>,
     meets: Vec<Value>,
-    /// What it vouches for, and what somebody must vouch for: with the last who does so leave all
-    /// who need it.
+    /// The values that the operation is a possible source of; `needs` lists those that require a
+    /// source. Removing the last source of a value removes all operations that need it.
     vouches: Vec<Value>,
     needs: Vec<Value>,
-    /// The rows that it is in. See [`Place`].
+    /// The rows that the operation belongs to. See [`Place`].
     rows: Vec<(Value, Place)>,
-    /// What it is done to: a key, or nil.
+    /// The key that the operation acts on, or nil.
     key: Value,
-    /// Whether it succeeds whatever was before, and leaves nothing of that.
+    /// Whether the operation unconditionally overwrites the previous state.
     is_reset: bool,
-    /// Where it begins and where it ends, if it can only meet what was put before its end.
+    /// The operation's start and end, if it can observe only values produced before it ends.
     span: Option<(usize, usize)>,
 }
 
-/// What an operation is in a row, in which nobody may be missing between two others: who stands
-/// before a gap leaves.
+/// An operation's role in a row, a sequence that must not have gaps. The operations before a gap
+/// are removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// One that follows those before it.
+    /// Continues the row.
     Next,
-    /// One after which the row begins anew.
+    /// Ends the row; a new one starts after it.
     End,
 }
 
@@ -45,7 +45,7 @@ impl Traffic {
         self.meets.push(Value::list([key.clone(), value.clone()]));
     }
 
-    /// It belongs to all others that do so.
+    /// Ties the operation to all others that share this value, so that they are removed together.
     pub(crate) fn share(&mut self, key: &Value, value: &Value) {
         self.put(key, value);
         self.meet(key, value);
@@ -64,26 +64,25 @@ impl Traffic {
     }
 }
 
-/// Who depends on whom.
+/// The dependencies between operations.
 #[derive(Debug, Default)]
 pub(crate) struct Ties {
-    /// The names that each operation puts, those that it meets, and those that it vouches for.
+    /// For each operation, the names that it puts, meets and vouches for.
     puts: Vec<Vec<usize>>,
     meets: Vec<Vec<usize>>,
     vouches: Vec<Vec<usize>>,
-    /// The operations that put a name, those that meet it, by their ends, and those that need
-    /// somebody to vouch for it.
+    /// For each name, the operations that put it, meet it (sorted by end) and need it.
     putters: Vec<Vec<usize>>,
     meeters: Vec<Vec<usize>>,
     needers: Vec<Vec<usize>>,
     rows: Vec<Vec<(usize, Place)>>,
     keys: Vec<Value>,
     is_reset: Vec<bool>,
-    /// From 0 to the end of everything where time does not count.
+    /// Each operation's start and end, or the full range if time is irrelevant.
     spans: Vec<(usize, usize)>,
 }
 
-/// Numbers for names.
+/// Interns names as numbers.
 #[derive(Default)]
 struct Names(FixedMap<Value, usize>);
 
@@ -97,7 +96,7 @@ impl Names {
         names.into_iter().map(|name| self.number(name)).collect()
     }
 
-    /// The numbers of the names of an operation, which is noted under each.
+    /// Interns an operation's names and adds the operation to `by_name` under each.
     fn note(&mut self, op: usize, names: Vec<Value>, by_name: &mut Vec<Vec<usize>>) -> Vec<usize> {
         let numbers = self.numbers(names);
         by_name.resize(self.0.len().max(by_name.len()), Vec::new());
@@ -107,7 +106,7 @@ impl Names {
 }
 
 impl Ties {
-    /// Of operations, each with its traffic.
+    /// Builds the dependencies from each operation's [`Traffic`].
     pub(crate) fn of(all: Vec<Traffic>) -> Self {
         let mut ties = Self::default();
         let (mut names, mut vouched, mut rows) =
@@ -134,13 +133,14 @@ impl Ties {
         ties
     }
 
-    /// What stays of `kept` if some of it leave, and all that must leave with them.
+    /// Returns `kept` without the `leaving` operations and their dependents.
     pub(crate) fn without(&self, kept: &[usize], leaving: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
         kept.iter().for_each(|&op| is_in[op] = true);
-        // By name how many of those who meet it have not been sent away: those that end first.
+        // For each name, the number of observers not yet removed. These are the ones that end
+        // earliest.
         let mut left: Vec<usize> = self.meeters.iter().map(Vec::len).collect();
-        // By name how many still vouch for it.
+        // For each name, the number of remaining operations that vouch for it.
         let mut vouchers: Vec<usize> = vec![0; self.needers.len()];
         kept.iter().flat_map(|&op| &self.vouches[op]).for_each(|&name| vouchers[name] += 1);
         let mut work = leaving.to_vec();
@@ -150,7 +150,8 @@ impl Ties {
                 let begin = self.spans[op].0;
                 let mut met = Vec::new();
                 for &name in &self.puts[op] {
-                    // Who had ended before it was put did not meet it.
+                    // An operation that ended before the value was produced cannot have observed
+                    // it.
                     let ops = &self.meeters[name][..left[name]];
                     let first = ops.partition_point(|&op| self.spans[op].1 < begin);
                     met.extend_from_slice(&ops[first..]);
@@ -173,7 +174,7 @@ impl Ties {
         kept.iter().copied().filter(|&op| is_in[op]).collect()
     }
 
-    /// Those who stand before a gap of a row.
+    /// Returns the operations that precede a gap in a row.
     fn before_gaps(&self, is_in: &[bool]) -> Vec<usize> {
         let mut found = Vec::new();
         for row in &self.rows {
@@ -187,15 +188,15 @@ impl Ties {
                 }
             }
         }
-        // An operation can stand in several rows.
+        // An operation can belong to several rows.
         found.sort_unstable();
         found.dedup();
         found
     }
 
-    /// What of `kept` may leave all at once because `reset` wipes it out: the operations on its key
-    /// that had ended before it began, and those beside it that only look. Nothing if something
-    /// beside it rests on what was before.
+    /// Returns the operations in `kept` that `reset` makes irrelevant: those on its key that ended
+    /// before it began, and concurrent read-only ones. Returns none if a concurrent operation
+    /// depends on the earlier state.
     pub(crate) fn wiped_out(
         &self,
         operations: &[Operation<'_>],
@@ -217,7 +218,7 @@ impl Ties {
                 return Vec::new();
             }
         }
-        // A value that is still read has to come from somewhere.
+        // Keep a source for every value that is still read.
         let mut is_kept = vec![false; self.puts.len()];
         kept.iter().for_each(|&op| is_kept[op] = true);
         gone.iter().for_each(|&op| is_kept[op] = false);
@@ -240,13 +241,13 @@ impl Ties {
         gone
     }
 
-    /// Whether an operation succeeds whatever was before, and leaves nothing of that.
+    /// Returns whether an operation unconditionally overwrites the previous state.
     pub(crate) fn is_reset(&self, op: usize) -> bool {
         self.is_reset[op]
     }
 
-    /// These operations and all that put what they meet, in order; without those who cannot stay
-    /// if nobody else does.
+    /// Returns `ops` and the transitive producers of the values they observe, in order. Omits any
+    /// that also depend on operations outside this set.
     pub(crate) fn rested_on(&self, ops: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
         // For each name, the time up to which its putters have been added.
@@ -271,31 +272,33 @@ impl Ties {
     }
 }
 
-/// How a history is read, as far as its ties depend on it.
+/// The options for interpreting a history that affect its dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rules {
-    /// Whether values are pairs of a key and the value proper.
+    /// Whether each value is a key-value pair.
     pub is_keyed: bool,
-    /// Whether a refused compare-and-set says that another value was there.
+    /// Whether a failed compare-and-set proves that the register held a different value.
     pub has_refusals: bool,
-    /// Whether it is wrong that a value was there at all, and never that one is missing.
+    /// Whether the anomaly concerns a value that should never have existed, rather than a missing
+    /// one.
     pub is_about_sources: bool,
 }
 
-/// What the operations of a history put and meet. Of each checker its own.
+/// A checker-specific function that computes the [`Traffic`] of each operation.
 pub(crate) type Traffics = fn(&[Operation<'_>], Rules) -> Vec<Traffic>;
 
-/// Each operation is judged by itself or beside others, and gives none of them anything.
+/// No dependencies: any operation can be removed on its own.
 pub(crate) fn nothing(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     operations.iter().map(|_| Traffic::default()).collect()
 }
 
-/// When an operation of a linearizable object ran.
+/// Returns the interval during which an operation may have taken effect.
 fn span(operation: &Operation<'_>) -> Option<(usize, usize)> {
     Some((operation.start, operation.end.unwrap_or(usize::MAX)))
 }
 
-/// `read` and `get` only look; everything else changes what they find, and what each other does.
+/// Dependencies for a generic object. `read` and `get` only observe its state; all other operations
+/// both observe and change it.
 pub(crate) fn state(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let (key, _) = split(&operation.invocation.value, rules.is_keyed);
@@ -314,7 +317,8 @@ pub(crate) fn state(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     operations.iter().map(traffic).collect()
 }
 
-/// A read meets the writes of the value that it returns; a delete writes nil.
+/// Dependencies for a key-value store. A read depends on the writes of the value it returns, and a
+/// delete counts as a write of nil.
 pub(crate) fn store(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let (key, written) = split(&operation.invocation.value, rules.is_keyed);
@@ -330,11 +334,11 @@ pub(crate) fn store(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     operations.iter().map(traffic).collect()
 }
 
-/// Pieces of texts that are looked up to find the words in them; see [`texts`].
+/// Maximum number of substrings that [`texts`] looks up to find the words in reads.
 const PIECES_MAX: usize = 1 << 24;
 
-/// Texts that are appended to: a word gives itself to every read that contains it. The other reads
-/// were not about it, so they stay right without it.
+/// Dependencies for appendable strings. A read depends on every word that it contains; other reads
+/// stay valid without that word.
 pub(crate) fn texts(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     fn parts(value: &Value, rules: Rules) -> (&Value, &str) {
         let (key, text) = split(value, rules.is_keyed);
@@ -350,11 +354,12 @@ pub(crate) fn texts(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     lens.sort_unstable();
     lens.dedup();
     let pieces_count = read().map(str::len).sum::<usize>().saturating_mul(lens.len());
-    // Whoever empties a text gives nothing that a read could have.
+    // A write of the empty string cannot be traced in reads.
     if words.contains_key("") || pieces_count > PIECES_MAX {
         return state(operations, rules);
     }
-    // Otherwise a text is a register, and a read without the write of its value another fault.
+    // Without appends, a string is a register, and removing the write of a value that was read
+    // would create a different anomaly.
     let appends = operations.iter().any(|op| op.f() == "append");
     let traffic = |operation: &Operation<'_>| {
         let mut traffic = Traffic { span: span(operation), ..Traffic::default() };
@@ -383,14 +388,15 @@ pub(crate) fn texts(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     operations.iter().map(traffic).collect()
 }
 
-/// One object, whatever its operations name: `read` and `get` only look.
+/// Dependencies for a single object, ignoring keys. `read` and `get` only observe its state.
 pub(crate) fn whole(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     state(operations, Rules { is_keyed: false, ..rules })
 }
 
-/// Registers: a write gives its value, to reads and to compare-and-sets that expect it. Who met a
-/// value leaves with the last who asked to write it, be it too late or in vain: what was wrong with
-/// that read would become something else. A compare-and-set of a value to itself only looks.
+/// Dependencies for registers. Reads and compare-and-sets depend on the writes of the value they
+/// observe. They are also removed with the last attempt to write that value, even a late or failed
+/// one, because their anomaly would otherwise change class. A compare-and-set of a value to itself
+/// counts as a read.
 pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let (key, argument) = split(&operation.invocation.value, rules.is_keyed);
@@ -407,7 +413,7 @@ pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffi
             traffic.vouch(key, new);
             if outcome != Kind::Fail {
                 traffic.put(key, new);
-                // Of whatever changes the value every refusal may speak.
+                // Any change of the value may explain a failed compare-and-set.
                 traffic.puts.extend(rules.has_refusals.then(|| key.clone()));
             }
         }
@@ -436,8 +442,8 @@ pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffi
     operations.iter().map(traffic).collect()
 }
 
-/// Queues: a value comes and goes with all that had it. Who took something that nobody knows
-/// belongs to everybody.
+/// Dependencies for queues. All operations on one value are removed together. Every operation
+/// depends on dequeues with an unknown outcome.
 pub(crate) fn queue(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let mut traffic = Traffic::default();
@@ -456,9 +462,9 @@ pub(crate) fn queue(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
     operations.iter().map(traffic).collect()
 }
 
-/// Sets that grow: an element belongs to all that have it, as nobody would miss it in a read if
-/// nobody else had read it. Where nothing is missed, readers have nothing to do with each other,
-/// and leave with those who added what they read.
+/// Dependencies for grow-only sets. All operations that involve an element are removed together,
+/// because a missing element may be an anomaly only if another read saw it. If the anomaly is not
+/// about missing elements, reads depend only on the additions that they observed.
 pub(crate) fn set(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let mut traffic = Traffic::default();
@@ -488,7 +494,7 @@ pub(crate) fn set(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     operations.iter().map(traffic).collect()
 }
 
-/// Transactions: what is written or appended is given to all that read it.
+/// Dependencies for transactions. Each depends on the writers of the values it read.
 pub(crate) fn transactions(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let traffic = |operation: &Operation<'_>| {
         let mut traffic = Traffic::default();
@@ -508,7 +514,7 @@ pub(crate) fn transactions(operations: &[Operation<'_>], _: Rules) -> Vec<Traffi
     operations.iter().map(traffic).collect()
 }
 
-/// Key and value proper.
+/// Splits a value into its key and payload. The key is nil in an unkeyed history.
 pub(super) fn split(value: &Value, is_keyed: bool) -> (&Value, &Value) {
     match value.as_pair() {
         Some(pair) if is_keyed => pair,

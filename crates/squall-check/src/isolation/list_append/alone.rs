@@ -1,4 +1,4 @@
-//! Anomalies of lists that need no graph: each is seen in one read, two reads, or one key's order.
+//! List anomalies that are detectable without a graph, from one read, two reads or one key's order.
 
 use squall_history::Value;
 
@@ -7,7 +7,7 @@ use crate::anomaly::{Anomalies, Anomaly, DIRTY_UPDATE, DUPLICATE_ELEMENTS, INCOM
 use crate::isolation::alone::Finder;
 use crate::isolation::transactions::{Access, Fate, MicroOp, NONE, number};
 
-/// Finds them all.
+/// Finds all list anomalies that need no graph.
 pub(super) fn find(finder: &Finder<'_, '_>, orders: &Orders, found: &mut Anomalies) {
     let lists = Lists { finder, orders };
     lists.duplicates(found);
@@ -59,7 +59,8 @@ impl Lists<'_, '_> {
             found.add(&INCOMPATIBLE_ORDER, || {
                 let key = self.finder.key_of(case.mop);
                 let title = format!(
-                    "T1 and T2 read the elements of key {} in different orders, from element {} on",
+                    "T1 and T2 read the elements of key {} in different orders, starting at \
+                     element {}",
                     key.to_edn(),
                     case.place + 1
                 );
@@ -71,7 +72,8 @@ impl Lists<'_, '_> {
         }
     }
 
-    /// Elements that were read without, or before, what their transaction had appended first.
+    /// Reports elements that were read without, or ahead of, an earlier append by the same
+    /// transaction.
     fn reordered_appends(&self, found: &mut Anomalies) {
         let mut last_append = vec![NONE; self.finder.txns.keys_count()];
         for (mop, access) in (0_u32..).zip(&self.finder.txns.mops) {
@@ -86,13 +88,13 @@ impl Lists<'_, '_> {
             };
             let [a, b] =
                 [first, second].map(|element| &self.finder.txns.elements[element as usize]);
-            // The place of what nobody read is after all others.
+            // Elements that were never read are ordered after all others.
             let is_after = self.orders.places[first as usize] > place;
             let is_elsewhere = a.reader_mop != NONE && a.place == NONE;
             if a.writer != b.writer || b.writer == NONE || !is_after || is_elsewhere {
                 continue;
             }
-            // A transaction that failed may have tried to append the same before.
+            // A failed transaction may have tried to append the same element earlier.
             let own = self.finder.txns.mops_of(b.writer);
             let is_own = [before, mop].iter().all(|mop| own.contains(&(*mop as usize)));
             if self.finder.txns.has_failed(b.writer) || !is_own {
@@ -102,7 +104,7 @@ impl Lists<'_, '_> {
                 let key = self.finder.key_of(mop);
                 let [first, second] = [first, second].map(|element| self.finder.value(element));
                 let title = format!(
-                    "T2 read {} in key {} without {}, which T1 had appended before it",
+                    "T2 read {} from key {} but not {}, which T1 had appended first",
                     second.to_edn(),
                     key.to_edn(),
                     first.to_edn()
@@ -115,7 +117,7 @@ impl Lists<'_, '_> {
         }
     }
 
-    /// A failed element that was kept, and on which a committed one was built.
+    /// Reports committed appends that follow an element from a failed transaction.
     fn dirty_updates(&self, found: &mut Anomalies) {
         for key in 0..number(self.finder.txns.keys_count()) {
             let mut failed = None;
@@ -150,27 +152,26 @@ impl Lists<'_, '_> {
     }
 }
 
-/// What a transaction knows of a key while one walks through it.
+/// A transaction's view of one key, updated as its micro-operations are scanned.
 #[derive(Clone, Copy)]
 struct Known {
-    /// The transaction that this is about.
+    /// The transaction that this entry belongs to.
     txn: u32,
-    /// Its last read of the key.
+    /// The transaction's last read of the key.
     read: u32,
-    /// Its last append to the key after that read; earlier ones by `Walk::previous`.
+    /// The last append to the key since `read`. Earlier ones are linked through `Walk::previous`.
     append: u32,
-    /// Its appends after that read.
+    /// Number of appends since `read`.
     appends_count: usize,
-    /// The longest head of the key's list that it has read, and where.
+    /// The length of the longest prefix read so far, and the micro-operation that read it.
     longest: (u32, u32),
 }
 
-/// Walks through committed transactions and compares them with themselves: `internal` and
-/// `future-read`.
+/// Checks each committed transaction for `internal` and `future-read` anomalies.
 struct Walk<'a, 'h> {
     finder: &'a Finder<'a, 'h>,
     known: Vec<Known>,
-    /// By append: the one before it on the same key since the last read.
+    /// For each append, the previous append to the same key since the last read.
     previous: Vec<u32>,
 }
 
@@ -237,7 +238,7 @@ impl<'a, 'h> Walk<'a, 'h> {
             Known { read: mop, append: NONE, appends_count: 0, longest, ..known };
     }
 
-    /// Whether a read is what the transaction must see: its last read with its own appends behind.
+    /// Returns whether a read equals the transaction's previous read followed by its own appends.
     fn agrees(&self, known: &Known, contents: &[u32]) -> bool {
         let txns = self.finder.txns;
         let Some(head_len) = contents.len().checked_sub(known.appends_count) else { return false };

@@ -1,22 +1,22 @@
-//! What reads of lists returned, in linear memory.
+//! Stores the results of list reads in linear space.
 //!
-//! Per key there is one list, the longest read so far that agrees with all before it; a read that
-//! is a head of that list is its length. Only a read that contradicts the list, which no right
-//! database returns, is kept for itself.
+//! Each key has one list: the longest read so far that is consistent with all earlier ones. A read
+//! that is a prefix of this list is stored as just its length. Only conflicting reads, which a
+//! correct database never returns, are stored in full.
 
 use squall_history::Value;
 
 use crate::isolation::transactions::{Access, NONE, Transactions, number};
 
-/// What is kept per key.
+/// The longest consistent read of one key.
 struct Longest<'h> {
-    /// The list of which usual reads are heads.
+    /// The list of which all consistent reads are prefixes.
     elements: Vec<u32>,
-    /// The same as it was read.
+    /// The values of `elements`, as they appear in the history.
     items: &'h [Value],
-    /// The read that returned all of it.
+    /// The read that returned the whole list.
     mop: u32,
-    /// How long a head of the list must be to contain something twice, if any does.
+    /// Length of the shortest prefix that contains a duplicate, if any.
     duplicate_len: Option<u32>,
 }
 
@@ -25,7 +25,7 @@ struct Longest<'h> {
 pub(in crate::isolation) struct Lists<'h> {
     by_key: Vec<Longest<'h>>,
     odd: Vec<u32>,
-    /// Reads that contradict the list of their key.
+    /// Reads that conflict with their key's list.
     pub odd_reads: Vec<u32>,
 }
 
@@ -35,7 +35,7 @@ impl Lists<'_> {
         self.by_key.push(none);
     }
 
-    /// What a read returned: see [`Access::List`].
+    /// Returns the elements that a read observed; see [`Access::List`].
     pub(in crate::isolation) fn contents(&self, key: u32, len: u32, odd: u32) -> &[u32] {
         match odd {
             NONE => &self.of_key(key)[..len as usize],
@@ -43,24 +43,25 @@ impl Lists<'_> {
         }
     }
 
-    /// The list of which usual reads of a key are heads.
+    /// Returns the list of which all consistent reads of a key are prefixes.
     pub(super) fn of_key(&self, key: u32) -> &[u32] {
         &self.by_key[key as usize].elements
     }
 
-    /// The read that returned all of that.
+    /// Returns the read that observed the key's whole list.
     pub(super) fn longest_mop(&self, key: u32) -> u32 {
         self.by_key[key as usize].mop
     }
 
-    /// How long a head of that must be to contain something twice, if any does.
+    /// Returns the length of the shortest prefix of the key's list that contains a duplicate, if
+    /// any.
     pub(super) fn duplicate_len(&self, key: u32) -> Option<u32> {
         self.by_key[key as usize].duplicate_len
     }
 }
 
 impl<'h> Transactions<'h> {
-    /// Takes in what a read of a list returned.
+    /// Records the result of a list read.
     pub(in crate::isolation) fn read_list(
         &mut self,
         key: u32,

@@ -1,4 +1,4 @@
-//! Lists that are appended to: reads tell the order of the elements, and so of their writers.
+//! Append-only lists. Reads reveal the order of the elements, and thus of their writers.
 
 pub(super) mod lists;
 
@@ -13,7 +13,7 @@ use super::transactions::{Access, Fate, MicroOp, NONE, Transactions, number};
 use crate::anomaly::{Anomalies, EdgeKind};
 use orders::Orders;
 
-/// What lists tell about these transactions.
+/// Dependency evidence for list-append transactions.
 pub(super) struct ListAppend<'a, 'h> {
     txns: &'a Transactions<'h>,
     orders: Orders,
@@ -31,8 +31,8 @@ impl<'a, 'h> ListAppend<'a, 'h> {
         alone::find(&finder, &self.orders, found);
     }
 
-    /// The keys and accesses of a transaction, with their numbers; only keys that are tainted, or
-    /// only others.
+    /// Returns a transaction's micro-operations with their step numbers, for only tainted keys or
+    /// only untainted keys.
     fn accesses(&self, txn: u32, tainted: bool) -> impl Iterator<Item = (u32, MicroOp)> {
         let mops = self.txns.mops_of(txn);
         let all = (0..).zip(self.txns.mops[mops].iter().copied());
@@ -94,8 +94,8 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         &Words::APPEND
     }
 
-    /// How many elements come right after what was read, over all reads: the one kind of edges
-    /// that may be many, if many reads miss many appends that nobody ever read.
+    /// Counts the rw edges. Only these can be numerous, which happens if many reads miss many
+    /// appends that are never read.
     fn edges_count_min(&self) -> u64 {
         let reads =
             self.txns.mops.iter().filter_map(|mop| Some((mop.key, self.txns.version(*mop)?)));

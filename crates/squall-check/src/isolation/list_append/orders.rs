@@ -1,24 +1,24 @@
-//! The order of the elements of each key, as far as reads tell it.
+//! Infers the order of each key's elements from the reads.
 
 use crate::isolation::transactions::{Access, NONE, Transactions, number};
 
-/// Two reads of one key of which neither is a head of the other.
+/// Two reads of one key, neither of which is a prefix of the other.
 pub(super) struct Incompatible {
     pub longest_mop: u32,
     pub mop: u32,
-    /// The first place in which they differ.
+    /// The first index at which the reads differ.
     pub place: usize,
 }
 
-/// For every key: its longest read, each element once.
+/// The element order of every key: its longest read, without duplicates.
 pub(super) struct Orders {
     starts: Vec<u32>,
     elements: Vec<u32>,
-    /// By element: its place in the order of its key, or [`NONE`].
+    /// Each element's position in its key's order, or [`NONE`].
     pub places: Vec<u32>,
-    /// Keys whose order cannot be trusted.
+    /// For each key, whether its order is unreliable.
     pub is_tainted: Vec<bool>,
-    /// Elements by key that possible transactions appended and nobody read.
+    /// Elements that may have been appended but were never read, grouped by key.
     unread: Vec<u32>,
     unread_starts: Vec<u32>,
     pub incompatible: Vec<Incompatible>,
@@ -36,7 +36,7 @@ impl Orders {
             unread_starts: Vec::new(),
             incompatible: Vec::new(),
         };
-        // By key the read that is longest, where that is not the key's list.
+        // For each key, the longest read, if it conflicts with the key's list.
         let mut longest_odd = vec![NONE; txns.keys_count()];
         for &mop in &txns.lists.odd_reads {
             let key = txns.mops[mop as usize].key as usize;
@@ -69,19 +69,20 @@ impl Orders {
         orders
     }
 
-    /// The elements of a key in order.
+    /// Returns the elements of a key in order.
     pub(super) fn of_key(&self, key: u32) -> &[u32] {
         let key = key as usize;
         &self.elements[self.starts[key] as usize..self.starts[key + 1] as usize]
     }
 
-    /// The elements of a key that come after all of its order, nobody knows how.
+    /// Returns the unread elements of a key. They follow all others, in an unknown order.
     pub(super) fn unread_of_key(&self, key: u32) -> &[u32] {
         let key = key as usize;
         &self.unread[self.unread_starts[key] as usize..self.unread_starts[key + 1] as usize]
     }
 
-    /// What comes right after a version, which is an element or the empty list.
+    /// Returns the possible successors of a version, which is an element or `None` for the empty
+    /// list.
     pub(super) fn after(&self, key: u32, version: Option<u32>) -> &[u32] {
         let order = self.of_key(key);
         let place = match version.map(|element| self.places[element as usize]) {
@@ -92,8 +93,8 @@ impl Orders {
         if place < order.len() { &order[place..=place] } else { self.unread_of_key(key) }
     }
 
-    /// What comes right before an appended element: `None` if that is not known, else an element,
-    /// or the empty list.
+    /// Returns the predecessor of an appended element: `None` if it is unknown, or `Some(None)` if
+    /// it is the empty list.
     pub(super) fn before(&self, txns: &Transactions<'_>, element: u32) -> Option<Option<u32>> {
         let known = &txns.elements[element as usize];
         let order = self.of_key(known.key);
@@ -127,7 +128,7 @@ impl Orders {
         }
     }
 
-    /// Compares every read of a key that has contradictory ones with the longest.
+    /// For keys with conflicting reads, compares each read with the longest one.
     fn compare(&mut self, txns: &Transactions<'_>, longest_odd: &[u32]) {
         if txns.lists.odd_reads.is_empty() {
             return;

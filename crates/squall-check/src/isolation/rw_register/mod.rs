@@ -1,5 +1,5 @@
-//! Registers that are read and written: reads tell who wrote what they returned; the order of the
-//! writes has to come from elsewhere (`versions.rs`).
+//! Read-write registers. A read identifies the writer of its value, but the order of writes must be
+//! inferred from other sources (`versions.rs`).
 
 mod versions;
 
@@ -17,23 +17,23 @@ use versions::{
     Circle, GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, Versions, WFR,
 };
 
-/// Sources that hold only if a guarantee does that the judged models don't give.
+/// Sources that rely on a guarantee that the checked models do not provide.
 const ASSUMED: u8 = SEQUENTIAL | LINEARIZABLE;
 
-/// Where the order of a key's versions comes from beside what was read and written.
+/// An additional source of version order, beyond the reads and writes themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyOrder {
-    /// From what is assumed of keys.
+    /// The caller's assumptions about keys.
     Asked,
-    /// From the order of each process: if a model keeps it, no process goes back to an older
-    /// version. So whatever is found needs that order.
+    /// Process order. Under a model that preserves it, no process goes back to an older version.
+    /// Any anomaly found this way depends on process order.
     Sessions,
-    /// From real time: transactions that take place in its order make each key linearizable. So
-    /// whatever is found needs real time, and only then.
+    /// Real-time order. Transactions that take effect in this order make each key linearizable. Any
+    /// anomaly found this way applies only to models that require real time.
     RealTime,
 }
 
-/// What registers tell about these transactions.
+/// Dependency evidence for register transactions.
 pub(super) struct RwRegister<'a, 'h> {
     txns: &'a Transactions<'h>,
     versions: Versions,
@@ -61,12 +61,12 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         Self { txns, versions, sources, is_strict, order, is_explained: false }
     }
 
-    /// The same, when an order of all transactions was found.
+    /// Records that a valid serial order of all transactions was found.
     pub(super) fn explained(self) -> Self {
         Self { is_explained: true, ..self }
     }
 
-    /// Adds the anomalies that need no graph of transactions.
+    /// Adds the anomalies that need no dependency graph.
     pub(super) fn find_alone(&self, found: &mut Anomalies) {
         let finder = Finder { txns: self.txns, words: self.words() };
         finder.find(self.is_strict, found);
@@ -76,9 +76,10 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         }
     }
 
-    /// Walks through committed transactions and compares them with themselves.
+    /// Checks each committed transaction for internal consistency.
     fn walk(&self, finder: &Finder<'_, '_>, found: &mut Anomalies) {
-        // By key: the current transaction's first access if that was a read, and its last one.
+        // For each key, the current transaction's first access, if it was a read, and the version
+        // it last read or wrote.
         let mut first_read = vec![(NONE, NONE); self.txns.keys_count()];
         let mut latest = vec![(NONE, NONE); self.txns.keys_count()];
         for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
@@ -110,13 +111,13 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         }
     }
 
-    /// What a read of an element returns that was written just before.
+    /// Returns the version that a read should observe immediately after `element` is written.
     fn written(&self, key: u32, element: u32) -> u32 {
         let value = self.txns.elements[element as usize].value;
         if self.txns.is_initial(key, value) { INITIAL } else { element }
     }
 
-    /// Versions that come after each other in a circle, with who wrote and who read them.
+    /// Builds the anomaly for a cycle of versions, listing their writers and readers.
     fn circle(&self, finder: &Finder<'_, '_>, circle: &Circle) -> Anomaly {
         let key = self.txns.key_name(circle.key);
         let mut txns = Vec::new();
@@ -133,7 +134,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         txns.dedup();
         let named: Vec<String> = values.iter().map(Value::to_edn).collect();
         let title = format!(
-            "the versions {} of key {} are ordered in a cycle{}",
+            "versions {} of key {} have a cyclic order{}",
             named.join(", "),
             key.to_edn(),
             self.proviso(circle.sources)
@@ -146,7 +147,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         finder.about(&CYCLIC_VERSIONS, title, txns, &details)
     }
 
-    /// The writes of a transaction that may have happened, with their steps.
+    /// Returns the writes of a transaction that may have committed, with their step numbers.
     fn writes(&self, txn: u32) -> impl Iterator<Item = (u32, u32)> {
         let mops = self.txns.mops_of(txn);
         let elements =
@@ -157,7 +158,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         elements.filter(move |&(_, element)| self.txns.possible_writer(element) == Some(txn))
     }
 
-    /// What comes after a version and was written by this transaction.
+    /// Returns a successor of `version` that was written by `writer`.
     fn next_by(&self, version: u32, writer: u32) -> Option<u32> {
         let mut after = self.versions.after(version).iter();
         after.find_map(|arc| {
@@ -166,7 +167,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         })
     }
 
-    /// The step in which a transaction first touched a key.
+    /// Returns the step in which a transaction first accessed a key.
     fn step_of_key(&self, txn: u32, key: u32) -> Option<u32> {
         let mops = &self.txns.mops[self.txns.mops_of(txn)];
         mops.iter().position(|mop| mop.key == key).map(number)
@@ -185,7 +186,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         })
     }
 
-    /// The step in which a transaction read a version.
+    /// Returns the step in which a transaction read a version.
     fn step_of_read(&self, txn: u32, read: &Read) -> Option<u32> {
         match read.mop {
             Some(mop) => Some(self.txns.step_of(mop)),
@@ -231,9 +232,9 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         })
     }
 
-    /// Who wrote the second of two versions that a transaction read of a key, if two others wrote
-    /// them. One of the versions came later, whichever it was, so the reader missed a write that it
-    /// also saw. That is told as if the second had been that one: it makes the same cycles.
+    /// Returns the writer of the second of two versions that a transaction read from one key, if
+    /// two different transactions wrote them. Whichever version is newer, the reader both saw and
+    /// missed that write. Treating the second as the newer one yields the same cycles.
     fn missed(&self, again: &Reread) -> Option<u32> {
         let [first, second] = [again.first, again.version].map(|version| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
@@ -241,24 +242,24 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         second.filter(|_| first.is_some() && first != second)
     }
 
-    /// What has to hold for these sources to be right.
+    /// Returns a clause that states the assumption behind these sources.
     fn proviso(&self, sources: u8) -> &'static str {
         if sources & GIVEN != 0 {
-            ", by the order that was given"
+            ", according to the given version order"
         } else if sources & SEQUENTIAL != 0 && self.order == KeyOrder::Sessions {
-            ", by the order of a client's transactions"
+            ", according to the order of each client's transactions"
         } else if sources & SEQUENTIAL != 0 {
-            ", if each key is sequentially consistent"
+            ", assuming that each key is sequentially consistent"
         } else if sources & LINEARIZABLE == 0 {
             ""
         } else if self.order == KeyOrder::RealTime {
-            ", by real time"
+            ", according to real-time order"
         } else {
-            ", if each key is linearizable"
+            ", assuming that each key is linearizable"
         }
     }
 
-    /// The sources that say that the second version of a proof comes after the first.
+    /// Returns the sources that order the second version of a proof after the first.
     fn sources_of(&self, proof: &Proof) -> u8 {
         let (Some(key), Some(after)) = (proof.key, proof.after) else { return 0 };
         let before = self.versions.number(key, proof.before);
@@ -276,8 +277,8 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         &Words::WRITE
     }
 
-    /// How many versions come next, over all reads: many, if many transactions read a version that
-    /// many others replaced.
+    /// Counts the successors of every version read. The total is large if many transactions read a
+    /// version that many others overwrote.
     fn edges_count_min(&self) -> u64 {
         let reads = (0..number(self.txns.count())).flat_map(|txn| self.versions.reads_of(txn));
         reads.map(|read| self.versions.after(read.version).len() as u64).sum()
@@ -307,7 +308,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         }
     }
 
-    /// A source that contradicts itself is left out, so what is left can be relied on.
+    /// Contradictory sources are discarded, so the remaining order is always reliable.
     fn is_tainted(&self, _key: u32) -> bool {
         false
     }
@@ -328,19 +329,19 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         let sources = self.sources_of(proof);
         let proviso = self.proviso(sources);
         match kind {
-            EdgeKind::Wr => format!("{b} read {before} in key {k}, which {a} wrote"),
+            EdgeKind::Wr => format!("{b} read {before} from key {k}, which {a} wrote"),
             EdgeKind::Ww if sources & WFR != 0 => {
-                format!("{b} read {a}'s {before} in key {k} and then wrote {after}")
+                format!("{b} read {a}'s {before} from key {k} and then wrote {after}")
             }
             EdgeKind::Ww => format!("{b} wrote {after} to key {k} after {a}'s {before}{proviso}"),
             _ if sources & WFR != 0 && proof.before.is_some() => {
-                format!("{a} read {before} in key {k}, as did {b}, which then wrote {after}")
+                format!("{a} read {before} from key {k}, as did {b}, which then wrote {after}")
             }
             _ if sources & (WFR | INITIAL_FIRST) != 0 => {
                 format!("{a} read key {k} without {b}'s {after}")
             }
-            _ if sources == 0 => format!("{a} read {before} in key {k}, and then {b}'s {after}"),
-            _ => format!("{a} read {before} in key {k}, and {b}'s {after} came later{proviso}"),
+            _ if sources == 0 => format!("{a} read {before} from key {k}, and then {b}'s {after}"),
+            _ => format!("{a} read {before} from key {k}, and {b}'s {after} came later{proviso}"),
         }
     }
 
@@ -364,13 +365,13 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         self.is_explained
     }
 
-    /// That writes follow reads holds from read-committed up; so what follows from it does not
-    /// rule out what is weaker. The same edges show reads of writes in a circle.
+    /// Writes follow reads only from read-committed up, so anomalies inferred from that rule do not
+    /// rule out weaker models. The same edges also demonstrate cyclic information flow (`G1c`).
     fn refuting(&self, class: &'static str) -> &'static str {
         if self.order == KeyOrder::RealTime && class == "cyclic-versions" {
             return "G2-item-realtime";
         }
-        // Weaker models than session snapshot isolation let a process read older versions.
+        // Models weaker than session snapshot isolation allow a process to read older versions.
         if self.order == KeyOrder::Sessions && !class.starts_with("G2") {
             return "G-single-item-process";
         }
@@ -399,9 +400,9 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
     }
 }
 
-/// The sources that may be used.
+/// Returns the version-order sources that the options allow.
 fn sources(options: &Options, registers: &Registers) -> u8 {
-    let read_committed = Model::named("read-committed").expect("a name of `MODELS`");
+    let read_committed = Model::named("read-committed").expect("the name is in `MODELS`");
     let is_weaker =
         |model: &Model| consistency::has_rules(*model) && !model.implies(read_committed);
     let has_wfr = registers.wfr_keys && !options.models.iter().any(is_weaker);

@@ -1,22 +1,22 @@
-//! The order of the versions of registers, as far as it is known.
+//! Infers a partial order on the versions of each register.
 //!
-//! A read of a register tells which version it returned, and not what came before. What is known
-//! of the order comes from these sources; each is a bit.
+//! A register read reveals one version, but not its predecessors. The order is inferred from the
+//! following sources, each represented by a bit.
 //!
-//! | source | says |
+//! | source | rule |
 //! |---|---|
-//! | initial | what a key holds at first comes before all others |
-//! | wfr-keys | what a transaction read of a key comes before what it wrote to it |
-//! | sequential-keys | what a process touched of a key comes before what it touched later |
-//! | linearizable-keys | what was touched of a key comes before what is touched by whoever began later |
-//! | version-order | what somebody says who knows |
+//! | initial | a key's initial version precedes all others |
+//! | wfr-keys | the version that a transaction read precedes the one it wrote |
+//! | sequential-keys | a version that a process touched precedes those it touched later |
+//! | linearizable-keys | a version precedes those touched by transactions that began later |
+//! | version-order | the order supplied by the caller |
 //!
-//! To touch is to write, or else to read; first comes what was read. The versions of a key and what
-//! is known of their order are a graph. Sources are added one by one; with one that closes a circle
-//! the key is reported, and that source is left out for it.
+//! A transaction *touches* the version it reads and the version it writes, in that order. The
+//! versions of a key and their known order form a graph. Sources are added one at a time; if one
+//! creates a cycle, the key is reported and that source is discarded for it.
 //!
-//! Of an initial version only those are kept as next ones that no other version with a writer comes
-//! before: the others follow from these.
+//! An initial version has edges only to versions without a written predecessor; the others follow
+//! by transitivity.
 
 use crate::isolation::components::components;
 use crate::isolation::cycles::groups;
@@ -24,18 +24,18 @@ use crate::isolation::graph::{Arc, Graph, Moment, moments};
 use crate::isolation::transactions::{Access, Fate, NONE, Transactions, number};
 use crate::isolation::{Registers, ThinAir};
 
-/// What a key holds at first comes first.
+/// A key's initial version precedes all others.
 pub(super) const INITIAL_FIRST: u8 = 1;
-/// Who reads a version and writes the next.
+/// Writes follow reads.
 pub(super) const WFR: u8 = 2;
 /// Each key is sequentially consistent.
 pub(super) const SEQUENTIAL: u8 = 4;
 /// Each key is linearizable.
 pub(super) const LINEARIZABLE: u8 = 8;
-/// Somebody says so.
+/// The order supplied by the caller.
 pub(super) const GIVEN: u8 = 16;
 
-/// All sources, in the order in which they are added, with their names.
+/// All sources with their names, in the order in which they are added.
 pub(super) const SOURCES: [(u8, &str); 5] = [
     (INITIAL_FIRST, "initial"),
     (WFR, "wfr-keys"),
@@ -44,13 +44,13 @@ pub(super) const SOURCES: [(u8, &str); 5] = [
     (GIVEN, "version-order"),
 ];
 
-/// What a transaction did to a key, seen from outside.
+/// A transaction's external read and write of one key.
 #[derive(Clone, Copy)]
 pub(super) struct Touch {
     pub key: u32,
-    /// The version that its first access returned, if that was a read; or [`NONE`].
+    /// The version returned by the first access, or [`NONE`] if that was not a read.
     pub read: u32,
-    /// The version that it wrote last, or [`NONE`].
+    /// The last version written, or [`NONE`].
     pub write: u32,
 }
 
@@ -64,34 +64,34 @@ impl Touch {
     }
 }
 
-/// A version of another that a transaction read of a key which it had touched before.
+/// A read of another transaction's version from a key that the reader had already accessed.
 #[derive(Clone, Copy)]
 pub(super) struct Reread {
-    /// Place of that touch.
+    /// Index of the reader's [`Touch`] of the key.
     touch: u32,
     /// The micro-operation.
     pub mop: u32,
     pub version: u32,
-    /// The first version of another that it had read there, or [`NONE`].
+    /// The first external version that the transaction read from the key, or [`NONE`].
     pub first: u32,
 }
 
-/// What a transaction read of another.
+/// A read of a version that the reader did not write itself.
 pub(super) struct Read {
     pub key: u32,
     pub version: u32,
-    /// The micro-operation, unless that is the first on the key.
+    /// The micro-operation, or `None` if it is the transaction's first access to the key.
     pub mop: Option<u32>,
 }
 
-/// Versions of a key that come after each other in a circle.
+/// A cycle in the version order of a key.
 pub(super) struct Circle {
     pub key: u32,
     pub versions: Vec<u32>,
     pub sources: u8,
 }
 
-/// That one version comes before another, by these sources.
+/// An edge in the version order, with the sources that support it.
 #[derive(Clone, Copy)]
 struct Order {
     from: u32,
@@ -99,14 +99,14 @@ struct Order {
     sources: u8,
 }
 
-/// The versions of all keys. Their numbers are those of elements; then come the initial ones, by
-/// key.
+/// The versions of all keys. Written versions share their element's number, and are followed by one
+/// initial version per key.
 pub(super) struct Versions {
     elements_count: u32,
     touches: Vec<Touch>,
-    /// Where those of each transaction begin, and the end of the last.
+    /// Offset of each transaction's first touch, followed by the total count.
     first_touch: Vec<u32>,
-    /// By transaction; a right database answers all reads of a key with one version.
+    /// Sorted by transaction. Empty for a correct database, in which reads are repeatable.
     rereads: Vec<Reread>,
     graph: Graph,
     pub circles: Vec<Circle>,
@@ -114,7 +114,7 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    /// Writes of transactions that had not read the key before, which others wrote as well.
+    /// Counts blind writes (those not preceded by a read of the key) to keys with several writers.
     pub(super) fn blind_count(&self, txns: &Transactions<'_>) -> u64 {
         let is_write =
             |touch: &&Touch| touch.write != NONE && txns.possible_writer(touch.write).is_some();
@@ -124,7 +124,7 @@ impl Versions {
         self.touches.iter().filter(is_write).filter(is_blind).count() as u64
     }
 
-    /// What these sources tell.
+    /// Infers the version order from the given sources.
     pub(super) fn of(txns: &Transactions<'_>, registers: &Registers, sources: u8) -> Self {
         let mut versions = Self {
             elements_count: number(txns.elements.len()),
@@ -163,13 +163,13 @@ impl Versions {
         versions
     }
 
-    /// What a transaction did to its keys; nothing, if it failed.
+    /// Returns a transaction's accesses to its keys. A failed transaction has none.
     pub(super) fn touches_of(&self, txn: u32) -> &[Touch] {
         let [begin, end] = [txn, txn + 1].map(|txn| self.first_touch[txn as usize] as usize);
         &self.touches[begin..end]
     }
 
-    /// What it read again, and found another version.
+    /// Returns the transaction's repeated reads that observed a different version.
     pub(super) fn rereads_of(&self, txn: u32) -> &[Reread] {
         let [begin, end] = [txn, txn + 1].map(|txn| {
             let touch = self.first_touch[txn as usize];
@@ -178,7 +178,7 @@ impl Versions {
         &self.rereads[begin..end]
     }
 
-    /// All versions that it read.
+    /// Returns all external reads of a transaction.
     pub(super) fn reads_of(&self, txn: u32) -> impl Iterator<Item = Read> {
         let first = self.touches_of(txn).iter().filter(|touch| touch.read != NONE);
         let first = first.map(|touch| Read { key: touch.key, version: touch.read, mop: None });
@@ -189,22 +189,23 @@ impl Versions {
         }))
     }
 
-    /// The versions that come after one, each with its sources.
+    /// Returns the successors of a version, each with its sources.
     pub(super) fn after(&self, version: u32) -> &[Arc] {
         self.graph.arcs_of(version)
     }
 
-    /// The element that a version is; `None` for an initial one.
+    /// Returns the element for a version, or `None` for an initial version.
     pub(super) fn element(&self, version: u32) -> Option<u32> {
         (version < self.elements_count).then_some(version)
     }
 
-    /// The version that an element is, or the initial one of a key.
+    /// Returns the version for an element, or the key's initial version if `element` is `None`.
     pub(super) fn number(&self, key: u32, element: Option<u32>) -> u32 {
         element.unwrap_or(self.elements_count + key)
     }
 
-    /// Whether more is known of the place of an element than that it is not the first.
+    /// Returns whether anything is known about an element's position, other than that it follows
+    /// the initial version.
     pub(super) fn is_placed(&self, element: u32) -> bool {
         self.is_placed[element as usize]
     }
@@ -217,7 +218,7 @@ impl Versions {
     }
 
     fn collect_touches(&mut self, txns: &Transactions<'_>) {
-        // By key: where the touch of the current transaction is.
+        // For each key, the index of the current transaction's touch.
         let mut places = vec![NONE; txns.keys_count()];
         for (txn, fate) in (0..).zip(&txns.fates) {
             let begin = number(self.touches.len());
@@ -241,8 +242,8 @@ impl Versions {
     }
 
     fn collect_rereads(&mut self, txns: &Transactions<'_>) {
-        // By key: where the touch of the current transaction is; what a transaction first read of
-        // others, and which one that was.
+        // For each key, the index of the current transaction's touch, and the latest reader with
+        // the first external version it read.
         let mut places = vec![NONE; txns.keys_count()];
         let mut first_read = vec![(NONE, NONE); txns.keys_count()];
         for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
@@ -276,7 +277,7 @@ impl Versions {
         }
     }
 
-    /// What transactions read, and wrote after it.
+    /// Orders each version that a transaction read before the version it then wrote.
     fn steps(&self, txns: &Transactions<'_>, sources: u8) -> Vec<Order> {
         let sources = sources & (WFR | SEQUENTIAL | LINEARIZABLE);
         let mut orders = Vec::new();
@@ -298,7 +299,7 @@ impl Versions {
         let mut order: Vec<u32> = (0..number(txns.count())).collect();
         let process = |txn: u32| &txns.ops[txn as usize].invocation.process;
         order.sort_by(|&a, &b| process(a).cmp(process(b)).then(a.cmp(&b)));
-        // By key: the last version, and the first transaction of the process that touched it.
+        // For each key, the last version touched, tagged with its process's first transaction.
         let mut last = vec![(NONE, NONE); txns.keys_count()];
         for group in order.chunk_by(|&a, &b| process(a) == process(b)) {
             for &txn in group {
@@ -315,8 +316,9 @@ impl Versions {
         }
     }
 
-    /// Keeps by key what completed transactions touched last, but for those that another one
-    /// began after which has completed, too: as many as there are clients, at most.
+    /// Adds real-time order. Each key's frontier holds the versions last touched by completed
+    /// transactions. An entry is dropped once a transaction that began after it completes, so there
+    /// is at most one per client.
     fn add_real_time(&self, txns: &Transactions<'_>, orders: &mut Vec<Order>) {
         let mut frontiers: Vec<Vec<(usize, u32)>> = vec![Vec::new(); txns.keys_count()];
         for (place, moment) in moments(&txns.ops, &txns.fates).into_iter().enumerate() {
@@ -357,7 +359,7 @@ impl Versions {
         }
     }
 
-    /// By key: the sources that do not contradict each other.
+    /// Returns, for each key, the sources that are consistent with each other.
     fn accepted(
         &mut self,
         txns: &Transactions<'_>,
@@ -388,7 +390,7 @@ impl Versions {
         accepted
     }
 
-    /// Circles in what these sources say of each key.
+    /// Finds cycles in the version order that `sources` imply for each key.
     fn circles(
         &self,
         txns: &Transactions<'_>,
@@ -422,14 +424,14 @@ impl Versions {
         groups(&component, versions_count).into_iter().map(circle).collect()
     }
 
-    /// Notes of which elements the place is known.
+    /// Marks the elements whose position is known.
     fn place(&mut self, txns: &Transactions<'_>, orders: &[Order]) {
         for version in orders.iter().flat_map(|order| [order.from, order.to]) {
             if let Some(element) = self.element(version) {
                 self.is_placed[element as usize] = true;
             }
         }
-        // What is written alone is the only one that can come after the initial version.
+        // If a key has only one write, it must directly follow the initial version.
         let mut written = vec![(0_u32, NONE); txns.keys_count()];
         for element in (0..self.elements_count).filter(|&e| txns.possible_writer(e).is_some()) {
             let (count, last) = &mut written[txns.elements[element as usize].key as usize];
@@ -466,11 +468,11 @@ impl Versions {
                 tell(order.from, Arc { to: order.to, kinds: order.sources });
             }
         });
-        self.graph = graph.expect("it is bounded by what the columns hold");
+        self.graph = graph.expect("the number of edges is bounded by the size of the columns");
     }
 }
 
-/// Adds that one version comes before another, if both are known and differ.
+/// Records that `from` precedes `to`, if both versions are known and distinct.
 fn push(orders: &mut Vec<Order>, from: u32, to: u32, sources: u8) {
     if from != NONE && to != NONE && from != to {
         orders.push(Order { from, to, sources });
