@@ -1,4 +1,4 @@
-//! `squall analyze`: the verdict of a kept run again, by the checkers of today.
+//! The `squall analyze` command, which rechecks a saved run with the current checkers.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::out::{Paint, say};
 use crate::runs;
 use crate::test::{Shown, now, report};
 
-/// Judges a kept run again, and says whether the verdict is another one.
+/// Rechecks a saved run and reports whether its verdict has changed.
 pub(crate) fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
     let run = args.named.as_ref().unwrap_or(&args.run);
     let folder = runs::find(Path::new(&args.store), run)?;
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
 fn read_plan(folder: &Path, run: &str) -> Result<Plan, Failure> {
     let path = folder.join("plan.json");
     let text = fs::read_to_string(&path).map_err(|error| {
-        let what = format!("there is no run {run}: expected the folder of a run, latest, or -1");
+        let what = format!("run {run} not found: expected the directory of a run, latest, or -1");
         Failure::no_input(format!("{what}; {}: {error}", path.display()))
     })?;
     let wrong = |what: String| Failure::data(format!("{}: {what}", path.display()));
@@ -59,7 +59,7 @@ fn read_plan(folder: &Path, run: &str) -> Result<Plan, Failure> {
     Ok(plan)
 }
 
-/// The word that the results have had until now.
+/// Returns the verdict recorded in the run's saved results.
 fn verdict_before(folder: &Path) -> Option<String> {
     let text = fs::read_to_string(folder.join("results.json")).ok()?;
     let results: serde_json::Value = serde_json::from_str(&text).ok()?;
@@ -73,7 +73,7 @@ fn compared(judged: &Judged, before: Option<&str>) -> String {
             format!("  {} the same verdict as before\n", paint.good("✓"))
         }
         Some(before) => {
-            format!("  {} the verdict has changed: {word}, before {before}\n", paint.doubtful("≠"))
+            format!("  {} the verdict has changed from {before} to {word}\n", paint.doubtful("≠"))
         }
         None => format!("  {} this run had no verdict before\n", paint.doubtful("?")),
     }

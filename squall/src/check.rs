@@ -1,4 +1,4 @@
-//! `squall check`: history in, verdict out.
+//! The `squall check` command, which reads histories and prints their verdicts.
 
 mod convert;
 mod flags;
@@ -39,14 +39,14 @@ use notes::{
     unread_transaction,
 };
 
-/// What stands for the standard input.
+/// The file name that denotes standard input.
 const STDIN: &str = "-";
-/// MB that a search may take for each key.
+/// Default memory limit for the search of each key, in MB.
 const MEMORY_USUAL: u64 = linear::MEMO_BYTES_USUAL as u64 >> 20;
-/// How often the line about progress is written anew.
+/// Refresh interval of the progress line.
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 
-/// Judges all files, at the same time as far as there are cores, and tells of them in their order.
+/// Checks all files in parallel, and reports the results in command-line order.
 pub(crate) fn run(args: &CheckArgs) -> Result<u8, Failure> {
     let request = Request::of(args)?;
     let done = request.all();
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &CheckArgs) -> Result<u8, Failure> {
                     checked.show(file, paint, &mut text);
                 }
             }
-            // A file that cannot be judged does not keep the others from it.
+            // An error in one file does not prevent the others from being reported.
             Err(failure) if args.files.len() == 1 && !args.json => return Err(failure),
             Err(failure) => {
                 remark(&format!("squall: {}", plain(failure.text())));
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &CheckArgs) -> Result<u8, Failure> {
             }
         }
     }
-    // A file that cannot be read does not hide that another one is broken.
+    // A violation in one file takes precedence over a read error in another.
     if exit == 0 || worst == Some(Verdict::Broken) {
         exit = worst.map_or(DATA, exit_of);
     }
@@ -102,15 +102,15 @@ fn exit_of(verdict: Verdict) -> u8 {
     }
 }
 
-/// What was asked for.
+/// The parsed and validated arguments.
 #[derive(Clone)]
 struct Request<'a> {
     files: &'a [String],
-    /// The flags that a verdict depends on, as they are typed, each with a blank before it.
+    /// The flags that affect the verdict, as given, each with a leading space.
     flags: String,
-    /// The same, with reads of nil as initial ones.
+    /// Like `flags`, but with `--nil-read initial`.
     flags_if_initial: String,
-    /// Where the core is written.
+    /// Output path for the minimal counterexample.
     core: Option<&'a str>,
     checker: Option<&'static Checker>,
     format: Option<&'static Format>,
@@ -119,11 +119,12 @@ struct Request<'a> {
     is_keyed: Option<bool>,
     models: Vec<Model>,
     registers: Registers,
-    /// `None`: the form tells.
+    /// If `None`, the file format decides.
     has_real_time: Option<bool>,
     steps_max: u64,
     memory_max: u64,
-    /// `None`: by their lines, with a note if their times say otherwise and it matters.
+    /// If `None`, events are taken in file order, and a note is added if timestamp order would
+    /// change the verdict.
     order: Option<Order>,
     skips_bad_lines: bool,
     op_names: Vec<String>,
@@ -131,32 +132,32 @@ struct Request<'a> {
     jobs: usize,
 }
 
-/// A history, and what was found in it.
+/// The result of checking one history.
 struct Checked {
     format: &'static Format,
     checker: &'static Checker,
-    /// Whether each key has an object of its own.
+    /// Whether each key is an independent object.
     is_keyed: bool,
-    /// What its transactions were judged for.
+    /// The consistency models that its transactions were checked against.
     models: Vec<&'static str>,
-    /// The flags that it was judged with, and the steps.
+    /// The flags that it was checked with.
     flags: String,
-    /// What every register would have to hold at first, if the history is right with that alone.
+    /// An initial register value that would make the history valid, if there is one.
     initial: Option<Value>,
-    /// What helps to understand the verdict.
+    /// Notes that help to interpret the verdict.
     notes: Vec<String>,
-    /// Flags with which reads of nil say something, if they did not and there are any.
+    /// Flags to suggest if the history has nil reads that were ignored.
     flags_if_initial: Option<String>,
     steps_max: u64,
     memory_max: u64,
     outcome: Outcome,
-    /// The nodes that the operations of the first anomaly were sent to, by invocation.
+    /// The node that each operation in the first anomaly was sent to, by invocation index.
     nodes: BTreeMap<u64, String>,
-    /// Operations of clients, and how many of them ended how: ok, fail, info.
+    /// The number of client operations, and how many ended as ok, fail and info.
     counts: (usize, [usize; 3]),
     processes_count: usize,
     skipped_count: usize,
-    /// How long the checker took, and all of it: reading, checking, looking for cores.
+    /// Time spent in the checker. `took` also includes reading and minimization.
     checking: Duration,
     took: Duration,
 }
@@ -176,7 +177,7 @@ impl<'a> Request<'a> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let jobs = number("--jobs", args.jobs.as_deref(), cores as u64)?;
         if args.files.iter().filter(|file| *file == STDIN).count() > 1 {
-            return Err(Failure::usage("- is the standard input and can be given only once"));
+            return Err(Failure::usage("- (standard input) can be given only once"));
         }
         if args.core.is_some() && args.files.len() > 1 {
             return Err(Failure::usage("--core needs exactly one FILE"));
@@ -229,10 +230,10 @@ impl<'a> Request<'a> {
                 finished().push((at, result));
             }
         };
-        // The first thread gets its memory from the system in larger pieces than others do, so it
-        // works, too: a single large file takes a tenth less time on it.
+        // The main thread also does work, because it allocates from the system in larger chunks
+        // than other threads. That makes a single large file about 10% faster to check.
         std::thread::scope(|scope| {
-            // It ends when the other end of the channel is gone, however that comes.
+            // The progress thread exits when the sender is dropped, even after a panic.
             let (_over, is_over) = mpsc::channel();
             scope.spawn(move || self.tell_progress(&is_over, || finished().len()));
             for _ in 1..self.jobs {
@@ -245,7 +246,7 @@ impl<'a> Request<'a> {
         done.into_iter().map(|(_, result)| result).collect()
     }
 
-    /// One line on a terminal, from the second second on, until the other end says that it is over.
+    /// Shows a progress line on the terminal after the first second, until `is_over` disconnects.
     fn tell_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
         let begun = crate::test::now();
         let mut status = Status::new();
@@ -253,16 +254,17 @@ impl<'a> Request<'a> {
             let seconds = crate::test::now().saturating_sub(begun).as_secs();
             match self.files {
                 _ if seconds == 0 => {}
-                [file] => status.set(&format!("judging {}, {seconds} s", plain(file))),
+                [file] => status.set(&format!("checking {}, {seconds} s", plain(file))),
                 files => {
                     let (done, all) = (finished_count(), files.len());
-                    status.set(&format!("judging: {done} of {all} files done, {seconds} s"));
+                    status.set(&format!("checking: {done} of {all} files done, {seconds} s"));
                 }
             }
         }
     }
 
-    /// With what a part of another history says of how to judge it, where nothing else was asked.
+    /// Fills in unspecified options from a history's header, where a minimal counterexample records
+    /// how it must be checked.
     fn with(&self, told: &Value) -> Self {
         let text = |key: &str| told.get(key).and_then(Value::as_text);
         let is = |key: &str| told.get(key).map(|value| *value == Value::Bool(true));
@@ -295,7 +297,8 @@ impl<'a> Request<'a> {
         all
     }
 
-    /// What the form leaves open, unless the user knows better.
+    /// Returns how to interpret the history, using the format's conventions unless a flag overrides
+    /// them.
     fn reading(&self, facts: Facts) -> Reading {
         let is_initial = |is_initial| if is_initial { NilRead::Initial } else { NilRead::Any };
         let is_seen = |is_seen| if is_seen { FailedCas::Observe } else { FailedCas::Drop };
@@ -312,11 +315,11 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// The checker that was asked for, or that fits.
+    /// Returns the requested checker, or infers one from the history.
     fn checker_for(&self, history: &History, shown: &str) -> Result<&'static Checker, Failure> {
         if let Some(asked) = self.checker {
             let mut events = history.events.iter().filter(|event| event.process.is_client());
-            // Only transactions say what they do without a function.
+            // Only transactions can be interpreted without a function name.
             let has_transactions = asked.has_models || asked.knows("txn") && asked.has_initial();
             if !has_transactions
                 && !history.events.is_empty()
@@ -329,7 +332,8 @@ impl<'a> Request<'a> {
                 let functions = functions.join(", ");
                 let (name, calls) = (asked.name, asked.calls);
                 return Err(Failure::data(format!(
-                    "{shown} has the functions {functions}, but the model {name} has: {calls}"
+                    "{shown} uses the functions {functions}, but the {name} model supports: \
+                     {calls}"
                 )));
             }
         }
@@ -356,17 +360,17 @@ impl<'a> Request<'a> {
             let functions = functions.join(", ");
             let all = CHECKERS.iter().map(|one| one.name).collect();
             let (why, names): (_, Vec<_>) = if able.is_empty() {
-                (format!("no model has the functions {functions}"), all)
+                (format!("no model supports the functions {functions}"), all)
             } else if details.collects {
                 ("reads return collections, but single values were written".to_owned(), able)
             } else {
-                (format!("several models have the functions {functions}"), able)
+                (format!("several models support the functions {functions}"), able)
             };
             Failure::data(format!("{shown}: {why}; choose one with --model: {}", names.join(", ")))
         })
     }
 
-    /// A flag that would do nothing is a mistake.
+    /// Rejects flags that do not apply to this checker or format.
     fn refuse_what_does_not_fit(
         &self,
         checker: &Checker,
@@ -378,22 +382,28 @@ impl<'a> Request<'a> {
         let of_registers = Registers { initial: Vec::new(), ..self.registers.clone() };
         let refused = if self.reuses_processes && checker.has_owners {
             format!(
-                "--reuse-processes gives a client a new identity after `info`, but for {name} it \
-                 matters which client did what"
+                "--reuse-processes gives a client a new identity after `info`, but {name} depends \
+                 on client identities"
             )
         } else if self.registers.linearizable_keys && !reading.has_real_time {
-            format!("--assume-linearizable-keys needs real time, which {} lacks", format.title)
+            format!(
+                "--assume-linearizable-keys needs a real-time order, which {} lacks",
+                format.title
+            )
         } else if !checker.has_models && !self.models.is_empty() {
-            format!("--consistency-models is for transactions, but {shown} is judged as {name}")
+            format!(
+                "--consistency-models applies only to transactions, but {shown} is checked as \
+                 {name}"
+            )
         } else if name != "rw-register" && of_registers != Registers::usual() {
             format!(
-                "--thin-air, --version-order and the assumptions about keys are for rw-register, \
-                 but {shown} is judged as {name}"
+                "--thin-air, --version-order and the --assume flags apply only to rw-register, \
+                 but {shown} is checked as {name}"
             )
         } else if !checker.has_initial() && !self.registers.initial.is_empty() {
             format!(
-                "--initial is for register, rw-register and txn-map, but {shown} is judged as \
-                 {name}"
+                "--initial applies only to register, rw-register and txn-map, but {shown} is \
+                 checked as {name}"
             )
         } else {
             return Ok(());
@@ -401,7 +411,7 @@ impl<'a> Request<'a> {
         Err(Failure::usage(refused))
     }
 
-    /// The same with names that checkers know, and in the order that was asked for.
+    /// Reads a history, normalizes its function names, and sorts it in the requested order.
     fn events(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
         let (format, mut read) = self.history(file)?;
         refuse_empty(&read, &shell_word(file))?;
@@ -461,7 +471,8 @@ impl<'a> Request<'a> {
         let models = if checker.has_models { reading.models() } else { Vec::new() };
         let nodes = notes::nodes_of_proof(&read.history, &outcome);
         if self.files.len() == 1 {
-            // The process ends soon, which frees millions of values sooner than to drop them.
+            // The process is about to exit, which frees millions of values faster than dropping
+            // them.
             std::mem::forget(read.history);
         }
         Ok(Checked {
@@ -488,7 +499,8 @@ impl<'a> Request<'a> {
 
 fn no_functions(shown: &str) -> Failure {
     Failure::data(format!(
-        "{shown}: no event says what was done; give each one a field \"f\", such as \"f\":\"read\""
+        "{shown}: no event names its function; add an \"f\" field to each one, such as \
+         \"f\":\"read\""
     ))
 }
 
@@ -497,7 +509,7 @@ fn refuse_empty(read: &jsonl::Read, shown: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let first = read.problems.first().map(ToString::to_string).unwrap_or_default();
-    Err(Failure::data(format!("{shown} contains no event: {first}")))
+    Err(Failure::data(format!("{shown} contains no events: {first}")))
 }
 
 fn judge(checker: &Checker, history: &mut History, reading: &Reading) -> Outcome {
@@ -508,16 +520,17 @@ fn judge(checker: &Checker, history: &mut History, reading: &Reading) -> Outcome
     outcome
 }
 
-/// Whether there is nothing to judge because reads of nil say nothing.
+/// Returns whether there was nothing to check because nil reads were ignored.
 fn has_unknown_reads(history: &History, reading: &Reading, outcome: &Outcome) -> bool {
     let is_empty = outcome.reason.as_ref().is_some_and(|why| why.code == ReasonCode::Empty);
     is_empty && reading.nil_read == NilRead::Any && has_reads(history)
 }
 
-/// What else may be said about the objects of a history.
+/// Checks whether the verdict depends on an ambiguity in the history. Returns a note if the history
+/// may involve several objects.
 ///
 /// # Errors
-/// What the user has to say before the verdict counts.
+/// Fails if the user must resolve an ambiguity before the verdict can be trusted.
 fn ask(
     checker: &Checker,
     history: &History,
@@ -551,7 +564,8 @@ fn ask(
     Ok(is_broken.then(|| objects_note(&field)))
 }
 
-/// Names the file that has what `history.txt` lacks: times, and which reads are final.
+/// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
+/// `history.txt` lacks.
 fn point_to_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
     let is_timed = ["presence", "queue"].contains(&checker.name);
     let reason = outcome.reason.as_mut().filter(|_| format.name == "history-txt");
@@ -560,13 +574,13 @@ fn point_to_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
     });
     if let Some(reason) = reason {
         reason.how_to_decide =
-            "judge history.edn, which lies beside history.txt and has the times \
-                                and the final reads"
+            "check history.edn instead, which is next to history.txt and has timestamps and final \
+             reads"
                 .to_owned();
     }
 }
 
-/// Notes that no failed compare-and-set is judged, whatever its error says.
+/// Records in the header that every failed compare-and-set is ignored, regardless of its error.
 fn ignore_refusals(history: &mut History) {
     let check = &mut history.header.check;
     let known = check.as_pairs().unwrap_or_default().into_iter();
@@ -574,7 +588,8 @@ fn ignore_refusals(history: &mut History) {
     *check = Value::map(known.chain([(Value::str("failed_cas"), Value::str("drop"))]));
 }
 
-/// How a part of a history is to be judged: as the whole was. `check`: what that was told.
+/// Returns the header settings that make a counterexample use the same options as the full history.
+/// `check` holds the settings from the full history's header.
 fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> Value {
     let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
     let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
@@ -598,7 +613,7 @@ fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> 
         told.push(("nil_read", word(name_of(NIL_READS, reading.nil_read))));
         let failed_cas = match reading.failed_cas {
             FailedCas::Observe => word(name_of(FAILED_CASES, reading.failed_cas)),
-            // Unless that was asked for, the errors of refusals count.
+            // Unless `drop` was requested explicitly, the errors of failed operations still count.
             FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
         };
         told.push(("failed_cas", failed_cas));
@@ -608,13 +623,14 @@ fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> 
     Value::record(told)
 }
 
-/// Writes the core of the gravest anomaly that has one, with how it is to be judged.
+/// Writes the minimal counterexample of the most severe anomaly that has one, along with the
+/// settings for checking it.
 fn write_core(to: &str, history: &History, told: Value, outcome: &Outcome) -> Result<(), Failure> {
     let mut cores = outcome.anomalies.iter().filter_map(|anomaly| anomaly.core.as_ref());
     let Some(core) = cores.next() else {
         let why = match outcome.verdict {
-            Verdict::Broken => "no part of at most 64 operations is broken in the same way",
-            _ => "the history is not broken",
+            Verdict::Broken => "no subset of at most 64 operations shows the same anomaly",
+            _ => "no violation was found",
         };
         remark(&format!("squall: {} was not written: {why}", shell_word(to)));
         return Ok(());
@@ -625,7 +641,7 @@ fn write_core(to: &str, history: &History, told: Value, outcome: &Outcome) -> Re
     fs::write(to, jsonl::write(&part)).map_err(cannot)
 }
 
-/// Whether both paths lead to one file that exists.
+/// Returns whether both paths refer to the same existing file.
 fn is_same_file(one: &str, other: &str) -> bool {
     let real = |path| fs::canonicalize(path).ok();
     real(one).is_some_and(|path| Some(path) == real(other))
@@ -639,7 +655,7 @@ fn open(file: &str) -> io::Result<Box<dyn BufRead>> {
     }
 }
 
-/// How many there are, with the name of one.
+/// Formats a count with its noun, pluralized as needed.
 fn counted(count: usize, one: &str) -> String {
     format!("{} {one}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
 }
@@ -661,7 +677,7 @@ fn count(history: &History) -> ((usize, [usize; 3]), usize) {
 }
 
 impl Checked {
-    /// What was promised, with the models if there are any.
+    /// Returns the guarantee that was checked, with its consistency models if it has any.
     fn promise(&self) -> String {
         match self.models.as_slice() {
             [] => self.checker.promise.to_owned(),
@@ -682,11 +698,10 @@ impl Checked {
         out.push_str(&format!("{word}  {}  {}\n", paint.bold(&plain(name)), self.promise()));
         let took = self.took.as_secs_f64();
         let facts = format!(
-            "{}, judged as {}{}: {} of {} ({} ok, {} failed, {} unknown), \
-             {took:.3} s",
+            "{}, checked as {}{}: {} from {} ({} ok, {} failed, {} unknown), {took:.3} s",
             self.format.title,
             self.checker.name,
-            if self.is_keyed { ", each key by itself" } else { "" },
+            if self.is_keyed { ", each key separately" } else { "" },
             counted(operations, "operation"),
             counted(self.processes_count, "client"),
             n(ok),
@@ -705,8 +720,8 @@ impl Checked {
             out.push_str(&format!("      {}\n", plain(&reason.text)));
             let how = match reason.remedy() {
                 Some(Remedy::InitialNilReads) => {
-                    "run longer; or, if null means that nothing was written yet, add --nil-read \
-                     initial"
+                    "run longer; or, if null means that nothing has been written yet, add \
+                     --nil-read initial"
                 }
                 _ => &reason.how_to_decide,
             };
@@ -717,7 +732,7 @@ impl Checked {
         }
         let show = |tone, text: &str| paint.toned(tone, text);
         let anomalies = &self.outcome.anomalies;
-        for line in text::anomalies_at(anomalies, "what --json prints", &show, &self.nodes) {
+        for line in text::anomalies_at(anomalies, "the --json output", &show, &self.nodes) {
             out.push_str(&format!("      {line}\n"));
         }
         for line in text::models(&self.outcome) {
@@ -730,7 +745,7 @@ impl Checked {
         out.push('\n');
     }
 
-    /// What can be asked next of a history that did not hold.
+    /// Appends suggested follow-up commands for a history that did not pass.
     fn next_commands(&self, file: &str, out: &mut String) {
         if file == STDIN {
             return;
@@ -747,33 +762,30 @@ impl Checked {
         }
         if found.iter().any(|anomaly| anomaly.core.is_some()) {
             let out = if is_same_file("core.jsonl", file) { "smaller.jsonl" } else { "core.jsonl" };
-            next.push((
-                format!("{same} --core {out}"),
-                "writes the smallest part that is still broken",
-            ));
+            next.push((format!("{same} --core {out}"), "writes a minimal counterexample"));
         }
         if !found.is_empty() {
-            next.push((format!("{same} --json"), "prints everything that was found"));
+            next.push((format!("{same} --json"), "prints all anomalies"));
         }
         let goes_on =
             |problem: &Problem| matches!(problem.code, ProblemCode::E04 | ProblemCode::E07);
         let is_asked = self.flags.contains(" --reuse-processes");
         if self.outcome.problems.iter().any(goes_on) && !self.checker.has_owners && !is_asked {
             let command = format!("{same} --reuse-processes");
-            next.push((command, "treats a client that goes on without an answer as new"));
+            next.push((command, "treats a client that continues without a response as new"));
         }
         match self.outcome.reason.as_ref().map(|reason| reason.code) {
             Some(ReasonCode::BudgetSteps) => {
                 let steps = self.steps_max.saturating_mul(10);
-                next.push((format!("{same} --steps {steps}"), "allows ten times the steps"));
+                next.push((format!("{same} --steps {steps}"), "allows ten times as many steps"));
             }
             Some(ReasonCode::BudgetMemory) => {
                 let mb = self.memory_max.saturating_mul(4);
-                next.push((format!("{same} --memory {mb}"), "allows four times the memory"));
+                next.push((format!("{same} --memory {mb}"), "allows four times as much memory"));
             }
             Some(ReasonCode::Empty) if self.checker.name == "register" => {
                 let initial = self.flags_if_initial.as_ref().map(|flags| again(flags));
-                let what = "if a read of nil means that nothing was written";
+                let what = "if a nil read means that nothing has been written";
                 next.extend(initial.map(|command| (command, what)));
             }
             _ => {}
@@ -787,7 +799,7 @@ impl Checked {
         }
     }
 
-    /// One line, in the schema of all checkers.
+    /// Returns the result as one JSON line, in the schema shared by all checkers.
     fn json(&self, file: &str) -> String {
         let value = self.outcome.to_value(self.checker.name).to_json();
         let mut line: serde_json::Value = serde_json::from_str(&value).unwrap_or_default();
@@ -816,7 +828,8 @@ impl Checked {
         line.to_string()
     }
 
-    /// How much of a history of transactions its graph is about, as shares of one; null of nothing.
+    /// Adds the fraction of reads and writes that the dependency graph covers, or null if there are
+    /// none.
     fn add_coverage(&self, line: &mut serde_json::Value) {
         let Some(coverage) = self.outcome.result.get("coverage") else { return };
         let count = |name: &str| coverage.get(name).and_then(Value::as_int).unwrap_or(0);
@@ -838,9 +851,9 @@ impl Checked {
     }
 }
 
-/// The most memory that the process has had so far, with all files that it judges at a time.
+/// Returns the peak memory use of the whole process, including all files checked in parallel.
 fn peak_bytes() -> Option<i64> {
-    // The BSDs and Linux count in kB, macOS does not.
+    // Linux and the BSDs report kilobytes, while macOS reports bytes.
     let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
     getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
 }

@@ -1,6 +1,6 @@
-//! `squall demo`: a service that looks right, and what its clients see.
+//! The `squall demo` command, which shows how a plausible-looking service fails its clients.
 //!
-//! Each demo is an embedded node without one of its rules, in a run that anybody could type.
+//! Each demo is an ordinary `squall test` command that runs a built-in node with one rule disabled.
 
 use std::io::IsTerminal;
 use std::path::Path;
@@ -14,52 +14,52 @@ use crate::page::kept::Kept;
 use crate::page::{Handle, Port, open};
 use crate::{runs, stop, test};
 
-/// A service that breaks.
+/// A service with a deliberate bug.
 struct Demo {
     name: &'static str,
-    /// What it is and does, for somebody who would have built it like that.
+    /// Description of the service, written so that its design sounds reasonable.
     service: &'static str,
-    /// What is wrong with it.
+    /// Explanation of the bug.
     flaw: &'static str,
-    /// What is done instead.
+    /// Explanation of the fix.
     mended: &'static str,
-    /// The flags of `squall test`, and the rule that is left away.
+    /// The flags for `squall test`, and the rule to disable.
     flags: &'static str,
     rule: &'static str,
 }
 
-/// The first is shown if none is named.
+/// All demos. The first is the default.
 static DEMOS: &[Demo] = &[
     Demo {
         name: "stale-read",
-        service: "Five nodes in front of a database. So that reads are fast, they tell each other\n\
-                  what is written, and answer from memory.",
-        flaw: "A node that the network has cut off sees no writes, and still answers from memory.",
-        mended: "Every read asks the database. A node that cannot reach it refuses to answer.",
+        service: "Five nodes sit in front of a database. To make reads fast, they notify each\n\
+             other of writes and serve reads from memory.",
+        flaw: "A partitioned node misses writes, but keeps serving reads from memory.",
+        mended: "Every read queries the database. A node that cannot reach it returns an error.",
         flags: "lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 4",
         rule: "ask",
     },
     Demo {
         name: "lost-broadcast",
-        service: "Five nodes pass on the values of their clients, until all nodes have them. A\n\
-                  node sends each message once, and trusts the network.",
-        flaw: "Messages that are sent while the network is cut are lost for ever.",
-        mended: "Each message is sent again until it is acknowledged.",
+        service: "Five nodes forward their clients' values until every node has them. Each\n\
+             message is sent only once, on the assumption that the network is reliable.",
+        flaw: "Messages sent during a network partition are lost forever.",
+        mended: "Each message is retransmitted until it is acknowledged.",
         flags: "broadcast --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 1",
         rule: "push-again",
     },
     Demo {
         name: "lost-update",
-        service: "Five nodes count together. The sum is in a database: a node reads it, adds its\n\
-                  number, and writes the new sum.",
-        flaw: "Two nodes read the same sum, both write, and one of the two additions is lost.",
-        mended: "A node replaces the sum only if it has not changed since (compare-and-set).",
+        service: "Five nodes share a counter in a database. To update it, a node reads the sum,\n\
+             adds its number and writes the new sum back.",
+        flaw: "Two nodes read the same sum and both write, so one of the additions is lost.",
+        mended: "A node writes the new sum only if the old one is unchanged (compare-and-set).",
         flags: "pn-counter --impl seq-counter --rate 10 --latency 50 --time-limit 2 --seed 3",
         rule: "compare",
     },
 ];
 
-/// Shows a service that breaks, or the same one mended.
+/// Runs a demo, either with its bug or with the fix.
 pub(crate) fn run(args: &DemoArgs) -> Result<u8, Failure> {
     let names: Vec<_> = DEMOS.iter().map(|demo| demo.name).collect();
     if args.list {
@@ -73,8 +73,11 @@ pub(crate) fn run(args: &DemoArgs) -> Result<u8, Failure> {
     let line = format!("squall test {}{without}", demo.flags);
     let paint = Paint::stdout();
     say(&format!("{}\n{}\n\n$ {line}\n", paint.bold(demo.name), demo.service))?;
-    let words = Cli::try_parse_from(line.split_whitespace()).expect("a demo is a test");
-    let Some(Verb::Test(test)) = words.verb else { unreachable!("a demo is a test") };
+    let words =
+        Cli::try_parse_from(line.split_whitespace()).expect("every demo is a valid test command");
+    let Some(Verb::Test(test)) = words.verb else {
+        unreachable!("every demo is a valid test command")
+    };
     let code = test::run(&test)?;
     let next =
         match names.iter().position(|known| known == &demo.name).and_then(|at| names.get(at + 1)) {
@@ -86,15 +89,15 @@ pub(crate) fn run(args: &DemoArgs) -> Result<u8, Failure> {
     say(&if args.fixed {
         format!("\n{}\n\n{watch}{next}", demo.mended)
     } else {
-        let fixed = format!("repaired   squall demo {} --fixed", demo.name);
+        let fixed = format!("with fix   squall demo {} --fixed", demo.name);
         format!("\n{}\n\n{watch}{fixed}\n{next}", demo.flaw)
     })?;
     if has_page {
         let folder = runs::find(Path::new(&test.store), "latest")?;
         let address = open(Port::Usual, Handle::start(move || Kept::read(&folder))?)?;
-        say(&format!("watch it   {address}  (Ctrl-C ends it)"))?;
+        say(&format!("watch it   {address}  (press Ctrl-C to stop)"))?;
         stop::wait();
     }
-    // It is meant to break.
+    // A demo is expected to fail, so exit with 0 unless `--check` was given.
     Ok(if args.check { code } else { 0 })
 }

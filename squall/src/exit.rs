@@ -1,4 +1,4 @@
-//! How a command ends when it is not by a verdict. Names and numbers are those of `sysexits`.
+//! Exit codes for commands that end without a verdict. The names and numbers follow `sysexits`.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -9,58 +9,58 @@ use serde_json::json;
 
 use crate::out::plain;
 
-/// Why a command could not do its work.
+/// An error that ends a command, with its exit code.
 #[derive(Debug)]
 pub(crate) struct Failure {
     code: u8,
     text: String,
 }
 
-/// Wrong usage.
+/// Invalid command-line usage.
 const USAGE: u8 = 64;
 pub(crate) const DATA: u8 = 65;
 const NO_INPUT: u8 = 66;
 pub(crate) const ENVIRONMENT: u8 = 69;
-/// A defect of ours.
+/// A bug in squall.
 pub(crate) const INTERNAL: u8 = 70;
 const CANNOT_CREATE: u8 = 73;
 const INPUT_OUTPUT: u8 = 74;
 const CONFIGURATION: u8 = 78;
-/// Ctrl-C.
+/// Interrupted by Ctrl-C.
 pub(crate) const INTERRUPTED: u8 = 130;
 
 impl Failure {
-    /// Contradictory or bad values: 64.
+    /// Conflicting or invalid arguments (exit code 64).
     pub(crate) fn usage(text: impl Into<String>) -> Self {
         Self { code: USAGE, text: text.into() }
     }
 
-    /// A damaged file, or one of a newer format: 65.
+    /// A file is corrupt or has a newer format (exit code 65).
     pub(crate) fn data(text: impl Into<String>) -> Self {
         Self { code: DATA, text: text.into() }
     }
 
-    /// What was named does not exist: 66.
+    /// An input does not exist (exit code 66).
     pub(crate) fn no_input(text: impl Into<String>) -> Self {
         Self { code: NO_INPUT, text: text.into() }
     }
 
-    /// A node cannot be started: 69.
+    /// A node cannot be started (exit code 69).
     pub(crate) fn environment(text: impl Into<String>) -> Self {
         Self { code: ENVIRONMENT, text: text.into() }
     }
 
-    /// A file or folder cannot be made: 73.
+    /// A file or directory cannot be created (exit code 73).
     pub(crate) fn cannot_create(text: impl Into<String>) -> Self {
         Self { code: CANNOT_CREATE, text: text.into() }
     }
 
-    /// Reading or writing failed: 74.
+    /// A read or write failed (exit code 74).
     pub(crate) fn input_output(text: impl Into<String>) -> Self {
         Self { code: INPUT_OUTPUT, text: text.into() }
     }
 
-    /// Settings that must not be: 78.
+    /// The configuration is invalid (exit code 78).
     pub(crate) fn configuration(text: impl Into<String>) -> Self {
         Self { code: CONFIGURATION, text: text.into() }
     }
@@ -77,7 +77,7 @@ impl Failure {
         self.text
     }
 
-    /// The last line of `--json`: who reads it is told that there will be no other verdict.
+    /// Returns the last line of `--json` output, which reports the error with an `unknown` verdict.
     pub(crate) fn json_line(&self) -> String {
         let Self { code, text } = self;
         let verdict = "unknown";
@@ -85,7 +85,7 @@ impl Failure {
             .to_string()
     }
 
-    /// Says so on stderr, in as many lines as it takes, and gives the exit code.
+    /// Prints the error to stderr and returns its exit code.
     pub(crate) fn tell(&self) -> ExitCode {
         let mut err = std::io::stderr().lock();
         writeln!(err, "squall: {}", plain(&self.text)).ok();
@@ -142,8 +142,9 @@ impl From<std::io::Error> for Failure {
     }
 }
 
-/// A defect of ours: one clear line, the rest in a file; then exit code 70. A panic inside a node
-/// is the node's, and is told in its run; one in a picture costs only the picture.
+/// Reports a bug in squall: prints a one-line summary, writes the details to a file and exits with
+/// code 70. A panic in a node is reported as part of its run instead, and a panic while drawing
+/// only loses that diagram.
 pub(crate) fn panicked(info: &PanicHookInfo<'_>) {
     if squall_world::is_in_node() || squall_workbench::is_drawing() {
         return;
@@ -155,8 +156,8 @@ pub(crate) fn panicked(info: &PanicHookInfo<'_>) {
     let path = std::env::temp_dir().join(format!("squall-report-{}.txt", std::process::id()));
     let kept = std::fs::write(&path, report);
     let place = match kept {
-        Ok(()) => format!("please report it with {}", path.display()),
-        Err(_) => "please report it with this line and your command".to_owned(),
+        Ok(()) => format!("please report it and attach {}", path.display()),
+        Err(_) => "please report it and include this line and your command".to_owned(),
     };
     let what = format!("{info}").split_whitespace().collect::<Vec<_>>().join(" ");
     let mut err = std::io::stderr().lock();

@@ -1,13 +1,13 @@
-//! `squall` tests distributed systems under faults that can be repeated.
+//! `squall` tests distributed systems under reproducible faults.
 //!
-//! One binary. `squall test` runs a cluster under faults and judges what its clients saw, `squall
-//! demo` does that with services that break, `squall learn` teaches to build them, `squall bench`
-//! compares how fast it goes. `squall
-//! replay` repeats a kept run, `squall analyze` judges it again, `squall serve` shows it in a
-//! browser. `squall check` judges a history of anybody, `squall run` starts real systems. `squall
-//! new` writes a node to begin with, `squall node` runs an embedded one as a process that any
-//! Maelstrom harness can test. `squall doctor` looks at the machine, `squall doc` writes down what
-//! nodes have to know.
+//! All subcommands are in one binary. `squall test` runs a cluster under faults and checks its
+//! client history, `squall demo` does so for deliberately buggy services, and `squall bench`
+//! compares performance. `squall learn` is a course on building such services. `squall replay`
+//! reproduces a saved run, `squall analyze` rechecks it, and `squall serve` shows it in a browser.
+//! `squall check` checks a history from any tool, and `squall run` starts real systems. `squall
+//! new` generates a starter node, and `squall node` runs a built-in node as a process that any
+//! Maelstrom harness can test. `squall doctor` checks the machine's setup, and `squall doc` prints
+//! the reference for node authors.
 
 mod cli;
 mod exit;
@@ -87,7 +87,7 @@ fn main() -> ExitCode {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
             if is_json {
-                // If stdout is what failed, stderr still says why.
+                // If writing to stdout is what failed, the error is still reported on stderr.
                 out::say(&failure.json_line()).ok();
             }
             failure.tell()
@@ -95,23 +95,23 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs an embedded node on stdin and stdout.
+/// Runs a built-in node on stdin and stdout.
 fn node(args: &cli::NodeArgs) -> Result<u8, Failure> {
     let nodes = squall_workbench::nodes::NODES;
     let Some(node) = nodes.iter().find(|node| node.name == args.name) else {
         let names: Vec<_> = nodes.iter().map(|node| node.name).collect();
-        return Err(Failure::usage(cli::unknown("embedded node", &args.name, &names)));
+        return Err(Failure::usage(cli::unknown("built-in node", &args.name, &names)));
     };
     (node.serve)(&args.args).map_err(Failure::from).map(|()| 0)
 }
 
-/// The guard child: it outlives us to leave nothing behind.
+/// Runs the guard process, which outlives squall to clean up its processes and files.
 fn guard() -> Result<u8, Failure> {
     squall_world::guard_main(std::io::stdin().lock());
     Ok(0)
 }
 
-/// The definition of the command line, for those who derive something from it.
+/// Returns the command-line definition, for tools that generate output from it.
 #[must_use]
 pub fn command() -> clap::Command {
     Cli::command()

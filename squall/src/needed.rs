@@ -1,4 +1,5 @@
-//! What was needed to break a promise: the smallest plan beside that of its run, and in the report.
+//! Shrinks a failing run to a minimal plan, saves that next to the original plan, and summarizes it
+//! for the report.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,12 +15,12 @@ use crate::exit::Failure;
 use crate::out::{COLUMNS, Paint, grouped, paragraph, shell_word};
 use crate::stop;
 
-/// The smallest plan in the folder of a run.
+/// Name of the file that holds the minimal plan, in the run's directory.
 pub(crate) const FILE: &str = "needed.json";
-/// So many of the needed faults are named.
+/// Maximum number of required faults to list.
 const NAMED_MAX: usize = 4;
 
-/// What was found for a run in this folder.
+/// The result of shrinking the run in `folder`.
 #[derive(Clone, Debug)]
 pub(crate) struct Smallest {
     folder: PathBuf,
@@ -28,8 +29,8 @@ pub(crate) struct Smallest {
 }
 
 impl Smallest {
-    /// Looks for the smallest plan that breaks the same promise as this run, and writes it into the
-    /// run's folder.
+    /// Searches for the smallest plan that violates the same guarantee as this run, and writes it
+    /// to the run's directory.
     pub(crate) fn find(
         plan: &Arc<Plan>,
         judged: &Judged,
@@ -50,17 +51,17 @@ impl Smallest {
         self.folder.join(FILE)
     }
 
-    /// The lines of a report about a run. Nothing, if there is no smallest plan.
+    /// Returns the lines for a run's report, or an empty string if there is no minimal plan.
     pub(crate) fn text(&self) -> String {
         self.lines(10, COLUMNS)
     }
 
-    /// The same for a sweep, whose report has long commands anyway.
+    /// Returns the lines for a sweep's report, which does not limit the line length.
     pub(crate) fn text_of_sweep(&self) -> String {
         self.lines(16, usize::MAX)
     }
 
-    /// Lines whose names are so wide. A command that is then too long has a line of its own.
+    /// Formats the rows with labels of this `width`. A command that does not fit gets its own line.
     fn lines(&self, width: usize, columns_max: usize) -> String {
         let command =
             |path: &Path| format!("squall replay {}", shell_word(&path.to_string_lossy()));
@@ -72,13 +73,17 @@ impl Smallest {
                     paragraph(width + 3, &faults, &mut text);
                 }
                 if !needed.is_minimal && self.effort == Effort::BRIEF {
-                    paragraph(width + 3, "replay with --shrink searches longer", &mut text);
+                    paragraph(
+                        width + 3,
+                        "replay with --shrink for a more thorough search",
+                        &mut text,
+                    );
                 }
                 let command = command(&self.path());
                 if width + 3 + command.len() > columns_max {
                     return text + &format!("  {command}\n");
                 }
-                text + &row("run these", width, &command)
+                text + &row("reproduce", width, &command)
             }
             Err(NeededError::TooLong) if self.effort == Effort::BRIEF => {
                 row("needed", width, &format!("{} --shrink", command(&self.folder)))
@@ -87,17 +92,17 @@ impl Smallest {
         }
     }
 
-    /// The smallest plan, and what it has of the whole one.
+    /// Returns the minimal plan, and which parts of the original plan it retains.
     pub(crate) fn needed(&self) -> Option<&Needed> {
         self.found.as_ref().ok()
     }
 
-    /// Why there is no smallest plan.
+    /// Returns the reason why no minimal plan was found.
     pub(crate) fn error(&self) -> Option<&NeededError> {
         self.found.as_ref().err()
     }
 
-    /// What a program reads.
+    /// Returns the result for `--json` output.
     pub(crate) fn json(&self) -> Value {
         let Ok(Needed { faults, operations, is_minimal, runs, .. }) = &self.found else {
             return Value::Null;
@@ -117,15 +122,15 @@ impl Smallest {
     }
 }
 
-/// `2 of 9 faults and 4 of 67 operations`; where clients ask once more after all faults, also `and
-/// the last requests`.
+/// Returns a summary such as `2 of 9 faults and 4 of 67 operations`, adding `and the final
+/// requests` if the plan includes the final phase.
 fn counts(needed: &Needed) -> String {
     let of = |part: usize, whole: usize, what: &str| {
         let part = if part == 0 { "none".to_owned() } else { grouped(part as u64) };
         format!("{part} of {} {what}", grouped(whole as u64))
     };
     let NeededOperations { all, needed: left, has_final } = needed.operations;
-    // With fewer faults, clients wait less and may ask more than before.
+    // With fewer faults, clients wait less and may send more requests than before.
     let operations =
         if left > all { "all operations".to_owned() } else { of(left, all, "operations") };
     let mut parts = vec![operations];
@@ -134,19 +139,19 @@ fn counts(needed: &Needed) -> String {
         parts.insert(0, of(kept, needed.faults.len(), "faults"));
     }
     if has_final {
-        parts.push("the last requests".to_owned());
+        parts.push("the final requests".to_owned());
     }
     let last = parts.pop().unwrap_or_default();
-    // Time ran out before everything else was tried without it.
+    // The search ran out of time before proving that the plan is minimal.
     let bound = if needed.is_minimal { "" } else { "at most " };
-    let without = if kept == 0 && !needed.faults.is_empty() { "; no fault" } else { "" };
+    let without = if kept == 0 && !needed.faults.is_empty() { "; no faults" } else { "" };
     match parts.is_empty() {
         true => format!("{bound}{last}{without}"),
         false => format!("{bound}{} and {last}{without}", parts.join(", ")),
     }
 }
 
-/// The faults that are needed, in words.
+/// Returns a description of the required faults.
 fn named(needed: &Needed) -> String {
     let mut texts: Vec<_> = needed.kept().map(|fault| fault.text.clone()).collect();
     if texts.len() > NAMED_MAX {

@@ -1,11 +1,11 @@
-//! `squall new`: a node to begin with, in a folder of its own.
+//! The `squall new` command, which generates a starter node in a new directory.
 //!
-//! A starter is a beginning: it works with one node, and the report of a test with three nodes says
-//! what is left to do. Only echo is complete.
+//! A starter is deliberately incomplete. It works as a single node, and the report of a three-node
+//! test shows what remains to be done. Only the echo starter is complete.
 //!
-//! Everything is embedded. What a starter does and lacks is said once, in [`STARTERS`], for all
-//! languages; how one is built and run is said once, in [`LANGUAGES`], for all workloads. The
-//! programs themselves are files in `nodes/LANGUAGE/starters`, where `ABOUT` stands for the prose.
+//! All templates are compiled into the binary. [`STARTERS`] describes each starter once for all
+//! languages, and [`LANGUAGES`] describes each language's build once for all workloads. The
+//! programs are in `nodes/LANGUAGE/starters`, where `ABOUT` is a placeholder for the description.
 
 mod own;
 mod programs;
@@ -22,119 +22,126 @@ use crate::cli::{NewArgs, unknown};
 use crate::exit::Failure;
 use crate::out::{paragraph, say, shell_word};
 
-/// What is written for a workload.
+/// The starter for one workload.
 struct Starter {
     workload: &'static str,
-    /// The name of its program in every language.
+    /// Base name of the starter's source file, which is the same in every language.
     program: &'static str,
     does: &'static str,
-    /// What is left to do before several nodes keep the promise, if anything is.
+    /// The work that remains before a multi-node cluster meets the guarantee, if any.
     to_do: Option<&'static str>,
 }
 
 const STARTERS: &[Starter] = &[
-    Starter { workload: "echo", program: "echo", does: "Sends back what it is sent.", to_do: None },
+    Starter {
+        workload: "echo",
+        program: "echo",
+        does: "Echoes each message back to its sender.",
+        to_do: None,
+    },
     Starter {
         workload: "unique-ids",
         program: "unique-ids",
-        does: "Gives out ids, none of them twice.",
-        to_do: Some("each node counts 1, 2, 3, …; make ids that no other node can give out."),
+        does: "Generates unique ids.",
+        to_do: Some("each node counts 1, 2, 3, …; generate ids that are unique across nodes."),
     },
     Starter {
         workload: "broadcast",
         program: "broadcast",
-        does: "Takes values, and returns all that it has.",
-        to_do: Some("send each value to the other nodes, again until they have answered."),
+        does: "Accepts values, and returns all the values that it has received.",
+        to_do: Some("send each value to the other nodes, and retry until they acknowledge it."),
     },
     Starter {
         workload: "g-set",
         program: "g-set",
-        does: "Keeps a set that only grows.",
-        to_do: Some("send the whole set to the other nodes now and then, and merge."),
+        does: "Maintains a grow-only set.",
+        to_do: Some("periodically send the whole set to the other nodes, which merge it."),
     },
     Starter {
         workload: "g-counter",
         program: "counter",
-        does: "Adds up numbers.",
-        to_do: Some("send each node's own sum to the others; a read adds up all sums."),
+        does: "Maintains a counter that only increases.",
+        to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
     },
     Starter {
         workload: "pn-counter",
         program: "counter",
-        does: "Adds up numbers, also negative ones.",
-        to_do: Some("send each node's own sum to the others; a read adds up all sums."),
+        does: "Maintains a counter that can increase and decrease.",
+        to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
     },
     Starter {
         workload: "lin-kv",
         program: "lin-kv",
-        does: "Keeps a value for each key.",
-        to_do: Some("keep the values in the service lin-kv, or agree on them by Raft."),
+        does: "Stores a value for each key.",
+        to_do: Some("store the values in the lin-kv service, or replicate them with Raft."),
     },
     Starter {
         workload: "txn-list-append",
         program: "txn",
         does: "Runs transactions that read lists and append to them.",
-        to_do: Some("keep all lists in the service lin-kv, and change them by cas."),
+        to_do: Some("store all lists in the lin-kv service, and update them with cas."),
     },
     Starter {
         workload: "txn-rw-register",
         program: "txn",
         does: "Runs transactions that read and write registers.",
-        to_do: Some("keep all values in the service lin-kv, and change them by cas."),
+        to_do: Some("store all values in the lin-kv service, and update them with cas."),
     },
     Starter {
         workload: "kafka",
         program: "kafka",
-        does: "Keeps a log of messages for each key, and how far they were read.",
-        to_do: Some("choose one node for each key, and pass requests on to it."),
+        does: "Stores a message log and a committed offset for each key.",
+        to_do: Some("assign each key to one node, and forward requests to that node."),
     },
     Starter {
         workload: "lock",
         program: "lock",
-        does: "Gives a lock to one client at a time.",
-        to_do: Some("keep the holder in the service lin-kv, and change it by cas."),
+        does: "Grants a lock to one client at a time.",
+        to_do: Some("store the lock holder in the lin-kv service, and update it with cas."),
     },
     Starter {
         workload: "chat",
         program: "chat",
-        does: "Keeps the messages of rooms, and numbers them.",
-        to_do: Some("keep all messages in the service lin-kv, or agree on their order by Raft."),
+        does: "Stores and numbers the messages in each chat room.",
+        to_do: Some("store all messages in the lin-kv service, or order them with Raft."),
     },
     Starter {
         workload: "clocks",
         program: "clocks",
-        does: "Sends letters, and keeps a diary with a stamp for each event.",
-        to_do: Some("send the clock along with each letter; who gets it counts on from there."),
+        does: "Sends letters, and records each event in a diary with a timestamp.",
+        to_do: Some(
+            "send the clock with each letter; the recipient advances its own clock past it.",
+        ),
     },
     Starter {
         workload: "election",
         program: "election",
-        does: "Tells who leads the cluster: itself.",
-        to_do: Some("let the nodes vote, so that a majority chooses one leader for each term."),
+        does: "Reports the cluster's leader, which is always this node.",
+        to_do: Some("hold elections, so that a majority chooses one leader per term."),
     },
     Starter {
         workload: "presence",
         program: "presence",
-        does: "Shows who has been there in the last seconds.",
-        to_do: Some("count these signs of life, and tell the other nodes the counts."),
+        does: "Reports who has been online in the last few seconds.",
+        to_do: Some("count the heartbeats, and send the counts to the other nodes."),
     },
     Starter {
         workload: "store",
         program: "store",
-        does: "Keeps a value for each key, until the key is deleted.",
+        does: "Stores a value for each key until the key is deleted.",
         to_do: Some("give each write a version, send it to a majority, and read from a majority."),
     },
     Starter {
         workload: "placement",
         program: "placement",
-        does: "Deals keys out to servers in turn, and remembers where they are.",
-        to_do: Some("compute the place from a hash, so that all nodes find the same one."),
+        does: "Assigns keys to servers in round-robin order, and remembers the assignment.",
+        to_do: Some("derive the server from a hash, so that all nodes choose the same one."),
     },
     Starter {
         workload: "queue",
         program: "queue",
-        does: "Keeps jobs, and gives each to one worker at a time.",
-        to_do: Some("keep all jobs in the service lin-kv, or agree on them by Raft."),
+        does: "Stores jobs, and hands each to one worker at a time.",
+        to_do: Some("store all jobs in the lin-kv service, or replicate them with Raft."),
     },
 ];
 
@@ -142,25 +149,25 @@ const STARTERS: &[Starter] = &[
 struct Language {
     name: &'static str,
     short: &'static str,
-    /// Where the starter goes, and what is done to its text.
+    /// Path of the starter's main source file.
     main: &'static str,
     is_program: bool,
     adapt: fn(&str) -> String,
     starters: &'static [(&'static str, &'static str)],
-    /// What goes beside it.
+    /// Returns the supporting files, such as the library.
     files: fn() -> Vec<(&'static str, String)>,
-    /// How a handler asks the other nodes.
+    /// Example code that sends a request to the other nodes.
     call: &'static str,
-    /// What tells more.
+    /// Where to find the library's documentation.
     manual: &'static str,
-    /// The command that compiles the program, if one must.
+    /// The build command, or an empty string if none is needed.
     build: &'static str,
     program: &'static str,
-    /// Another way to run it, if there is one.
+    /// A hint about another way to run the program, if any.
     or: &'static str,
 }
 
-/// The programs of a language, by name.
+/// Expands to a language's starter programs, by name.
 macro_rules! starters {
     ($folder:literal, $end:literal) => {
         starters!($folder, $end, "echo" "unique-ids" "broadcast" "g-set" "counter" "lin-kv" "txn"
@@ -232,7 +239,7 @@ const LANGUAGES: &[Language] = &[
         manual: "`squall.js`",
         build: "npm install && npm run build",
         program: "./node.js",
-        or: "Node 22.18 and newer run node.ts without compiling it: --bin ./node.ts",
+        or: "Node 22.18 and newer can run node.ts without compiling it: --bin ./node.ts",
     },
     Language {
         name: "go",
@@ -304,29 +311,31 @@ name = "node"
 version = "0.1.0"
 edition = "2024"
 
-# It belongs to no other workspace.
+# Keep this package out of any enclosing workspace.
 [workspace]
 
-# squall's crates are on no registry yet: they are taken from where squall was built.
+# squall's crates are not on a registry yet, so they come from squall's own source tree.
 [dependencies]
 serde_json = "1"
 "#;
 
-/// A starter in JavaScript as TypeScript: only the import differs.
+/// Converts a JavaScript starter to TypeScript. Only the import differs.
 fn typed(program: &str) -> String {
     program
         .replace("const {", "import {")
         .replace("} = require(\"./squall\")", "} from \"./squall.js\"")
 }
 
-/// The library in JavaScript as an ECMAScript module: Node runs TypeScript with imports as one.
+/// Converts the JavaScript library to an ECMAScript module, because Node treats TypeScript files
+/// with imports as modules.
 fn module(library: &str) -> String {
     library
         .replace("const { Node } = require(\"./squall\")", "import { Node } from \"./squall.js\"")
         .replace("module.exports = {", "export {")
 }
 
-/// The crates are taken from where this binary was built, or, if that is gone, from the repository.
+/// Returns a Cargo manifest that takes squall's crates from the source tree of this binary or, if
+/// that no longer exists, from the Git repository.
 fn manifest() -> String {
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates");
     let source = |name: &str| match here.join(name).canonicalize() {
@@ -336,7 +345,7 @@ fn manifest() -> String {
     MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
 }
 
-/// Writes a starter and says how to go on.
+/// Writes a starter and prints the next steps.
 pub(crate) fn run(args: &NewArgs) -> Result<u8, Failure> {
     if let Some(done) = programs::run(args) {
         return done;
@@ -362,7 +371,7 @@ pub(crate) fn run(args: &NewArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// What was written, what it can do, and the commands that go on.
+/// Returns a summary of the generated files, and the commands to run next.
 fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -> String {
     let folder = folder.to_string_lossy();
     let folder = shell_word(&folder);
@@ -371,14 +380,14 @@ fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -
         .split_last()
         .map_or_else(String::new, |(last, names)| format!("{} and {last}", names.join(", ")));
     let is_here = folder == ".";
-    let place = if is_here { "this folder" } else { &folder };
+    let place = if is_here { "the current directory" } else { &folder };
     paragraph(0, &format!("Created {names} in {place}."), &mut text);
     text.push('\n');
     let expected = match starter.to_do {
         None => "This node is complete. Test it:",
         Some(_) => {
-            "This node is a beginning: it works alone, but not yet with others. Test three of \
-             them, and the report shows what goes wrong:"
+            "This node is incomplete: it works alone, but not yet in a cluster. Test three nodes, \
+             and the report will show what goes wrong:"
         }
     };
     paragraph(0, expected, &mut text);
@@ -395,13 +404,14 @@ fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -
     text
 }
 
-/// Nothing is written if that would replace something.
+/// Fails if any of the files already exists, so that nothing is overwritten.
 fn check_free(folder: &Path, names: &[&str]) -> Result<(), Failure> {
     let mut paths = names.iter().map(|name| folder.join(name));
     match paths.find(|path| path.symlink_metadata().is_ok()) {
         None => Ok(()),
         Some(path) => Err(Failure::cannot_create(format!(
-            "{} is there already, and nothing was written; name another folder: --dir DIR",
+            "{} already exists, so nothing was written; choose a different directory with --dir \
+             DIR",
             path.display()
         ))),
     }
@@ -411,12 +421,12 @@ fn not_known(what: &str, name: &str, known: impl Iterator<Item = &'static str>) 
     Failure::usage(unknown(what, name, &known.collect::<Vec<_>>()))
 }
 
-/// The program, with the prose where its first comment is.
+/// Returns the starter's source, with its description inserted as the opening comment.
 fn program(language: &Language, starter: &Starter) -> String {
     let found = language.starters.iter().find(|(name, _)| *name == starter.program);
-    let text = (language.adapt)(found.expect("every language has every program").1);
+    let text = (language.adapt)(found.expect("every starter exists in every language").1);
     let line = text.lines().find(|line| line.contains("ABOUT")).unwrap_or_default();
-    // In Python the first comment is a text with quotes at both ends.
+    // In Python, the opening comment is a docstring, whose lines need no prefix.
     let start = line.split("ABOUT").next().unwrap_or_default();
     let (start, end) = if start == "\"\"\"" { ("", "\n") } else { (start, "") };
     let Starter { does, to_do, .. } = starter;
@@ -428,8 +438,8 @@ fn program(language: &Language, starter: &Starter) -> String {
     text.replacen("ABOUT", &about, 1)
 }
 
-/// What holds for every starter that is not complete.
-const BEGINNING: &str = "A beginning: it works as the only node, without faults.";
+/// The notice in every incomplete starter.
+const BEGINNING: &str = "This starter works only as a single node, without faults.";
 
 fn readme(language: &Language, starter: &Starter) -> String {
     let Starter { workload, does, to_do, .. } = starter;
@@ -441,48 +451,47 @@ fn readme(language: &Language, starter: &Starter) -> String {
     match to_do {
         None => text.push_str(&format!("\n```sh\n{three}\n```\n")),
         Some(to_do) => text.push_str(&format!(
-            "\nIt works as the only node:\n\n```sh\n{alone}\n```\n\n\
-             With three nodes the report shows what goes wrong:\n\n```sh\n{three}\n```\n\n\
-             To do: {to_do}\n"
+            "\nIt works as a single node:\n\n```sh\n{alone}\n```\n\nWith three nodes, the report \
+             shows what goes wrong:\n\n```sh\n{three}\n```\n\nTo do: {to_do}\n"
         )),
     }
     if to_do.is_some() && !call.is_empty() {
         text.push_str(&format!(
-            "\nA handler asks all other nodes like this, and they need a handler for that type \
-             that replies:\n\n\
-             {call}\n"
+            "\nA handler can send a request to all other nodes as shown below. Each of them needs \
+             a handler that replies to that message type.\n\n{call}\n"
         ));
     }
     if !or.is_empty() {
         text.push_str(&format!("\n{or}\n"));
     }
     text.push_str(
-        "\nOnce that holds, let the network and the nodes fail: add `--nemesis partition,kill`.\n",
+        "\nOnce that test passes, inject network and node faults by adding `--nemesis \
+         partition,kill`.\n",
     );
     if language.name == "python" {
         text.push_str(
-            "A node that is killed forgets what is in memory. `node.durable_set(\"values\")` is a \
-             set that it keeps. A handler of `\"init\"` runs at each start: there it can send \
-             again what the others may have missed.\n",
+            "A killed node loses everything in memory, but `node.durable_set(\"values\")` returns \
+             a set that survives restarts. The `\"init\"` handler runs at every start, so it can \
+             resend anything that the other nodes may have missed.\n",
         );
     }
     text
 }
 
-/// What builds the node, and tests so many of them.
+/// Returns the commands that build the node and test a cluster of the given size.
 fn commands(language: &Language, starter: &Starter, nodes: u8) -> String {
     let Language { build, program, .. } = language;
     let build = if build.is_empty() { String::new() } else { format!("{build}\n") };
     let workload = starter.workload;
-    // Enough to recover also from faults, which the user adds next.
+    // The recovery time is long enough for the faults that the user will add next.
     let load = format!("--node-count {nodes} --time-limit 5 --recovery 5");
     format!("{build}squall test -w {workload} --bin {program} \\\n  {load}")
 }
 
-/// Writes a file that must not exist, with its folder.
+/// Creates a new file and its parent directories. Fails if the file exists.
 fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
-        let what = format!("{} cannot be written: {error}", path.display());
+        let what = format!("cannot write {}: {error}", path.display());
         match error.kind() {
             ErrorKind::StorageFull => Failure::input_output(what),
             _ => Failure::cannot_create(what),
@@ -497,7 +506,8 @@ fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
     file.write_all(text.as_bytes()).map_err(failed)
 }
 
-/// The folder named after the workload, unless that is a run directory, as `store` usually is.
+/// Returns a directory named after the workload, adding `-node` if that name is already a run
+/// directory, as `store` usually is.
 fn default_folder(workload: &str) -> PathBuf {
     let has_runs = Path::new(workload).join("latest").symlink_metadata().is_ok();
     if has_runs { format!("{workload}-node").into() } else { workload.into() }

@@ -11,7 +11,7 @@ use squall_workbench::{Judged, Needed};
 
 use crate::exit::Failure;
 
-/// Prints a text on stdout. Nobody listening is no error: `squall test … | head` is fine.
+/// Prints `text` to stdout. A closed pipe is not an error, so `squall test … | head` works.
 pub(crate) fn say(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     let done = out.write_all(text.as_bytes()).and_then(|()| {
@@ -26,16 +26,16 @@ pub(crate) fn say(text: &str) -> Result<(), Failure> {
     }
 }
 
-/// Prints a remark on stderr.
+/// Prints a message to stderr.
 pub(crate) fn remark(text: &str) {
     let mut err = std::io::stderr().lock();
     writeln!(err, "{text}").ok();
 }
 
-/// Columns that every terminal has.
+/// Terminal width that output must fit in.
 pub(crate) const COLUMNS: usize = 80;
 
-/// Appends a text in lines that fit, all behind this margin.
+/// Appends `text`, word-wrapped and indented by `margin` columns.
 pub(crate) fn paragraph(margin: usize, text: &str, out: &mut String) {
     let margin = " ".repeat(margin);
     for line in wrapped(text, COLUMNS - margin.len(), "") {
@@ -43,14 +43,14 @@ pub(crate) fn paragraph(margin: usize, text: &str, out: &mut String) {
     }
 }
 
-/// Whether a person looks at this stream and does not mind movement or colour.
+/// Returns whether `stream` is an interactive terminal that allows color and progress updates.
 pub(crate) fn is_lively(stream: &impl IsTerminal) -> bool {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
     stream.is_terminal() && !is_set("CI") && !is_set("NO_COLOR") && !is_dumb
 }
 
-/// One live line on a terminal, nothing elsewhere.
+/// A status line that is updated in place on a terminal, and hidden otherwise.
 #[derive(Debug)]
 pub(crate) struct Status {
     is_live: bool,
@@ -66,7 +66,7 @@ impl Status {
     pub(crate) fn set(&mut self, text: &str) {
         if self.is_live {
             let mut err = std::io::stderr().lock();
-            // A line that is too long is cut, not continued on the next one.
+            // Disable wrapping, so that a long line is truncated.
             write!(err, "\r\x1b[2K\x1b[?7l{text}\x1b[?7h").and_then(|()| err.flush()).ok();
             self.is_shown = true;
         }
@@ -88,7 +88,7 @@ impl Drop for Status {
     }
 }
 
-/// Colours a text, if somebody looks who can see it.
+/// Colors text if the output is a terminal that allows it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Paint(bool);
 
@@ -97,7 +97,7 @@ impl Paint {
         Self(is_lively(&std::io::stdout()))
     }
 
-    /// Leaves every text as it is.
+    /// Returns a `Paint` that leaves text unchanged.
     #[cfg(test)]
     pub(crate) const fn none() -> Self {
         Self(false)
@@ -127,7 +127,7 @@ impl Paint {
         self.with("3", text)
     }
 
-    /// What can be typed.
+    /// Styles a command or code.
     pub(crate) fn code(self, text: &str) -> String {
         self.with("36", text)
     }
@@ -136,7 +136,7 @@ impl Paint {
         self.with("2", text)
     }
 
-    /// A piece of what was found.
+    /// Styles a fragment of an anomaly report according to its `tone`.
     pub(crate) fn toned(self, tone: Tone, text: &str) -> String {
         match tone {
             Tone::Class => self.bad(text),
@@ -153,8 +153,8 @@ impl Paint {
     }
 }
 
-/// Appends what was found in a history: the first anomaly with its proof, the others, and where
-/// the rest is.
+/// Appends the anomalies of a history: the first with its proof, a summary of the others, and where
+/// to find the details.
 pub(crate) fn found(anomalies: &[Anomaly], others_in: &str, paint: Paint, out: &mut String) {
     let show = |tone, text: &str| paint.toned(tone, text);
     for line in squall_check::text::anomalies(anomalies, others_in, &show) {
@@ -162,7 +162,7 @@ pub(crate) fn found(anomalies: &[Anomaly], others_in: &str, paint: Paint, out: &
     }
 }
 
-/// Appends how a promise was broken in a run, and where the rest is.
+/// Appends the explanation of how a run violated a guarantee, and where to find the details.
 pub(crate) fn told(
     outcome: &Outcome,
     (judged, needed): (&Judged, Option<&Needed>),
@@ -174,7 +174,7 @@ pub(crate) fn told(
         Some(needed) => judged.advice_for(outcome, needed),
         None => judged.advice(outcome),
     };
-    // Faults without which the promise is broken as well only distract from the cause.
+    // If the violation also occurs without faults, listing them would only distract from the cause.
     let is_calm = needed.is_some_and(|needed| needed.kept().next().is_none());
     let faults = if is_calm { &[][..] } else { judged.scene().faults };
     let scene = Scene { faults, ..judged.scene() };
@@ -185,7 +185,7 @@ pub(crate) fn told(
     out.push('\n');
 }
 
-/// The same without advice, and with the first anomaly alone.
+/// Like [`told`], but appends only the first anomaly and no advice.
 pub(crate) fn told_alone(outcome: &Outcome, judged: &Judged, paint: Paint, out: &mut String) {
     let show = |tone, text: &str| paint.toned(tone, text);
     for line in story_alone(outcome, judged.scene(), &show) {
@@ -195,8 +195,7 @@ pub(crate) fn told_alone(outcome: &Outcome, judged: &Judged, paint: Paint, out: 
     out.push('\n');
 }
 
-/// Names clients as people do: requests that were made by hand belong to clients with negative
-/// numbers.
+/// Replaces negative client numbers, which mark requests made interactively, with "you".
 pub(crate) fn with_you(text: &str) -> Cow<'_, str> {
     const BY_HAND: &str = "client -";
     if !text.contains(BY_HAND) {
@@ -210,7 +209,7 @@ pub(crate) fn with_you(text: &str) -> Cow<'_, str> {
     Cow::Owned(named)
 }
 
-/// A path or argument as a shell takes it.
+/// Quotes a path or argument for the shell, if necessary.
 pub(crate) fn shell_word(text: &str) -> Cow<'_, str> {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%,".contains(c);
     if !text.is_empty() && text.chars().all(is_safe) {

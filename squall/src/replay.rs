@@ -1,4 +1,4 @@
-//! `squall replay`: the same run again, from its plan.
+//! The `squall replay` command, which reproduces a run from its plan.
 
 mod relocate;
 
@@ -25,7 +25,8 @@ use crate::test::{
     Loud, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
 };
 
-/// Repeats a run and compares: hashes in virtual time, verdicts in real time.
+/// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
+/// time.
 pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, folder) = find(args)?;
     let mut plan = Arc::new(prepare(args, &plan_file, folder.is_some())?);
@@ -75,7 +76,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
             last.push_str(&smallest.text());
         }
         let text = report::text_with(&shown, &last);
-        // Nothing looks good if the run is another one.
+        // Omit the closing line, which could suggest success, if the replay diverged.
         let text = if is_other { text.trim_end_matches(judged.word.closing()) } else { &text };
         say(text.trim_end())?;
     }
@@ -88,7 +89,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     Ok(exit)
 }
 
-/// The plan in a file, with the programs that are to run it here.
+/// Reads a plan from a file, and points it at the programs to use on this machine.
 fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
     let mut plan = read(file)?;
     check_memory(plan.nodes.len())?;
@@ -102,7 +103,8 @@ fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Fail
     }
     if let Some(program) = plan.text_knob("bin").filter(|it| relocate::is_foreign(it, file)) {
         remark(&format!(
-            "squall: this checkout has no such program, so {} runs instead; --bin selects another",
+            "squall: the program is not in this checkout, so running {} instead; use --bin to \
+             select a different one",
             plain(program)
         ));
     }
@@ -112,7 +114,7 @@ fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Fail
     Ok(plan)
 }
 
-/// What a program reads.
+/// Returns the `--json` output.
 fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exit: u8) -> String {
     let Shown { plan, judged, .. } = shown;
     let (lines, mut verdict) = report::json_parts(shown);
@@ -133,7 +135,7 @@ fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exi
     format!("{lines}{verdict}")
 }
 
-/// The plan in a file.
+/// Reads and parses a plan file.
 pub(crate) fn read(file: &Path) -> Result<Plan, Failure> {
     let wrong = |what: String| Failure::data(format!("{}: {what}", file.display()));
     let bytes = fs::read(file)
@@ -142,10 +144,10 @@ pub(crate) fn read(file: &Path) -> Result<Plan, Failure> {
     Plan::parse(&text).map_err(|error| wrong(error.to_string()))
 }
 
-/// A run, how long it took, and where it is kept.
+/// A checked run, its duration, and where it was saved.
 type Run = (Judged, Duration, Option<Kept>);
 
-/// The run once more, and what a comparison with the earlier one says.
+/// Runs the plan again and compares the result with the earlier run.
 fn repeat(
     plan: &Arc<Plan>,
     store: &str,
@@ -153,7 +155,7 @@ fn repeat(
     folder: Option<&Path>,
 ) -> Result<(Run, Compared), Failure> {
     let is_known = before.is_some_and(|before| !before.is_of_another(plan));
-    // In virtual time the same run is there already.
+    // In virtual time the replay is identical to the saved run, so it need not be saved again.
     let is_kept = is_known && plan.clock == ClockKind::Virtual;
     let run = if is_kept { again(plan)? } else { anew(plan, store)? };
     let compared = compare(plan, &run.0, before, folder);
@@ -164,25 +166,25 @@ fn repeat(
         let saved = (now != before.verdict).then(|| judge_kept(plan, folder).ok()).flatten();
         return Ok(((saved.unwrap_or(judged), wall, kept), Compared::Upgraded { now }));
     }
-    // Another program makes another run than the one that is there.
+    // A modified program produces a different run, which is saved separately.
     let is_new = matches!(compared, Compared::Corrected { .. });
     Ok((if is_new { anew(plan, store)? } else { run }, compared))
 }
 
-/// Whether a run of built-in nodes differs from the saved one because these have changed: this
-/// version repeats its own hash, and the saved run is intact.
+/// Returns whether a replay differs from the saved run because the built-in nodes have changed.
+/// That is the case if this version reproduces its own hash and the saved run is intact.
 fn has_other_nodes(plan: &Arc<Plan>, judged: &Judged, folder: &Path) -> Result<bool, Failure> {
     if has_program(plan) || again(plan)?.0.hash != judged.hash {
         return Ok(false);
     }
     let trace = fs::read_to_string(folder.join("trace.jsonl")).unwrap_or_default();
     let verdict = trace.lines().next_back().unwrap_or_default();
-    // The saved files must agree with each other, or else one of them is damaged.
+    // The saved files must agree with each other; otherwise one of them is corrupt.
     let saved_hash = Before::read(folder).map(|before| before.hash);
     Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
 }
 
-/// A run in virtual time that was kept already is only repeated.
+/// Replays an already saved virtual-time run without saving it again.
 fn again(plan: &Arc<Plan>) -> Result<Run, Failure> {
     let begun = now();
     let report = in_virtual_time(plan, None)?;
@@ -190,34 +192,34 @@ fn again(plan: &Arc<Plan>) -> Result<Run, Failure> {
     Ok((judged, now().saturating_sub(begun), None))
 }
 
-/// A plan that nobody has run yet makes a run of its own, kept like any other. So does one in real
-/// time: no two of these are the same.
+/// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
+/// real-time runs, which are never identical.
 fn anew(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
-    // What no program here can run leaves no folder.
+    // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
     let (judged, wall) = perform(plan, &kept, Loud::default()).inspect_err(|_| kept.abandon())?;
     Ok((judged, wall, Some(kept)))
 }
 
-/// What the comparison with the earlier run says.
+/// The result of comparing a replay with the earlier run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Compared {
-    /// Nothing to compare with.
+    /// There is no earlier run.
     Alone,
-    /// The plan has been changed since.
+    /// The plan has changed since the earlier run.
     Changed,
-    /// The program of the nodes has been changed since.
+    /// The node program has changed since the earlier run.
     Corrected { before: String },
     /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
     Upgraded { now: &'static str },
-    /// The earlier run was cut short.
+    /// The earlier run was interrupted.
     Cut,
-    /// The same hash.
+    /// The hashes match.
     Same,
-    /// Another hash.
+    /// The hashes differ.
     Other { before: String },
-    /// Real time: verdicts are all that can be compared.
+    /// The runs used real time, so only their verdicts can be compared.
     Schedule { before: String },
 }
 
@@ -227,33 +229,35 @@ impl Compared {
         match self {
             Self::Alone => "there is no earlier run of this plan to compare with".to_owned(),
             Self::Changed => {
-                "the plan has been changed since its run, so nothing is compared".to_owned()
+                "the plan has changed since it was run, so the runs are not compared".to_owned()
             }
-            Self::Corrected { before } => format!(
-                "the program has been changed: {word} now, {before} before, with the same faults"
-            ),
+            Self::Corrected { before } => {
+                format!("the program has changed: was {before}, now {word}, with the same faults")
+            }
             Self::Upgraded { now } if *now == word => format!(
-                "the built-in node has changed since this run was saved: other events, also {word}"
+                "the built-in node has changed since this run was saved: different events, still \
+                 {word}"
             ),
             Self::Upgraded { now } => format!(
-                "the built-in node has changed since this run was saved: {word} then, {now} now"
+                "the built-in node has changed since this run was saved: was {word}, now {now}"
             ),
-            Self::Cut => "the earlier run was interrupted, so nothing is compared".to_owned(),
-            Self::Same => format!("the same run: hash {hash:016x}"),
+            Self::Cut => "the earlier run was interrupted, so the runs are not compared".to_owned(),
+            Self::Same => format!("identical run: hash {hash:016x}"),
             Self::Other { before } => {
-                format!("not the same run: hash {hash:016x}, before {before}")
+                format!("different run: hash {hash:016x}, previously {before}")
             }
-            Self::Schedule { before } if before == word => format!(
-                "the same faults at the same times, in a new run: {word}; the run before: {before}"
-            ),
-            Self::Schedule { before } => format!(
-                "the same faults at the same times, in a new run: {word} now, {before} before"
-            ),
+            Self::Schedule { before } if before == word => {
+                format!("new run with the same fault schedule: {word}, previously also {before}")
+            }
+            Self::Schedule { before } => {
+                format!("new run with the same fault schedule: was {before}, now {word}")
+            }
         }
     }
 }
 
-/// Whether the program of the nodes was written after the run, or a file beside it that it names.
+/// Returns whether the node program, or a sibling source file that it mentions, was modified after
+/// the run.
 fn has_new_program(plan: &Plan, folder: Option<&Path>) -> bool {
     let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
     let ended = folder.and_then(|folder| written(&folder.join("results.json")));
@@ -297,7 +301,7 @@ fn compare(
     Compared::Other { before: before.hash.clone() }
 }
 
-/// Whether the plan's own expectation is met, if it has one.
+/// Returns whether the run matches the plan's expected verdict, or `None` if the plan has none.
 fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
     let expect = plan.expect.as_ref()?;
     let is_promise = expect.promise.as_ref().is_none_or(|name| {
@@ -306,7 +310,7 @@ fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
     Some(expect.verdict == judged.word.as_str() && is_promise)
 }
 
-/// The lines about the comparison.
+/// Formats the comparison for the report.
 fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
     let paint = Paint::stdout();
     let word = judged.word.as_str();
@@ -320,11 +324,8 @@ fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
     let mut text = format!("  {mark} {}\n", compared.words(judged));
     let was_broken = plan.expect.as_ref().is_some_and(|it| it.verdict == Word::Broken.as_str());
     if was_broken && judged.word == Word::Held && has_program(plan) {
-        // Whoever repeats such a plan has corrected the program.
-        text.push_str(&format!(
-            "  {} this plan was broken before, and holds now\n",
-            paint.good("✓")
-        ));
+        // A pass on a previously failing plan means that the program was fixed.
+        text.push_str(&format!("  {} this plan failed before and now passes\n", paint.good("✓")));
     } else if let (Some(is_met), Some(expect)) = (expected(plan, judged), &plan.expect) {
         let mark = if is_met { paint.good("✓") } else { paint.bad("✗") };
         let promise = expect.promise.as_deref().map_or_else(String::new, |it| format!(": {it}"));
@@ -333,32 +334,32 @@ fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
     text
 }
 
-/// The plan is the same and the run is not: where they part.
+/// Reports the first event at which two runs of the same plan diverge.
 fn tell_difference(plan: &Arc<Plan>, folder: Option<&Path>) -> Result<(), Failure> {
     remark(
-        "squall: the plan is the same, but the run is not: either squall has another version, or \
-         a node is not deterministic",
+        "squall: the same plan produced a different run: either the squall version differs, or a \
+         node is not deterministic",
     );
     let trace = folder.and_then(|folder| fs::read_to_string(folder.join("trace.jsonl")).ok());
     let Some(before) = trace else { return Ok(()) };
     match Difference::between(&before, &trace_of(plan)?) {
         Some(difference) => remark(difference.to_string().trim_end()),
-        None => remark("  the kept trace and the new one are the same"),
+        None => remark("  the saved trace and the new trace are identical"),
     }
     Ok(())
 }
 
-/// What the run said of itself.
+/// The recorded results of the earlier run.
 struct Before {
     hash: String,
     verdict: String,
     end: String,
-    /// Digest of the plan that it read.
+    /// Digest of the plan that the earlier run used.
     plan: Option<String>,
 }
 
 impl Before {
-    /// Whether the plan has been changed since.
+    /// Returns whether the plan has changed since the earlier run.
     fn is_of_another(&self, plan: &Plan) -> bool {
         self.plan.as_ref().is_some_and(|digest| *digest != format!("{:016x}", plan.digest()))
     }
@@ -380,7 +381,7 @@ impl Before {
     }
 }
 
-/// The plan that is meant, and the folder of its run.
+/// Returns the plan file to replay, and the directory of its run if it has one.
 fn find(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
     let folder = runs::find(Path::new(&args.store), &args.run)?;
     if folder.is_file() {
@@ -393,7 +394,7 @@ fn find(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
         return Ok((plan, Some(folder)));
     }
     let text = format!(
-        "there is no run {}: expected the folder of a run, a plan file, latest, or -1",
+        "run {} not found: expected the directory of a run, a plan file, latest, or -1",
         args.run
     );
     Err(Failure::no_input(text))

@@ -1,4 +1,4 @@
-//! The runs of a store, and the one that is meant: a path, `latest`, or a negative index.
+//! Lists saved runs, and resolves a run given as a path, `latest` or a negative index.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,17 +6,17 @@ use std::time::SystemTime;
 
 use crate::exit::Failure;
 
-/// The folder of a run, a sweep, or a comparison.
+/// The directory of a saved run, sweep or benchmark.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Run {
-    /// When it was written. Names have the time of some time zone.
+    /// Modification time. Names are unsuitable for sorting because they use the local time zone.
     written: Option<SystemTime>,
     pub(crate) name: String,
     pub(crate) workload: String,
     pub(crate) path: PathBuf,
 }
 
-/// The folder of the run that is meant, or the file.
+/// Resolves `run` to the directory of a saved run, or to a file.
 pub(crate) fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
     match run.parse::<i64>() {
         Ok(back) if back < 0 => nth_newest(store, back.unsigned_abs()),
@@ -25,7 +25,7 @@ pub(crate) fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
     }
 }
 
-/// All folders of runs, sweeps and comparisons, the oldest first.
+/// Returns all saved runs, sweeps and benchmarks, oldest first.
 pub(crate) fn all(store: &Path) -> Vec<Run> {
     let mut runs = Vec::new();
     for of_workload in fs::read_dir(store).into_iter().flatten().flatten() {
@@ -38,7 +38,7 @@ pub(crate) fn all(store: &Path) -> Vec<Run> {
     runs
 }
 
-/// A link names a run that has a folder already.
+/// Excludes symlinks, which point to runs that are already listed.
 fn is_folder(entry: &fs::DirEntry) -> bool {
     entry.file_type().is_ok_and(|kind| kind.is_dir())
 }
@@ -46,7 +46,7 @@ fn is_folder(entry: &fs::DirEntry) -> bool {
 impl Run {
     fn of(workload: &fs::DirEntry, run: &fs::DirEntry) -> Option<Self> {
         let path = run.path();
-        // Plans are edited by hand, traces are not.
+        // Use the trace's modification time, since plans may be edited by hand.
         let written = ["trace.jsonl", "sweep.jsonl", "bench.md"]
             .into_iter()
             .find_map(|name| path.join(name).metadata().and_then(|data| data.modified()).ok());
@@ -62,6 +62,6 @@ fn nth_newest(store: &Path, n: u64) -> Result<PathBuf, Failure> {
     let found = at.and_then(|at| runs.get(at));
     found.map(|run| run.path.clone()).ok_or_else(|| {
         let (count, store) = (runs.len(), store.display());
-        Failure::no_input(format!("there is no run -{n}: {store} has {count}"))
+        Failure::no_input(format!("run -{n} not found: the number of runs in {store} is {count}"))
     })
 }

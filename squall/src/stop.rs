@@ -1,4 +1,5 @@
-//! Ctrl-C: the run ends, and the verdict so far is told. A second one ends at once.
+//! Ctrl-C handling. The first signal stops the run and reports the verdict so far; a second one
+//! exits immediately.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
@@ -9,7 +10,7 @@ use squall_world::Doorbell;
 
 use crate::exit::INTERRUPTED;
 
-/// A wish to stop, and the run that is told of it.
+/// A stop request flag, and the run to notify when it is set.
 #[derive(Debug)]
 struct Stop {
     is_asked: AtomicBool,
@@ -17,9 +18,10 @@ struct Stop {
 }
 
 static STOP: Stop = Stop::new();
-/// When the first signal came.
+/// When the first signal arrived.
 static FIRST: OnceLock<Instant> = OnceLock::new();
-/// Signals within this time are one wish: `timeout` signals the process, and then its group.
+/// Signals within this window count as one, because `timeout` signals both the process and its
+/// group.
 const ONE_WISH: Duration = Duration::from_millis(500);
 
 impl Stop {
@@ -27,15 +29,15 @@ impl Stop {
         Self { is_asked: AtomicBool::new(false), doorbell: Mutex::new(None) }
     }
 
-    /// Somebody asks to stop. Says whether it is for the first time.
+    /// Requests a stop, and returns whether this is the first request.
     fn ask(&self) -> bool {
         let is_first = !self.is_asked.swap(true, Ordering::SeqCst);
         self.ring();
         is_first
     }
 
-    /// From now on this run is told. It is told at once if somebody has asked before there was a
-    /// bell to ring: whichever of the two comes last finds what the other one left.
+    /// Registers the run to notify. If a stop was already requested, the run is notified
+    /// immediately, so the order of the two calls does not matter.
     fn watch(&self, bell: Doorbell) {
         *self.doorbell.lock().unwrap_or_else(PoisonError::into_inner) = Some(bell);
         if self.is_asked.load(Ordering::SeqCst) {
@@ -51,8 +53,8 @@ impl Stop {
     }
 }
 
-/// Keeps SIGHUP without effect if the parent, such as `nohup`, has set it to be ignored: the
-/// handler of [`listen`] would override that. Must be called before any thread starts.
+/// Keeps ignoring SIGHUP if the parent, such as `nohup`, had it ignored; the handler installed by
+/// [`listen`] would otherwise override that. Must be called before any thread starts.
 pub(crate) fn respect_nohup() {
     if is_hangup_ignored() {
         SigSet::from(Signal::SIGHUP).thread_block().ok();
@@ -65,12 +67,12 @@ fn is_hangup_ignored() -> bool {
         let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
         return mask.is_some_and(|mask| mask >> (Signal::SIGHUP as u32 - 1) & 1 == 1);
     }
-    // Without /proc, ask a child, which inherits the disposition.
+    // Without /proc, test with a child process, which inherits the signal disposition.
     let probe = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
     probe.is_ok_and(|status| status.success())
 }
 
-/// From now on Ctrl-C asks runs to stop.
+/// Installs the Ctrl-C handler that stops runs.
 pub(crate) fn listen() {
     static LISTENS: Once = Once::new();
     LISTENS.call_once(set_handler);
@@ -90,22 +92,22 @@ fn set_handler() {
     }
 }
 
-/// Asks runs to stop, as Ctrl-C does.
+/// Requests a stop, as Ctrl-C does.
 pub(crate) fn ask() {
     STOP.ask();
 }
 
-/// The run that Ctrl-C stops.
+/// Registers the run that Ctrl-C stops.
 pub(crate) fn watch(bell: Doorbell) {
     STOP.watch(bell);
 }
 
-/// Whether somebody has asked to stop.
+/// Returns whether a stop has been requested.
 pub(crate) fn is_asked() -> bool {
     flag().load(Ordering::SeqCst)
 }
 
-/// Waits until somebody ends the program.
+/// Blocks until a stop is requested.
 pub(crate) fn wait() {
     listen();
     while !is_asked() {
@@ -113,7 +115,7 @@ pub(crate) fn wait() {
     }
 }
 
-/// Set once somebody has asked to stop.
+/// Returns the flag that is set once a stop has been requested.
 pub(crate) fn flag() -> &'static AtomicBool {
     &STOP.is_asked
 }
@@ -131,9 +133,12 @@ mod tests {
 
     fn world() -> World {
         let cli = Cli::try_parse_from(["squall", "test", "echo", "--rate", "100"]);
-        let Ok(Cli { verb: Some(Verb::Test(args)) }) = cli else { panic!("a test") };
-        let settings = Request::of(&args).expect("a good one").settings;
-        squall_workbench::build(&Arc::new(squall_workbench::plan(&settings, 1))).expect("a plan")
+        let Ok(Cli { verb: Some(Verb::Test(args)) }) = cli else {
+            panic!("expected the test subcommand")
+        };
+        let settings = Request::of(&args).expect("the arguments are valid").settings;
+        squall_workbench::build(&Arc::new(squall_workbench::plan(&settings, 1)))
+            .expect("the plan is valid")
     }
 
     #[test]
@@ -141,17 +146,17 @@ mod tests {
         for asks_first in [true, false] {
             let (stop, world) = (Stop::new(), world());
             if asks_first {
-                assert!(stop.ask(), "nobody has asked before");
+                assert!(stop.ask(), "this is the first stop request");
             }
             stop.watch(world.doorbell());
             if !asks_first {
-                assert!(stop.ask(), "nobody has asked before");
+                assert!(stop.ask(), "this is the first stop request");
             }
-            assert_eq!(world.run().end, End::Interrupted, "asked first: {asks_first}");
-            assert!(!stop.ask(), "the second time ends at once");
+            assert_eq!(world.run().end, End::Interrupted, "stop requested first: {asks_first}");
+            assert!(!stop.ask(), "a second request exits immediately");
         }
         let (stop, world) = (Stop::new(), world());
         stop.watch(world.doorbell());
-        assert_eq!(world.run().end, End::Done, "nobody asked");
+        assert_eq!(world.run().end, End::Done, "no stop was requested");
     }
 }

@@ -1,4 +1,4 @@
-//! `squall view`: a kept run on the page, or as one file for somebody else.
+//! The `squall view` command, which shows a saved run in a browser or exports it as a single file.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::page::{Handle, Port, assets, open};
 use crate::runs;
 use crate::stop;
 
-/// Shows a run until somebody ends the program, or writes it to a file.
+/// Serves a run until the user stops the program, or exports it to a file.
 pub(crate) fn run(args: &ViewArgs) -> Result<u8, Failure> {
     let folder = runs::find(Path::new(&args.store), &args.run)?;
     if let Some(file) = &args.out {
@@ -19,11 +19,12 @@ pub(crate) fn run(args: &ViewArgs) -> Result<u8, Failure> {
         fs::write(file, &whole)
             .map_err(|error| Failure::cannot_create(format!("{}: {error}", file.display())))?;
         let size = squall_history::grouped(whole.len() as u64 / 1_000);
-        return say(&format!("{} ({size} kB) opens in any browser", file.display())).map(|()| 0);
+        return say(&format!("wrote {} ({size} kB), which opens in any browser", file.display()))
+            .map(|()| 0);
     }
     let source = Handle::start(move || Kept::read(&folder))?;
     let address = open(args.page.map_or(Port::Usual, Port::Exactly), source)?;
-    say(&format!("{address} shows the run; Ctrl-C ends it"))?;
+    say(&format!("{address} shows the run; press Ctrl-C to stop"))?;
     stop::wait();
     Ok(0)
 }

@@ -1,4 +1,4 @@
-//! The comparison as JSON lines, for programs.
+//! Formats the comparison as JSON lines.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use serde_json::{Map, Number, Value, json};
 use super::{Bench, Row};
 
 impl Bench {
-    /// The first line of `--json`.
+    /// Returns the first line of `--json` output.
     pub(super) fn start(&self, count: usize) -> String {
         let varied = self.varied.iter().map(|it| (it.flag.clone(), json!(it.values)));
         json!({
@@ -18,7 +18,7 @@ impl Bench {
         .to_string()
     }
 
-    /// A run, for programs.
+    /// Returns the JSON line for one run.
     pub(super) fn line(&self, row: &Row) -> String {
         let values = self.varied.iter().zip(&row.values);
         let values = values.map(|(it, value)| (it.flag.clone(), json!(value)));
@@ -33,7 +33,7 @@ impl Bench {
         .to_string()
     }
 
-    /// The last line of `--json`.
+    /// Returns the last line of `--json` output.
     pub(super) fn verdict(&self, files: &[PathBuf]) -> String {
         json!({
             "v": 1, "type": "verdict", "verb": "bench", "verdict": self.word().as_str(),

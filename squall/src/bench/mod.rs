@@ -1,4 +1,5 @@
-//! `squall bench`: a test with every combination of some values, side by side.
+//! The `squall bench` command, which runs a test with every combination of the given flag values
+//! and compares the results.
 
 mod lines;
 mod picture;
@@ -20,30 +21,30 @@ use crate::out::{Status, plain, remark, say, shell_word};
 use crate::stop;
 use crate::test::{Request, drawn_seed, millionths, perform, stamp};
 
-/// More runs than this are nobody's intention.
+/// Maximum number of runs. A larger count is almost certainly a mistake.
 const COMBINATIONS_MAX: usize = 1_000;
 
-/// A run to be made: the values of what varies, and what they come to.
+/// One combination of the varied values, and the test request that it produces.
 struct Combination {
     values: Vec<String>,
     request: Request,
 }
 
-/// What is told of a run.
+/// The results of one run.
 struct Row {
     values: Vec<String>,
     plan: Arc<Plan>,
     word: Word,
     why: Option<String>,
-    /// By name, as the texts of numbers.
+    /// Metric values as decimal strings, keyed by name.
     figures: BTreeMap<&'static str, String>,
     folder: PathBuf,
 }
 
-/// All that was run.
+/// The results of all runs so far.
 struct Bench {
     varied: Vec<Varied>,
-    /// How to do it again.
+    /// The command that reproduces the benchmark.
     command: String,
     rows: Vec<Row>,
 }
@@ -52,7 +53,7 @@ struct Bench {
 pub(crate) fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     refuse_many(args)?;
     let varied = args.vary.iter().map(|text| Varied::parse(text)).collect::<Result<Vec<_>, _>>()?;
-    // What is wrong with the last combination is told before the first one runs.
+    // Validate all combinations before running the first one.
     let combinations = combinations(&varied, typed)?;
     for text in args.test.upstream.remarks() {
         remark(&format!("squall: {text}"));
@@ -67,7 +68,7 @@ pub(crate) fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     }
     let done = bench.all(&combinations, seed);
     if let Some(first) = bench.rows.first() {
-        // The table is worth more than its file.
+        // Print the table even if it cannot be saved.
         let files = bench.keep(&args.test.store, &first.plan.workload).unwrap_or_else(|failure| {
             remark(&format!("squall: {}", failure.text()));
             Vec::new()
@@ -78,7 +79,7 @@ pub(crate) fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     Ok(bench.exit())
 }
 
-/// Flags of `squall test` that make many runs of one.
+/// Rejects the `squall test` flags that request or report multiple runs.
 fn refuse_many(args: &BenchArgs) -> Result<(), Failure> {
     let test = &args.test;
     let many = [
@@ -87,18 +88,19 @@ fn refuse_many(args: &BenchArgs) -> Result<(), Failure> {
         ("--double", test.double),
     ];
     if let Some((flag, _)) = many.into_iter().find(|(_, is_given)| *is_given) {
-        let text = format!("{flag} is for squall test; for many seeds, --vary seed=1,2,3");
+        let text =
+            format!("{flag} applies only to squall test; to compare seeds, use --vary seed=1,2,3");
         return Err(Failure::usage(text));
     }
     if test.junit.is_some() {
         return Err(Failure::usage(
-            "--junit is for squall test; --json has a line for each combination",
+            "--junit applies only to squall test; use --json to get one line per combination",
         ));
     }
     Ok(())
 }
 
-/// Every choice of one value for each flag; the last flag changes first.
+/// Returns the Cartesian product of the flags' values. The last flag varies fastest.
 fn combinations(varied: &[Varied], typed: &[OsString]) -> Result<Vec<Combination>, Failure> {
     let count = varied.iter().try_fold(1_usize, |count, it| count.checked_mul(it.values.len()));
     if count.is_none_or(|count| count > COMBINATIONS_MAX) {
@@ -120,7 +122,7 @@ fn combinations(varied: &[Varied], typed: &[OsString]) -> Result<Vec<Combination
     chosen.iter().map(one).collect()
 }
 
-/// What was typed, with the seed that was drawn.
+/// Returns the command line, with the random seed added if one was drawn.
 fn command(typed: &[OsString], drawn: Option<u64>) -> String {
     let words = typed.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words: Vec<_> = ["squall".to_owned()].into_iter().chain(words).collect();
@@ -131,20 +133,21 @@ fn command(typed: &[OsString], drawn: Option<u64>) -> String {
     words.iter().map(|word| shell_word(word)).collect::<Vec<_>>().join(" ")
 }
 
-/// A value that varies, as it is shown.
+/// Formats a varied value for display.
 fn shown(value: &str) -> Cow<'_, str> {
     if value.is_empty() { Cow::Borrowed("none") } else { plain(value) }
 }
 
 impl Row {
-    /// A figure in millionths: if it is in ms, these are ns.
+    /// Returns a metric in millionths of its unit, such as nanoseconds for a metric in
+    /// milliseconds.
     fn millionths(&self, name: &str) -> Option<u64> {
         millionths("", self.figures.get(name)?).ok()
     }
 }
 
 impl Bench {
-    /// Runs them one after the other, as `squall test` does.
+    /// Runs the combinations sequentially, each as `squall test` would.
     fn all(&mut self, combinations: &[Combination], seed: u64) -> Result<(), Failure> {
         let mut status = Status::new();
         for (at, Combination { values, request }) in combinations.iter().enumerate() {
@@ -173,7 +176,7 @@ impl Bench {
         Ok(())
     }
 
-    /// `topology=grid rate=10`.
+    /// Formats a combination, for example as `topology=grid rate=10`.
     fn named(&self, values: &[String]) -> String {
         let pairs = self.varied.iter().zip(values);
         pairs.map(|(it, value)| format!("{}={value}", it.flag)).collect::<Vec<_>>().join(" ")
@@ -187,17 +190,17 @@ impl Bench {
         if stop::is_asked() { INTERRUPTED } else { self.word().exit() }
     }
 
-    /// What has to be known of the figures.
+    /// Returns a note on how to interpret the measurements.
     fn remark(&self) -> &'static str {
         let is_virtual = self.rows.iter().any(|row| row.plan.clock == ClockKind::Virtual);
         if is_virtual {
-            "virtual time: latencies of messages and disks, without computing"
+            "virtual time: latencies include messages and disks, but not CPU time"
         } else {
             "real time"
         }
     }
 
-    /// Writes table and pictures. Says where they are.
+    /// Writes the table and the plots, and returns their paths.
     fn keep(&self, store: &str, workload: &str) -> Result<Vec<PathBuf>, Failure> {
         let kept = Store::new(store).begin(workload, &stamp())?;
         let mut files = vec![("md", self.markdown().into_bytes())];

@@ -1,4 +1,4 @@
-//! The comparison as a picture.
+//! Plots the comparison.
 
 use squall_view::{Compared, Comparison, Figures, Panel};
 
@@ -11,9 +11,9 @@ impl Bench {
             verdict: row.word.as_str().to_owned(),
         };
         let panels = [
-            self.durations("latency of what succeeded, ms", "latency"),
-            self.durations("until every node has it, ms", "stable"),
-            self.amounts("succeeded / s", "ok-rate"),
+            self.durations("latency of successes, ms", "latency"),
+            self.durations("time to reach all nodes, ms", "stable"),
+            self.amounts("successes / s", "ok-rate"),
             self.amounts("messages / op", "msgs-per-op"),
         ];
         Comparison {
@@ -26,7 +26,7 @@ impl Bench {
         }
     }
 
-    /// Quantiles of a duration, if any run has them.
+    /// Returns a panel with the quantiles of a duration metric, if any run reports it.
     fn durations(&self, name: &str, figure: &str) -> Option<Panel> {
         let quantiles = |row: &Row| {
             let quantile = |which| row.millionths(&format!("{figure}-{which}"));

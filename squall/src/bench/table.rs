@@ -1,4 +1,4 @@
-//! The comparison as a table, for a terminal and for a page.
+//! Formats the comparison as a table, for the terminal or in Markdown.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use squall_workbench::Word;
 use super::{Bench, Row, shown};
 use crate::out::{Paint, plain, shell_word};
 
-/// Columns of figures, with the names of these.
+/// Column headings, and the metric that each column shows.
 const COLUMNS: &[(&str, &str)] = &[
     ("ok/s", "ok-rate"),
     ("p50 ms", "latency-p50"),
@@ -21,11 +21,11 @@ const COLUMNS: &[(&str, &str)] = &[
     ("msgs/op", "msgs-per-op"),
 ];
 
-/// So many runs that did not hold are explained.
+/// Maximum number of failing runs to explain.
 const EXPLAINED_MAX: usize = 10;
 
 impl Bench {
-    /// `broadcast by topology and rate`.
+    /// Returns a title such as `broadcast by topology and rate`.
     pub(super) fn title(&self) -> String {
         let workloads: BTreeSet<_> =
             self.rows.iter().map(|row| row.plan.workload.as_str()).collect();
@@ -38,7 +38,7 @@ impl Bench {
         }
     }
 
-    /// What a person reads.
+    /// Formats the table for the terminal.
     pub(super) fn text(&self, files: &[PathBuf]) -> String {
         let paint = Paint::stdout();
         let mut text = format!("{}\n\n", paint.bold(&self.title()));
@@ -71,7 +71,7 @@ impl Bench {
         text
     }
 
-    /// The same on a page.
+    /// Formats the table as Markdown.
     pub(super) fn markdown(&self) -> String {
         let mut text = format!("# {}\n\n", self.title());
         let mut lines: Vec<_> =
@@ -84,7 +84,8 @@ impl Bench {
         text
     }
 
-    /// Heads, and a line for each run: what varies, the verdict, the figures that any run has.
+    /// Returns the header and one row per run, with the varied values, the verdict and every metric
+    /// that at least one run reports.
     fn cells(&self) -> Vec<Vec<String>> {
         let has = |figure| self.rows.iter().any(|row| row.figures.contains_key(figure));
         let columns: Vec<_> = COLUMNS.iter().filter(|(_, figure)| has(figure)).collect();
@@ -101,7 +102,7 @@ impl Bench {
         [heads].into_iter().chain(self.rows.iter().map(line)).collect()
     }
 
-    /// Whether a column stands on the right: figures do, and values that are numbers.
+    /// Returns whether a column is numeric, and therefore right-aligned.
     fn is_number(&self, column: usize) -> bool {
         match self.varied.get(column) {
             Some(it) => it.values.iter().all(|value| value.parse::<f64>().is_ok()),
@@ -113,7 +114,7 @@ impl Bench {
         if self.is_number(column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
     }
 
-    /// Why runs did not hold, and how to see that again.
+    /// Appends the reason and the replay command for each run that did not pass.
     fn explain(&self, paint: Paint, text: &mut String) {
         let bad: Vec<_> = self.rows.iter().filter(|row| row.word != Word::Held).collect();
         for row in bad.iter().take(EXPLAINED_MAX) {
@@ -124,7 +125,7 @@ impl Bench {
             text.push_str(&format!("      squall replay {}\n", shell_word(&folder)));
         }
         if let Some(more) = bad.len().checked_sub(EXPLAINED_MAX).filter(|more| *more > 0) {
-            text.push_str(&format!("  … and {more} more runs that did not hold\n"));
+            text.push_str(&format!("  … and {more} more runs that did not pass\n"));
         }
         if !bad.is_empty() {
             text.push('\n');

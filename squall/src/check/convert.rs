@@ -1,14 +1,14 @@
-//! Histories of Go programs that are rewritten before they are read.
+//! Converts histories from Go programs into a format that squall can parse.
 //!
 //! - Porcupine models usually number their functions, and only the user knows the names.
 //! - etcd's robustness tests write nested requests. Their puts, deletes and single-key reads are
-//!   judged by value; revisions, leases and range reads are not.
+//!   checked by value; revisions, leases and range reads are not.
 
 use serde_json::{Value, json};
 
 /// Tells the user which parts of an etcd report were not checked.
 pub(super) const ETCD_NOTE: &str =
-    "only the values of single keys were judged, not etcd's revisions or range reads";
+    "only the values of single keys were checked, not etcd's revisions or range reads";
 
 /// The kinds of history that need rewriting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Dialect {
         (input["Type"].is_string() && has_request).then_some(Self::Etcd)
     }
 
-    /// The history as JSON lines that squall reads. `names` are those of `--op-names`.
+    /// Converts the history to squall's JSON lines. `names` holds the value of `--op-names`.
     pub(super) fn convert(self, text: &[u8], names: &[String]) -> Result<Vec<u8>, String> {
         let mut lines = Vec::new();
         for value in serde_json::Deserializer::from_slice(text).into_iter::<Value>() {
@@ -53,7 +53,7 @@ impl Dialect {
     }
 }
 
-/// The field with an operation's function, at the top level or in its input.
+/// Finds the field that holds an operation's function, at the top level or in its input.
 fn function(operation: &mut Value) -> Option<&mut Value> {
     let is_named =
         |name: &str, names: &[&str]| names.iter().any(|it| name.eq_ignore_ascii_case(it));
@@ -66,9 +66,10 @@ fn function(operation: &mut Value) -> Option<&mut Value> {
 
 fn name_function(mut operation: Value, names: &[String]) -> Result<Value, String> {
     if names.is_empty() {
-        return Err("its functions are numbers; name them from 0 on, as in --op-names \
-                    get,put,append"
-            .to_owned());
+        return Err(
+            "the functions are numbers; name them in order from 0, as in --op-names get,put,append"
+                .to_owned(),
+        );
     }
     if let Some(function) = function(&mut operation)
         && let Some(code) = function.as_u64().or(function.as_bool().map(u64::from))
@@ -80,7 +81,7 @@ fn name_function(mut operation: Value, names: &[String]) -> Result<Value, String
     Ok(operation)
 }
 
-/// The single-key operations within one request to etcd.
+/// Extracts the single-key operations from one etcd request.
 fn of_etcd(operation: &Value) -> Result<Vec<Value>, String> {
     let (input, output) = (&operation["Input"], &operation["Output"]);
     let is_set =

@@ -1,4 +1,4 @@
-//! The flags of `squall check` that say how a history is to be read.
+//! Parses the `squall check` flags that control how a history is interpreted.
 
 use std::fs;
 use std::num::{IntErrorKind, NonZeroU64, ParseIntError};
@@ -12,7 +12,7 @@ use crate::cli::{self, CheckArgs};
 use crate::exit::Failure;
 use crate::out::shell_word;
 
-/// What the rules of a flag are called.
+/// The accepted values of a flag, by name.
 pub(super) type Rules<T> = &'static [(&'static str, T)];
 
 pub(super) const NIL_READS: Rules<NilRead> =
@@ -22,7 +22,7 @@ pub(super) const FAILED_CASES: Rules<FailedCas> =
 pub(super) const THIN_AIRS: Rules<ThinAir> =
     &[("broken", ThinAir::Broken), ("initial", ThinAir::Initial)];
 
-/// What the order of the events is.
+/// How the events of a history are ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     Lines,
@@ -60,7 +60,7 @@ pub(super) fn rule<T: Copy>(
     rule_named(known, word).map(Some).ok_or_else(wrong)
 }
 
-/// The consistency models of a list with commas.
+/// Parses a comma-separated list of consistency models.
 pub(crate) fn models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
     let names: Vec<_> = Model::all().map(Model::friendly).collect();
     let words = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
@@ -71,7 +71,7 @@ pub(crate) fn models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
     words.map(model).collect()
 }
 
-/// What is known of registers in transactions, or assumed.
+/// Returns the known facts and assumptions about the registers in transactions.
 pub(super) fn registers(args: &CheckArgs) -> Result<Registers, Failure> {
     let thin_air = rule("--thin-air", args.thin_air.as_deref(), THIN_AIRS);
     let mut known = Registers {
@@ -88,13 +88,16 @@ pub(super) fn registers(args: &CheckArgs) -> Result<Registers, Failure> {
         let text = fs::read(file).map_err(cannot)?;
         let text = String::from_utf8_lossy(&text).into_owned();
         known.version_order = datum(&text).as_ref().and_then(version_orders).ok_or_else(|| {
-            Failure::data(format!("{} is not [[KEY, [VALUE, …]], …]", shell_word(file)))
+            Failure::data(format!(
+                "{} does not have the form [[KEY, [VALUE, …]], …]",
+                shell_word(file)
+            ))
         })?;
     }
     Ok(known)
 }
 
-/// What `--initial` says: pairs of key and value. The key nil is that of every register.
+/// Parses an `--initial` value into key-value pairs. A nil key applies to every register.
 pub(super) fn initial(text: &str) -> Result<Vec<(Value, Value)>, Failure> {
     let wrong = || Failure::usage(format!("--initial must be VALUE or KEY=VALUE, got {text:?}"));
     let of_all = Value::from_json(text).ok();
@@ -111,7 +114,7 @@ pub(super) fn initial(text: &str) -> Result<Vec<(Value, Value)>, Failure> {
     Ok(keys?.into_iter().flat_map(pairs).collect())
 }
 
-/// A bare word is a string, a keyword or a symbol, whatever the history has.
+/// Expands a bare word into a string, a keyword and a symbol, to match whichever the history uses.
 pub(super) fn spellings(value: Value) -> Vec<Value> {
     match &value {
         Value::Symbol(word) => vec![Value::str(&**word), Value::keyword(&**word), value],
@@ -119,12 +122,12 @@ pub(super) fn spellings(value: Value) -> Vec<Value> {
     }
 }
 
-/// A value in JSON, or else in EDN.
+/// Parses a value as JSON, falling back to EDN.
 pub(super) fn datum(text: &str) -> Option<Value> {
     Value::from_json(text).ok().or_else(|| Value::from_edn(text).ok())
 }
 
-/// `[[KEY [VALUE …]] …]`
+/// Parses version orders of the form `[[KEY [VALUE …]] …]`.
 pub(super) fn version_orders(all: &Value) -> Option<Vec<(Value, Vec<Value>)>> {
     let key = |pair: &Value| {
         let (key, values) = pair.as_pair()?;

@@ -1,4 +1,4 @@
-//! Reads a history file in whichever format it has.
+//! Reads a history file in any supported format.
 
 use std::io::{BufRead, Cursor, Read};
 
@@ -10,17 +10,17 @@ use super::{Request, open};
 use crate::exit::Failure;
 use crate::out::{remark, shell_word};
 
-/// The model that a converted report of etcd is judged by.
+/// The model used to check a converted etcd report.
 const ETCD_MODEL: &str = "kv-delete";
 
 impl Request<'_> {
-    /// The form that a text looks like, if another one was asked for.
+    /// Returns the detected format if it differs from the requested one.
     fn other_format(&self, begin: &[u8]) -> Option<&'static Format> {
         let asked = self.format?;
         formats::detect(begin).filter(|seen| seen.name != asked.name)
     }
 
-    /// The history in a file, and its form.
+    /// Reads a file and returns its format and history.
     pub(super) fn history(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
         let shown = shell_word(file);
         let cannot = |error| Failure::no_input(format!("{shown}: {error}"));
@@ -33,14 +33,16 @@ impl Request<'_> {
         }
         let other = self.other_format(input.fill_buf().map_err(cannot)?);
         let advice = match other {
-            Some(other) => format!("; it looks like {}: --format {}", other.title, other.name),
+            Some(other) => {
+                format!("; it looks like {}, so try --format {}", other.title, other.name)
+            }
             None if self.skips_bad_lines => String::new(),
-            None => "; --skip-bad-lines skips it".to_owned(),
+            None => "; use --skip-bad-lines to skip it".to_owned(),
         };
         let bad = |format: &Format, problem| {
             Failure::data(format!("{shown}, read as {}: {problem}{advice}", format.title))
         };
-        // The form that large histories have is read line by line.
+        // Large histories are usually in JSON lines, so stream that format line by line.
         let own = formats::find("jsonl")
             .filter(|own| self.format.is_none_or(|asked| asked.name == own.name));
         if let Some(own) = own.filter(|_| !self.skips_bad_lines)
@@ -65,8 +67,8 @@ impl Request<'_> {
             };
             if let Some(format) = formats::detect_behind_bad_lines(&text).filter(has_events) {
                 return Failure::data(format!(
-                    "{shown} does not begin with a history; --skip-bad-lines skips the first lines \
-                     and reads {}",
+                    "{shown} does not begin with a history; use --skip-bad-lines to skip the \
+                     first lines and read the rest as {}",
                     format.title
                 ));
             }
@@ -86,7 +88,7 @@ impl Request<'_> {
         let mut lines = dialect.convert(text, &self.op_names).map_err(wrong)?;
         if dialect == Dialect::Etcd {
             if self.checker.is_some_and(|checker| checker.name != ETCD_MODEL) {
-                let why = "a report of etcd's robustness tests is judged by --model";
+                let why = "a report from etcd's robustness tests can only be checked with --model";
                 return Err(wrong(format!("{why} {ETCD_MODEL}")));
             }
             remark(&format!("squall: {shown}: {ETCD_NOTE}"));

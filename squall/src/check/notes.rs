@@ -1,4 +1,4 @@
-//! What `squall check` asks and adds where a history does not say everything itself.
+//! Errors and notes that `squall check` prints when a history is ambiguous or incomplete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +10,15 @@ use squall_history::{
 
 use crate::out::shell_word;
 
-/// Names of fields in a note.
+/// Maximum number of field names to list in a note.
 const FIELDS_SHOWN: usize = 8;
-/// Values of a field that are compared.
+/// Maximum number of distinct values to track per field.
 const VALUES_MAX: usize = 100;
-/// Characters of the value of a field in a message.
+/// Maximum length of a field value in a message, in characters.
 const FIELD_CHARS_MAX: usize = 40;
-/// Characters of a transaction in a message.
+/// Maximum length of a transaction in a message, in characters.
 const TRANSACTION_CHARS_MAX: usize = 80;
-/// Fields that say nothing about what an operation did.
+/// Fields that do not affect the meaning of an operation.
 const HARMLESS: &[&str] = &[
     "request",
     "host",
@@ -45,7 +45,7 @@ const HARMLESS: &[&str] = &[
     "debug",
 ];
 
-/// What others call some functions, if they mean the same by it. Capital letters do not matter.
+/// Common synonyms for function names, matched case-insensitively.
 const CALLED: &[(&str, &str)] = &[
     ("insert", "add"),
     ("load", "read"),
@@ -59,11 +59,11 @@ const CALLED: &[(&str, &str)] = &[
     ("compareandset", "cas"),
 ];
 
-/// What to do about functions that no model has together: names that one of them knows, or which of
-/// them no model has at all.
+/// Returns advice for a set of functions that no model supports: either the names to use instead,
+/// or the functions that are unknown to every model.
 pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
     if functions.len() > 1 && functions.contains(&"") {
-        return Some("an event has no function: its `f` is missing or empty".to_owned());
+        return Some("an event has no function: its `f` field is missing or empty".to_owned());
     }
     let letters = |f: &str| -> String {
         f.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect()
@@ -75,7 +75,7 @@ pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
     let names = names.collect::<Vec<_>>().join(", ");
     if !names.is_empty() && CHECKERS.iter().any(fits) {
         let functions = functions.join(", ");
-        return Some(format!("no model has the functions {functions}; write {names}"));
+        return Some(format!("no model supports the functions {functions}; write {names}"));
     }
     let is_strange = |f: &&&str| !CHECKERS.iter().any(|checker| checker.knows(f));
     let strange: Vec<_> = functions.iter().filter(is_strange).copied().collect();
@@ -83,13 +83,13 @@ pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
     some.then(|| {
         let (strange, s) = (strange.join(", "), if strange.len() == 1 { "" } else { "s" });
         format!(
-            "no model has the function{s} {strange}; leave these operations out if they change \
-             nothing, or write them as `squall check --help` lists them"
+            "no model supports the function{s} {strange}; omit these operations if they change \
+             nothing, or use the names listed by `squall check --help`"
         )
     })
 }
 
-/// What is wrong with transactions that are objects of an unknown form.
+/// Returns an error message if a transaction is an object in an unknown format.
 pub(super) fn unread_transaction(history: &History) -> Option<String> {
     let has_object = |value: &Value| match value {
         Value::Map(_) => true,
@@ -104,65 +104,68 @@ pub(super) fn unread_transaction(history: &History) -> Option<String> {
     ))
 }
 
-/// What the user has to say before there is a verdict.
+/// Returns the message that asks the user to resolve an ambiguity that prevents a verdict.
 pub(super) fn question(checker: &Checker, doubt: Doubt, shown: &str) -> String {
     match doubt {
         Doubt::Keys => format!(
-            "{shown}: the verdict depends on whether lists of two are a key with its value; add \
+            "{shown}: the verdict depends on whether two-element lists are key-value pairs; add \
              --independent if they are, or --no-independent if they are plain values"
         ),
         Doubt::Names => format!(
             "{shown}: the verdict depends on whether the values of `acquire` name locks; add \
-             --independent if they do, or --no-independent if there is one lock, and they name \
-             clients or say something else"
+             --independent if they do, or --no-independent if there is only one lock and they \
+             mean something else, such as clients"
         ),
         Doubt::KeyTypes => format!(
             "{shown}: some keys are a number in one event and a string in another, such as 1 and \
-             \"1\", and the verdict depends on whether they are the same; write each key in one way"
+             \"1\", and the verdict depends on whether they are the same; use one type for each \
+             key"
         ),
         Doubt::Answers => format!(
-            "{shown}: the verdict depends on whether some answers are [KEY VALUE] or plain lists; \
-             give every event a field \"key\", and it is clear"
+            "{shown}: the verdict depends on whether some responses are [KEY VALUE] pairs or \
+             plain lists; add a \"key\" field to every event to resolve this"
         ),
         Doubt::Tokens => format!(
-            "{shown}: the verdict depends on whether the answers 0 and 1 are fencing tokens; if \
-             they are, add --model fenced; if 1 means that the lock was granted, write true and \
-             false"
+            "{shown}: the verdict depends on whether the responses 0 and 1 are fencing tokens; if \
+             they are, add --model fenced; if 1 means that the lock was granted, use true and \
+             false instead"
         ),
         Doubt::Model(other) => format!(
-            "{shown} holds as {other} but is broken as {}, and the file does not say which one it \
-             is; choose one with --model",
+            "{shown} holds as {other} but is broken as {}, and the file does not specify its \
+             model; choose one with --model",
             checker.name
         ),
     }
 }
 
-/// What the user has to say about a field that may tell objects apart.
+/// Returns the message that asks whether `field` identifies objects.
 pub(super) fn key_question(field: &str, shown: &str) -> String {
     format!(
-        "{shown}: the verdict depends on whether `{field}` says which object a request is about; \
-         if it does, call the field `key`; if not, add --no-independent"
+        "{shown}: the verdict depends on whether `{field}` identifies the object of a request; if \
+         it does, rename the field to `key`; if not, add --no-independent"
     )
 }
 
-/// That a broken history may be about several objects, whose operations are mixed in its proof.
+/// Returns a note that a failing history may involve several objects, whose operations are mixed in
+/// the proof.
 pub(super) fn objects_note(field: &str) -> String {
     format!(
-        "if `{field}` says which object a request is about, call it `key`: the history is broken \
-         then as well, but by other operations"
+        "if `{field}` identifies the object of a request, rename it to `key`; the history is then \
+         still broken, but because of different operations"
     )
 }
 
-/// What the user has to say about a word that may tell how a request ended.
+/// Returns the message that asks whether a field's value means that the request succeeded.
 pub(super) fn status_question(field: &str, value: &Value, shown: &str) -> String {
     let value = shorten(value.to_edn(), FIELD_CHARS_MAX);
     format!(
-        "{shown}: the verdict depends on whether a request with `{field}` {value} succeeded; give \
-         such requests the field `type`, with `ok`, `fail` (it did not happen) or `info` (unknown)"
+        "{shown}: the verdict depends on whether a request with `{field}` {value} succeeded; add \
+         a `type` field to such requests: `ok`, `fail` (it did not happen) or `info` (unknown)"
     )
 }
 
-/// What the user has to say before a broken history counts as that.
+/// Returns a message about an ambiguity that the user must resolve before a violation can be
+/// trusted.
 pub(super) fn if_broken(
     checker: &Checker,
     history: &History,
@@ -171,39 +174,39 @@ pub(super) fn if_broken(
 ) -> Option<String> {
     if checker.depends_on_moments(history, reading) {
         return Some(
-            "the verdict depends on what came first of several things at the same time; log the \
-             times with more digits"
+            "the verdict depends on the order of events that have the same timestamp; log \
+             timestamps with higher precision"
                 .to_owned(),
         );
     }
     if let Some(field) = checker.lease(history, reading) {
         return Some(format!(
-            "the verdict depends on when a lock was free again, as it was taken for a limited time \
-             (`{field}`); write a `release` of its client where that time was over"
+            "the verdict depends on when a lock expired, because it was acquired for a limited \
+             time (`{field}`); add a `release` by its client at the point of expiry"
         ));
     }
     if let Some(f) = unknown_addition(history) {
         return Some(format!(
             "an `{f}` with an unknown outcome has no value, and the verdict may depend on it; \
-             write the value in its invocation"
+             include the value in its invocation"
         ));
     }
     if guessed.model && checker.may_be_queue(history, reading) {
         return Some(
-            "`put` and `get` may be those of a store or of a queue, and the verdict depends on it; \
-             write `enqueue` and `dequeue` for a queue, or add --model kv-delete"
+            "the verdict depends on whether `put` and `get` operate on a store or a queue; use \
+             `enqueue` and `dequeue` for a queue, or add --model kv-delete"
                 .to_owned(),
         );
     }
     let value = checker.value_of_missing(history, reading)?;
     Some(format!(
-        "the verdict depends on whether {} says that a key is not there; if it does, write null in \
-         its place, and if not, write every value that a key holds at first",
+        "the verdict depends on whether {} means that a key is missing; if it does, replace it \
+         with null; if not, record a write for the initial value of each key",
         value.to_json()
     ))
 }
 
-/// That a history which holds has answers that contradict each other, and were not judged.
+/// Returns a note if a history passed but has contradictory responses that were not checked.
 pub(super) fn answers_note(
     (name, mut history): (&str, History),
     reading: &Reading,
@@ -213,15 +216,15 @@ pub(super) fn answers_note(
     history.index_by_place();
     checker.respell_as(&mut history, reading.is_keyed);
     let told = if name == "set" {
-        "what `add` and `remove` said of whether an element was there was not judged"
+        "the results of `add` and `remove` (whether the element was present) were not checked"
     } else {
-        "the totals that `add` returned were not judged"
+        "the totals that `add` returned were not checked"
     };
     let is_broken = checker.judge(&history, reading).verdict == Verdict::Broken;
     is_broken.then(|| format!("{told}; if they are exact, the history is broken"))
 }
 
-/// That the verdict is another one in the order of the times.
+/// Returns a note if ordering the events by timestamp would change the verdict.
 pub(super) fn order_note(
     checker: &Checker,
     history: &History,
@@ -230,13 +233,17 @@ pub(super) fn order_note(
 ) -> Option<String> {
     let by_time = checker.judge(&in_order_of_time(history)?, reading).verdict;
     let differs = (by_lines == Verdict::Broken) != (by_time == Verdict::Broken);
-    let what = if by_time == Verdict::Broken { "the history is broken" } else { "it is right" };
+    let what = if by_time == Verdict::Broken {
+        "the history is broken"
+    } else {
+        "the history has no violation"
+    };
     differs.then(|| {
-        format!("in the order of the times {what}; if these are joined logs, add --order time")
+        format!("in timestamp order, {what}; if these are concatenated logs, add --order time")
     })
 }
 
-/// What the verdict would be if the history were understood in another way.
+/// Returns notes on how other interpretations of the history would change the verdict.
 pub(super) fn other_verdicts(
     checker: &Checker,
     history: &History,
@@ -250,7 +257,7 @@ pub(super) fn other_verdicts(
     keys.into_iter().chain(stricter).collect()
 }
 
-/// That more may have been promised.
+/// Returns a note if the history would fail under a stricter model.
 fn stricter_note(
     checker: &Checker,
     history: &History,
@@ -259,10 +266,13 @@ fn stricter_note(
 ) -> Option<String> {
     let stricter = checker.broken_if_stricter(history, reading, outcome.verdict)?;
     let Checker { name, promise, .. } = stricter;
-    Some(format!("it is broken if {promise} was promised: --model {name}"))
+    Some(format!(
+        "the history is broken if the intended guarantee is {promise}; to check that, add --model \
+         {name}"
+    ))
 }
 
-/// That keys like `1` and `"1"` were taken for two.
+/// Returns a note if treating keys such as `1` and `"1"` as distinct affects the result.
 fn key_note(
     checker: &Checker,
     history: &History,
@@ -279,13 +289,13 @@ fn key_note(
         _ => note(&other).filter(|_| note(outcome).is_none())?,
     };
     Some(format!(
-        "keys like 1 and \"1\" count as different ones, so write each key in one way; if they are \
-         the same, {what}"
+        "keys such as 1 and \"1\" are treated as distinct, so use one type for each key; if they \
+         are the same, {what}"
     ))
 }
 
-/// Fields that were not read although their values may matter: the same ones come again, or no
-/// event has a value.
+/// Returns a note about ignored fields that may matter, because their values repeat or because no
+/// event has a `value` field.
 fn unread(history: &History) -> Option<String> {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
     let mut fields: BTreeMap<&str, (usize, BTreeSet<&Value>)> = BTreeMap::new();
@@ -305,11 +315,11 @@ fn unread(history: &History) -> Option<String> {
     };
     let names = fields.iter().filter(|(_, values)| matters(values)).map(|(name, _)| *name);
     let names = names.take(FIELDS_SHOWN).collect::<Vec<_>>().join(", ");
-    let what = if has_values { "" } else { "no event has a field \"value\"; " };
-    (!names.is_empty()).then(|| format!("{what}these fields were not read: {names}"))
+    let what = if has_values { "" } else { "no event has a \"value\" field; " };
+    (!names.is_empty()).then(|| format!("{what}these fields were ignored: {names}"))
 }
 
-/// That a request succeeded with an error (E06).
+/// Returns problem E06 if a request is marked as successful but has an error.
 pub(super) fn success_with_error(history: &History) -> Option<Problem> {
     let event = checkers::success_with_error(history)?;
     let what = match checkers::error_of_success(event)? {
@@ -320,7 +330,8 @@ pub(super) fn success_with_error(history: &History) -> Option<Problem> {
     Some(Problem::of_event(ProblemCode::E06, event.index, &event.text(), &hint))
 }
 
-/// That requests which may have happened were written down as if they had not.
+/// Returns a note if requests that timed out, and so may have taken effect, were recorded as
+/// failed.
 fn timed_out(history: &History) -> Option<String> {
     let is_time_out = |event: &&Event| {
         let error = event.error.as_ref().map(Value::to_edn).unwrap_or_default().to_lowercase();
@@ -331,20 +342,22 @@ fn timed_out(history: &History) -> Option<String> {
     let count = history.events.iter().filter(is_time_out).count();
     (count > 0).then(|| {
         format!(
-            "`fail` says that a request did not happen, and {count} of them only timed out: write \
-             `info` for these"
+            "`fail` means that a request did not take effect, but {count} of them only timed out; \
+             use `info` for timeouts"
         )
     })
 }
 
-/// What helps to understand a verdict, a sentence each.
+/// Returns one-sentence notes that help to interpret a verdict.
 pub(super) fn notes(history: &History, outcome: &Outcome, initial: Option<&Value>) -> Vec<String> {
     let mut notes = Vec::new();
     notes.extend(outcome.result.get("note").and_then(Value::as_text).map(str::to_owned));
     notes.extend(unread(history));
     if let Some(value) = initial {
         let (value, flag) = (value.to_edn(), initial_flag(value));
-        notes.push(format!("it would hold if registers start with {value}; if they do, add{flag}"));
+        notes.push(format!(
+            "the history is valid if registers start with {value}; if they do, add{flag}"
+        ));
     }
     if outcome.verdict == Verdict::Broken {
         notes.extend(timed_out(history));
@@ -368,12 +381,12 @@ pub(super) fn type_name(value: &Value) -> &'static str {
     }
 }
 
-/// The flag that says what every register holds at first, with a blank before it.
+/// Returns the `--initial` flag for `value`, with a leading space.
 pub(super) fn initial_flag(value: &Value) -> String {
     format!(" --initial {}", shell_word(&value.to_edn()))
 }
 
-/// The checkers of our own workloads, which the header of a history names.
+/// The checker for each built-in workload, which a history's header may name.
 pub(super) const CHECKERS_OF_WORKLOADS: &[(&str, &str)] = &[
     ("broadcast", "set-full"),
     ("chat", "chat"),
@@ -395,7 +408,7 @@ pub(super) const CHECKERS_OF_WORKLOADS: &[(&str, &str)] = &[
     ("unique-ids", "unique-ids"),
 ];
 
-/// The checker of the workload that a history is of, if it knows all functions.
+/// Returns the checker for the history's workload, if it supports all the functions in the history.
 pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
     let workload = history.header.workload.as_deref()?;
     let (_, name) = CHECKERS_OF_WORKLOADS.iter().find(|(name, _)| *name == workload)?;
@@ -404,7 +417,7 @@ pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
     clients.all(|event| checker.knows(&event.f)).then_some(checker)
 }
 
-/// The function of an operation that may have added a value, and does not say which.
+/// Returns the function of an operation that may have added a value without recording it.
 fn unknown_addition(history: &History) -> Option<String> {
     let operations = history.operations();
     let is_unknown = |op: &&squall_history::Operation<'_>| {
@@ -415,7 +428,7 @@ fn unknown_addition(history: &History) -> Option<String> {
     operations.list.iter().find(is_unknown).map(|op| op.f().to_owned())
 }
 
-/// A note if `add` was taken for a counter's although no read confirms that.
+/// Returns a note if no successful read shows whether `add` operates on a set or a counter.
 pub(super) fn set_or_counter(
     checker: &Checker,
     history: &History,
@@ -430,7 +443,7 @@ pub(super) fn set_or_counter(
     })
 }
 
-/// The nodes that the operations of the first anomaly were sent to, by the index of the invocation.
+/// Returns the node that each operation in the first anomaly was sent to, by invocation index.
 pub(super) fn nodes_of_proof(history: &History, outcome: &Outcome) -> BTreeMap<u64, String> {
     let Some(anomaly) = outcome.anomalies.first() else { return BTreeMap::new() };
     let node_at = |index: u64| {

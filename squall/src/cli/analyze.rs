@@ -1,19 +1,19 @@
-//! `squall analyze`.
+//! Arguments of `squall analyze`.
 
 use clap::Args;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall analyze                          the newest run
+  squall analyze                          the most recent run
   squall analyze -t -2                    the run before it
   squall analyze -t store/lin-kv/latest --write";
 
 #[derive(Debug, Args)]
 pub(crate) struct AnalyzeArgs {
-    /// Run to judge, as with --test.
+    /// Run to check; equivalent to --test.
     #[arg(value_name = "RUN", conflicts_with = "run", allow_negative_numbers = true)]
     pub(crate) named: Option<String>,
-    /// Run to judge: its folder, latest, or a negative number (-1 is the newest run).
+    /// Run to check: its directory, latest, or a negative index (-1 is the most recent run).
     #[arg(
         short = 't',
         long = "test",
@@ -22,13 +22,13 @@ pub(crate) struct AnalyzeArgs {
         allow_negative_numbers = true
     )]
     pub(crate) run: String,
-    /// Replace the kept results by the new ones.
+    /// Overwrite the saved results with the new ones.
     #[arg(long)]
     pub(crate) write: bool,
-    /// Folder in which runs are kept.
+    /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,
-    /// Print JSON lines, for programs.
+    /// Print machine-readable JSON lines.
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -1,4 +1,4 @@
-//! `squall backup` and `squall restore`.
+//! Arguments of `squall backup` and `squall restore`.
 
 use std::path::PathBuf;
 
@@ -6,13 +6,13 @@ use clap::Args;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall backup monday.resp --at 127.0.0.1:7101      all keys of a running store
-  squall restore monday.resp --at 127.0.0.1:7201     into an empty one
-  redis-cli -p 6379 --pipe < monday.resp             or into Redis";
+  squall backup monday.resp --at 127.0.0.1:7101      back up a running store
+  squall restore monday.resp --at 127.0.0.1:7201     restore into an empty store
+  redis-cli -p 6379 --pipe < monday.resp             restore into Redis";
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
-    /// The file to write. It must not exist.
+    /// Backup file to create. It must not already exist.
     pub(crate) file: PathBuf,
     #[command(flatten)]
     pub(crate) store: StoreArgs,
@@ -20,18 +20,18 @@ pub(crate) struct BackupArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// What `squall backup` has written.
+    /// Backup file created by `squall backup`.
     pub(crate) file: PathBuf,
     #[command(flatten)]
     pub(crate) store: StoreArgs,
-    /// Restore although there are keys. Those of the same names are replaced.
+    /// Restore even if the store is not empty. Existing keys with the same names are overwritten.
     #[arg(long)]
     pub(crate) merge: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StoreArgs {
-    /// Any member of the store, where Redis clients reach it: HOST:PORT.
+    /// Redis client address (HOST:PORT) of any member of the store.
     #[arg(long, value_name = "ADDR")]
     pub(crate) at: String,
     /// Authenticate with the first password in this file.
@@ -40,8 +40,8 @@ pub(crate) struct StoreArgs {
     /// Require TLS [default: use it if the member requires it].
     #[arg(long)]
     pub(crate) tls: bool,
-    /// Require TLS, and trust the authorities in this PEM file [default: SSL_CERT_FILE, or those of
-    /// the system].
+    /// Require TLS, and trust the certificate authorities in this PEM file [default: SSL_CERT_FILE,
+    /// or the system's trust store].
     #[arg(long, value_name = "FILE")]
     pub(crate) tls_ca: Option<PathBuf>,
 }

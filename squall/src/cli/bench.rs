@@ -1,4 +1,4 @@
-//! `squall bench`: the flags of `squall test`, and what varies between its runs.
+//! Arguments of `squall bench`: the flags of `squall test`, plus the values to vary between runs.
 
 use std::ffi::OsString;
 
@@ -16,14 +16,14 @@ Examples:
   squall bench lin-kv --vary nemesis=,partition,partition+kill";
 
 pub(super) const AFTER: &str = "\
-Every combination is a run with the same seed, and is kept like those of squall test. Without --bin,
-time is virtual: latencies are those of messages and disks, and computing takes no time. The exit
-code is that of the worst run.";
+Every combination runs with the same seed and is saved like any other test run. Without --bin, runs
+use virtual time, so latencies include messages and disks but not CPU time. The worst verdict
+determines the exit code.";
 
-/// The heading of what varies.
+/// Help heading for `--vary`.
 const COMBINATIONS: &str = "Combinations";
 
-/// Flags that make many runs of a test, or tell of these. They have no place in the help.
+/// Hides the flags that request or report multiple runs of a test, which do not apply here.
 pub(super) fn without_many(arg: Arg) -> Arg {
     let is_many =
         ["seeds", "jobs", "test_count", "double", "junit"].contains(&arg.get_id().as_str());
@@ -32,28 +32,28 @@ pub(super) fn without_many(arg: Arg) -> Arg {
 
 #[derive(Debug, Args)]
 pub(crate) struct BenchArgs {
-    /// Run the test with each of these values of a flag. Repeat it to run all combinations. Inside
-    /// a value, write + in place of a comma: nemesis=kill,partition+kill.
+    /// Run the test with each of these values for a flag. Repeat the flag to run all combinations.
+    /// Within a value, write + instead of a comma: nemesis=kill,partition+kill.
     #[arg(long, value_name = "FLAG=A,B,…", help_heading = COMBINATIONS)]
     pub(crate) vary: Vec<String>,
     #[command(flatten)]
     pub(crate) test: TestArgs,
 }
 
-/// A flag that varies, and its values as they were typed.
+/// A flag to vary, with its values as given on the command line.
 #[derive(Clone, Debug)]
 pub(crate) struct Varied {
     pub(crate) flag: String,
     pub(crate) values: Vec<String>,
-    /// Whether a value is a list with commas.
+    /// Whether each value is itself a comma-separated list.
     is_list: bool,
 }
 
-/// Flags whose values are lists with commas.
+/// Flags that take a comma-separated list.
 const LISTS: &[&str] = &["consistency-models", "nemesis", "nodes"];
 
 impl Varied {
-    /// Reads `FLAG=A,B`.
+    /// Parses `FLAG=A,B`.
     pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
         let Some((name, values)) = text.split_once('=') else {
             let text = format!("--vary {text}: expected FLAG=A,B,… such as rate=10,100");
@@ -68,7 +68,7 @@ impl Varied {
         };
         let Some(flag) = flags.iter().find(is_meant).and_then(|arg| arg.get_long()) else {
             let known = flags.iter().filter(|arg| can_vary(arg)).filter_map(|arg| arg.get_long());
-            let text = unknown("flag to vary", name, &known.collect::<Vec<_>>());
+            let text = unknown("--vary flag", name, &known.collect::<Vec<_>>());
             return Err(Failure::usage(text));
         };
         let values = values.split(',').map(str::to_owned).collect();
@@ -76,14 +76,14 @@ impl Varied {
     }
 }
 
-/// Whether a flag says something about a run, and not about what is done with it.
+/// Returns whether a flag configures the run itself, rather than its output.
 fn can_vary(arg: &Arg) -> bool {
-    let of_run = ["Nodes", "Transactions", "Load", "Network and faults", "Checks", "Time-outs"];
+    let of_run = ["Nodes", "Transactions", "Load", "Network and faults", "Checks", "Timeouts"];
     let is_of_run = arg.get_help_heading().is_some_and(|heading| of_run.contains(&heading));
     is_of_run || arg.get_long() == Some("seed")
 }
 
-/// The flags of a test, as if these values had been typed beside all others.
+/// Returns the test arguments that result from adding the `chosen` values to the command line.
 pub(crate) fn with_values(
     typed: &[OsString],
     chosen: &[(&Varied, &str)],
@@ -97,7 +97,7 @@ pub(crate) fn with_values(
     words.splice(end..end, chosen.iter().map(flag));
     match Cli::try_parse_from(words) {
         Ok(Cli { verb: Some(Verb::Bench(args)) }) => Ok(args.test),
-        Ok(_) => unreachable!("the verb is the same as before"),
+        Ok(_) => unreachable!("the subcommand has not changed"),
         Err(error) => Err(Failure::usage(complaint(&error))),
     }
 }

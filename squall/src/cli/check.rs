@@ -1,4 +1,4 @@
-//! `squall check`.
+//! Arguments of `squall check`.
 
 use clap::Args;
 use squall_check::checkers::{CHECKERS, Checker};
@@ -7,7 +7,7 @@ use crate::out::shell_word;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall check history.edn                find out what it is, and judge it
+  squall check history.edn                detect the format and model, then check
   squall check store/latest/history.edn --json
   squall check etcd/*.log --failed-cas drop
   squall check txns.edn --consistency-models snapshot-isolation
@@ -15,64 +15,66 @@ Examples:
   zcat history.edn.gz | squall check - --model register --independent";
 
 pub(super) const AFTER: &str = "\
-The file format is detected: squall's JSON lines, EDN (Jepsen, Knossos, Elle), Porcupine's logs,
-the text formats of Plume, AWDIT and dbcop, and history.txt.
+These formats are detected automatically: squall's JSON lines, EDN (Jepsen, Knossos, Elle),
+Porcupine's logs, the text formats of Plume, AWDIT and dbcop, and history.txt.
 
-Exit codes: 1 if any history is broken; otherwise 65 if a file cannot be judged, or 66 if it cannot
-be read; otherwise 2 if any verdict is unknown or not exercised; 0 if all held. 64 means wrong
-usage, and 73 that the file of --core cannot be created.";
+Exit codes: 1 if any history is broken; otherwise 65 if a file cannot be checked, or 66 if it cannot
+be read; otherwise 2 if any verdict is unknown or not exercised; 0 if all held. 64 indicates a
+usage error, and 73 means that the --core file cannot be created.";
 
-/// The models, then the rest.
+/// Returns the closing section of the long help: the list of models, followed by [`AFTER`].
 pub(super) fn long_after() -> String {
-    let mut text = "Models, and the functions in their histories:\n".to_owned();
+    let mut text = "Models and the functions that they support:\n".to_owned();
     for checker in CHECKERS {
         let Checker { name, promise, calls, .. } = checker;
         text.push_str(&format!("  {name:<16}{promise}\n  {:<16}{calls}\n", ""));
     }
-    let keys = "With one object per key, every event has a field \"key\", or its value is \
-                [KEY VALUE], and for\na read [KEY nil].";
+    let keys = "If each key is a separate object, every event needs either a \"key\" field or a \
+         value of the form\n[KEY VALUE] ([KEY nil] for a read).";
     format!("{text}{keys}\n\n{AFTER}")
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// Files with one history each; - is the standard input.
+    /// History files, one history per file; - reads standard input.
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<String>,
-    /// What the history is of; --help lists the models [default: derived from the functions].
+    /// Model to check against; --help lists the models [default: inferred from the functions].
     #[arg(long, value_name = "NAME")]
     pub(crate) model: Option<String>,
     /// File format [default: detected].
     #[arg(long, value_name = "NAME")]
     pub(crate) format: Option<String>,
-    /// Meaning of a read that returned nil: any (no result) or initial (nothing was written yet)
-    /// [default: depends on the format].
+    /// How to interpret a read that returned nil: any (no result) or initial (nothing had been
+    /// written yet) [default: depends on the format].
     #[arg(long, value_name = "RULE")]
     pub(crate) nil_read: Option<String>,
-    /// Meaning of a failed cas: drop (ignored) or observe (the value was another one) [default:
-    /// what its error says, or the format].
+    /// How to interpret a failed cas: drop (ignore it) or observe (the value did not match)
+    /// [default: depends on its error, or on the format].
     #[arg(long, value_name = "RULE")]
     pub(crate) failed_cas: Option<String>,
-    /// Values are pairs [KEY VALUE], with one object per key [default: derived from the values].
+    /// Treat values as [KEY VALUE] pairs, with one object per key [default: inferred from the
+    /// values].
     #[arg(long, conflicts_with = "no_independent")]
     pub(crate) independent: bool,
-    /// Values have no keys: lists of two are plain values.
+    /// Treat two-element lists as plain values, not as [KEY VALUE] pairs.
     #[arg(long)]
     pub(crate) no_independent: bool,
-    /// Value before the first write, for all registers or for one key; JSON or EDN, repeatable
-    /// [default: nil].
+    /// Initial value of all registers or of one key, in JSON or EDN. May be repeated [default:
+    /// nil].
     #[arg(long, value_name = "[KEY=]VALUE")]
     pub(crate) initial: Vec<String>,
-    /// Treat a process that goes on after `info`, or without an answer, as a new client.
+    /// Treat a process that continues after `info`, or without a response, as a new client.
     #[arg(long)]
     pub(crate) reuse_processes: bool,
-    /// Order of the events: lines, or time (for joined logs of several clients) [default: lines].
+    /// How to order events: lines (file order) or time (for concatenated logs from several clients)
+    /// [default: lines].
     #[arg(long, value_name = "RULE")]
     pub(crate) order: Option<String>,
-    /// Names of functions that the history gives as numbers, from 0 on: get,put,append.
+    /// Names for functions that the history records as numbers, starting at 0: get,put,append.
     #[arg(long, value_name = "NAMES")]
     pub(crate) op_names: Option<String>,
-    /// Skip lines that cannot be read; a history that then holds is unknown.
+    /// Skip lines that cannot be parsed. If the rest of the history passes, the verdict is unknown.
     #[arg(long)]
     pub(crate) skip_bad_lines: bool,
     /// Maximum search steps per key [default: 4000000].
@@ -81,11 +83,11 @@ pub(crate) struct CheckArgs {
     /// Maximum search memory per key, in MB [default: 512].
     #[arg(long, value_name = "MB")]
     pub(crate) memory: Option<String>,
-    /// Write the smallest part that is broken in the same way to this file, as JSON lines.
+    /// Write a minimal counterexample with the same anomaly to this file, as JSON lines.
     #[arg(long, value_name = "OUT")]
     pub(crate) core: Option<String>,
-    /// Consistency models that transactions must satisfy, separated by commas [default:
-    /// strict-serializable, or strong-session-serializable without real time].
+    /// Comma-separated consistency models that transactions must satisfy [default:
+    /// strict-serializable, or strong-session-serializable if the history has no real-time order].
     #[arg(
         long,
         visible_alias = "consistency",
@@ -93,20 +95,20 @@ pub(crate) struct CheckArgs {
         help_heading = "Transactions"
     )]
     pub(crate) consistency_models: Option<String>,
-    /// Assume that each register is linearizable, which tells more about the order of its values.
+    /// Assume that each register is linearizable, which helps to infer the order of its values.
     #[arg(long, help_heading = "Transactions")]
     pub(crate) assume_linearizable_keys: bool,
     /// Assume that each register is sequentially consistent.
     #[arg(long, help_heading = "Transactions")]
     pub(crate) assume_sequential_keys: bool,
-    /// Meaning of a read value that nobody wrote: broken, or initial (it was there at first)
-    /// [default: broken].
+    /// How to interpret a read of a value that was never written: broken (a violation) or initial
+    /// (the initial value) [default: broken].
     #[arg(long, value_name = "RULE", help_heading = "Transactions")]
     pub(crate) thin_air: Option<String>,
     /// File with the known order of register values, in JSON or EDN: [[KEY, [OLDEST, …]], …].
     #[arg(long, value_name = "FILE", help_heading = "Transactions")]
     pub(crate) version_order: Option<String>,
-    /// Number of files judged in parallel [default: number of cores].
+    /// Number of files to check in parallel [default: number of cores].
     #[arg(long, value_name = "NUM")]
     pub(crate) jobs: Option<String>,
     /// Print JSON lines only: one per file, then the verdict.
@@ -115,8 +117,8 @@ pub(crate) struct CheckArgs {
 }
 
 impl CheckArgs {
-    /// The flags that affect the verdict, as typed, each with a leading blank, and with this rule
-    /// for reads of nil. Limits are not among them.
+    /// Returns the flags that affect the verdict, each with a leading space, using `nil_read` as
+    /// the value of `--nil-read`. Search limits are not included.
     pub(crate) fn flags(&self, nil_read: Option<&str>) -> String {
         let nil_read = nil_read.map(str::to_owned);
         let with_value = [

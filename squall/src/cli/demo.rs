@@ -1,18 +1,18 @@
-//! `squall demo`.
+//! Arguments of `squall demo`.
 
 use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct DemoArgs {
-    /// Name of the demo; --list shows them [default: the first].
+    /// Demo to run; see --list [default: the first demo].
     pub(crate) name: Option<String>,
-    /// Show the same service after the repair.
+    /// Run the fixed version of the service.
     #[arg(long)]
     pub(crate) fixed: bool,
     /// List the demos.
     #[arg(long)]
     pub(crate) list: bool,
-    /// Exit with the code of the test, not with 0.
+    /// Exit with the test's exit code instead of 0.
     #[arg(long)]
     pub(crate) check: bool,
 }

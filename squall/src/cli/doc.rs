@@ -1,4 +1,4 @@
-//! `squall doc`.
+//! Arguments of `squall doc`.
 
 use std::path::PathBuf;
 
@@ -6,8 +6,9 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct DocArgs {
-    /// Topic to print: protocol, errors, services, faults, workloads, or the name of a workload.
-    /// Any other word is a folder to write all of it to, as workloads.md and protocol.md.
+    /// Topic to print: protocol, errors, services, faults, workloads, or a workload name. Any other
+    /// value is treated as a directory, and the full reference is written there as workloads.md and
+    /// protocol.md.
     #[arg(default_value = "doc", value_name = "TOPIC|DIR")]
     pub(crate) folder: PathBuf,
 }

@@ -1,16 +1,16 @@
-//! `squall doctor`.
+//! Arguments of `squall doctor`.
 
 use clap::Args;
 
-pub(super) const AFTER: &str = "\
-Exit codes: 0 squall works here, 69 something that it needs is missing.";
+pub(super) const AFTER: &str =
+    "Exit codes: 0 if squall can run here, 69 if a requirement is missing.";
 
 #[derive(Debug, Args)]
 pub(crate) struct DoctorArgs {
-    /// Folder in which runs will be kept.
+    /// Directory in which runs will be saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,
-    /// Print JSON lines, for programs: one per check, then the verdict.
+    /// Print machine-readable JSON lines: one per check, then the verdict.
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -1,4 +1,4 @@
-//! What is said to words that nobody understands.
+//! Error messages and corrections for invalid command lines.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -11,11 +11,12 @@ use super::Cli;
 use crate::exit::Failure;
 use crate::out::remark;
 
-/// Flags that somebody may look for, and why there are none.
+/// Flags that users may expect, each with the reason why it is not supported.
 const REFUSED: &[(&str, &str)] =
-    &[("--compat-latency", "messages are delayed one by one, and none waits for another")];
+    &[("--compat-latency", "each message is delayed independently and never waits for another")];
 
-/// Wrong usage ends with 64 and one line, whatever the parser thinks; help and version with 0.
+/// Reports a usage error in one line and returns exit code 64, overriding clap's default. Help and
+/// version requests return 0.
 pub(crate) fn wrong_usage(error: &clap::Error) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => match error.print() {
@@ -26,7 +27,7 @@ pub(crate) fn wrong_usage(error: &clap::Error) -> ExitCode {
     }
 }
 
-/// What the parser did not understand, in one line.
+/// Formats a parser error as a single line.
 pub(super) fn complaint(error: &clap::Error) -> String {
     let of = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
@@ -35,14 +36,14 @@ pub(super) fn complaint(error: &clap::Error) -> String {
     match (error.kind(), of(ContextKind::InvalidArg), of(ContextKind::InvalidSubcommand)) {
         (ErrorKind::UnknownArgument, Some(flag), _) if flag.starts_with('-') => {
             if let Some((_, why)) = REFUSED.iter().find(|(known, _)| *known == flag) {
-                return format!("there is no flag {flag}: {why}");
+                return format!("unsupported flag {flag}: {why}");
             }
             let near = of(ContextKind::SuggestedArg);
             let hint = near.map_or_else(String::new, |near| format!(" did you mean {near}?"));
-            format!("there is no flag {flag};{hint} --help lists them all")
+            format!("unknown flag {flag};{hint} --help lists all flags")
         }
         (ErrorKind::UnknownArgument, Some(word), _) => {
-            format!("there is one argument too many: {word:?}")
+            format!("unexpected argument {word:?}")
         }
         (ErrorKind::InvalidSubcommand, _, Some(verb)) => {
             let command = Cli::command();
@@ -60,7 +61,8 @@ pub(super) fn complaint(error: &clap::Error) -> String {
     }
 }
 
-/// Reads a Unicode dash in front of a known flag as that flag: it comes from copied texts.
+/// Replaces Unicode dashes before a known flag with ASCII hyphens. Such dashes are common in pasted
+/// text.
 pub(crate) fn mend_dashes(args: Vec<OsString>) -> Vec<OsString> {
     let command = Cli::command();
     let mut flags: Vec<String> = Vec::new();
@@ -82,14 +84,14 @@ pub(crate) fn mend_dashes(args: Vec<OsString>) -> Vec<OsString> {
         }
         let dashes = if is_short { "-" } else { "--" };
         remark(&format!(
-            "squall: {text:?} begins with a Unicode dash; it is read as {dashes}{name}"
+            "squall: {text:?} starts with a Unicode dash; treating it as {dashes}{name}"
         ));
         OsString::from(format!("{dashes}{name}"))
     };
     args.into_iter().map(mend).collect()
 }
 
-/// Flags whose values are lists with commas.
+/// Flags that take a comma-separated list.
 const LISTS: &[&str] = &[
     "--nemesis",
     "--faults",
@@ -100,8 +102,8 @@ const LISTS: &[&str] = &[
     "--vary",
 ];
 
-/// Removes blanks around the commas of a list: `--nemesis partition, kill` is two words, but one
-/// list.
+/// Removes spaces around the commas in a list, so that `--nemesis partition, kill` is parsed as one
+/// list rather than two arguments.
 pub(crate) fn mend_lists(args: Vec<OsString>) -> Vec<OsString> {
     let mut mended: Vec<OsString> = Vec::with_capacity(args.len());
     let (mut is_over, mut is_list) = (false, false);
@@ -131,18 +133,19 @@ fn without_blanks(list: &str) -> String {
     list.split(',').map(str::trim).collect::<Vec<_>>().join(",")
 }
 
-/// What is wrong with a list of faults that was written with blanks alone. Without this the second
-/// one would be an argument of the node, and would never strike.
+/// Returns an error message if faults are separated by spaces instead of commas. Otherwise the
+/// second fault would be passed to the node as an argument and never injected.
 pub(crate) fn torn_list(args: &[OsString]) -> Option<String> {
     let ours = args.iter().take_while(|arg| *arg != "--").filter_map(|arg| arg.to_str());
     let ours: Vec<&str> = ours.collect();
     let at = ours.iter().position(|arg| *arg == "--nemesis")?;
     let faults = ours[at + 1..].iter().take_while(|arg| !arg.is_empty() && find_all(arg).is_ok());
     let faults: Vec<&str> = faults.map(|arg| arg.trim_matches(',')).collect();
-    (faults.len() > 1).then(|| format!("separate faults by commas: --nemesis {}", faults.join(",")))
+    (faults.len() > 1)
+        .then(|| format!("separate faults with commas: --nemesis {}", faults.join(",")))
 }
 
-/// What is wrong with a name that does not exist, with the nearest one and all that do.
+/// Returns the error message for an unknown name, with the closest match and all valid names.
 pub(crate) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
     let nearest = known.iter().map(|known| (distance(name, known), *known)).min();
     let hint = match nearest {
@@ -151,15 +154,15 @@ pub(crate) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
         }
         _ => String::new(),
     };
-    format!("there is no {what} {name:?};{hint} known: {}", known.join(", "))
+    format!("unknown {what} {name:?};{hint} expected one of: {}", known.join(", "))
 }
 
-/// Whether a word is a known name with a letter or two wrong.
+/// Returns whether `word` looks like a misspelling of a known name.
 pub(crate) fn is_typo(word: &str, known: &[&str]) -> bool {
     known.iter().any(|known| distance(word, known) * 3 <= word.len())
 }
 
-/// How many letters must be changed, added or removed (Levenshtein), capped prefixes first.
+/// Returns the Levenshtein distance between two strings.
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();

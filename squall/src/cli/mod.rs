@@ -1,4 +1,4 @@
-//! What a user types: the verbs, and a file for what follows each of them.
+//! Command-line definitions: the subcommands, with one file for the arguments of each.
 
 mod analyze;
 mod backup;
@@ -43,31 +43,31 @@ pub(crate) use self::serve::ServeArgs;
 pub(crate) use self::test::TestArgs;
 pub(crate) use self::view::ViewArgs;
 
-/// What `squall` without arguments prints.
+/// The text printed when `squall` is run without arguments.
 pub(crate) const WELCOME: &str = "\
-squall tests distributed systems: it runs a cluster, breaks its network and its
-nodes, and checks what the clients saw.
+squall tests distributed systems: it runs a cluster, injects network and node
+faults, and checks the results that clients observe.
 
-  squall demo                       see a service break, and why
+  squall demo                       see how and why a service fails
   squall learn                      build such services, lesson by lesson
-  squall new python echo            write a node to start from
+  squall new python echo            generate a starter node
   squall test echo --bin ./node.py  test your node, in any language
-  squall test broadcast             test an embedded node, in virtual time
-  squall replay latest              repeat the newest run
-  squall play lin-kv --impl raft    watch a cluster, and break it by hand
-  squall view latest                watch the newest run again, in a browser
-  squall serve                      look at all runs in a browser
+  squall test broadcast             test a built-in node in virtual time
+  squall replay latest              replay the most recent run
+  squall play lin-kv --impl raft    watch a cluster and inject faults yourself
+  squall view latest                watch the most recent run in a browser
+  squall serve                      browse all saved runs
   squall check history.edn          check a history from another tool
-  squall bench --vary rate=10,100   compare latencies and messages
+  squall bench --vary rate=10,100   compare latencies and message counts
   squall run raft-kv                start a replicated store for Redis clients
 
-  squall test --help                all flags of a test
+  squall test --help                list all test flags
 ";
 
-/// Where `squall serve` listens.
+/// Default port of `squall serve`.
 pub(crate) const SERVE_PORT: u16 = 8080;
 
-/// Test distributed systems under faults that can be repeated.
+/// Test distributed systems under reproducible faults.
 #[derive(Debug, Parser)]
 #[command(name = "squall", version, before_help = WELCOME)]
 pub(crate) struct Cli {
@@ -77,14 +77,14 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Run a cluster under faults, and check what its clients saw.
+    /// Run a cluster under faults and check the results that its clients observed.
     #[command(
         before_help = test::EXAMPLES,
         after_help = test::AFTER,
         allow_negative_numbers = true
     )]
     Test(Box<TestArgs>),
-    /// Run a test with several values of a flag, and compare latency and messages.
+    /// Run a test with several values of a flag, and compare latencies and message counts.
     #[command(
         before_help = bench::EXAMPLES,
         after_help = bench::AFTER,
@@ -92,7 +92,7 @@ pub(crate) enum Verb {
         mut_args = bench::without_many
     )]
     Bench(Box<BenchArgs>),
-    /// Watch a cluster in a browser, and break it by hand.
+    /// Watch a cluster in a browser and inject faults interactively.
     #[command(
         before_help = play::EXAMPLES,
         after_help = play::AFTER,
@@ -100,21 +100,21 @@ pub(crate) enum Verb {
         mut_args = play::for_people
     )]
     Play(Box<PlayArgs>),
-    /// Show a service that breaks, and why.
+    /// Demonstrate a buggy service and explain why it fails.
     Demo(DemoArgs),
     /// Learn to build distributed systems, lesson by lesson.
     #[command(before_help = learn::EXAMPLES)]
     Learn(LearnArgs),
-    /// Write a node to start from, with its library.
+    /// Generate a starter node and its library.
     #[command(before_help = new::EXAMPLES)]
     New(NewArgs),
-    /// Repeat a run, or run a plan file.
+    /// Replay a saved run, or run a plan file.
     #[command(before_help = replay::EXAMPLES)]
     Replay(ReplayArgs),
-    /// Check a run again, without running it.
+    /// Recheck a saved run without replaying it.
     #[command(before_help = analyze::EXAMPLES)]
     Analyze(AnalyzeArgs),
-    /// Check histories: of runs, of other tools, of your own tests.
+    /// Check histories recorded by squall, other tools or your own tests.
     #[command(
         before_help = check::EXAMPLES,
         after_help = check::AFTER,
@@ -122,30 +122,30 @@ pub(crate) enum Verb {
         allow_negative_numbers = true
     )]
     Check(Box<CheckArgs>),
-    /// Start a replicated system for real clients.
+    /// Start a replicated system that serves real clients.
     #[command(before_help = run::EXAMPLES)]
     Run(Box<RunArgs>),
-    /// Write all keys of a running store to a file.
+    /// Back up all keys of a running store to a file.
     #[command(before_help = backup::EXAMPLES)]
     Backup(BackupArgs),
-    /// Bring the keys of a backup back.
+    /// Restore keys from a backup.
     #[command(before_help = backup::EXAMPLES)]
     Restore(RestoreArgs),
-    /// Show a run in a browser, or write it to one file.
+    /// Show a run in a browser, or export it as a single file.
     #[command(before_help = view::EXAMPLES)]
     View(ViewArgs),
-    /// Show all runs in a browser.
+    /// Browse all saved runs in a web browser.
     #[command(before_help = serve::EXAMPLES)]
     Serve(ServeArgs),
-    /// Print or write the reference for nodes: workloads, messages, errors, services.
+    /// Print or save the node reference: workloads, messages, errors and services.
     Doc(DocArgs),
-    /// Check whether this machine has what squall and your nodes need.
+    /// Check that this machine meets the requirements of squall and your nodes.
     #[command(after_help = doctor::AFTER)]
     Doctor(DoctorArgs),
-    /// Run an embedded node as a process on stdin and stdout.
+    /// Run a built-in node as a process that uses stdin and stdout.
     #[command(hide = true, before_help = node::EXAMPLES)]
     Node(NodeArgs),
-    /// Outlive squall to end what it started.
+    /// Clean up the remaining child processes after squall exits.
     #[command(name = "__guard", hide = true)]
     Guard,
 }

@@ -1,4 +1,4 @@
-//! `squall node`.
+//! Arguments of `squall node`.
 
 use clap::Args;
 
@@ -10,9 +10,9 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
-    /// Name of the embedded node.
+    /// Name of the built-in node.
     pub(crate) name: String,
-    /// Arguments of the node.
+    /// Arguments passed to the node.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub(crate) args: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! `squall play`: the flags of `squall test`, with values for people who watch.
+//! Arguments of `squall play`: the flags of `squall test`, with defaults for interactive use.
 
 use clap::{Arg, Args};
 
@@ -8,30 +8,31 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   squall play lin-kv --impl raft              a Raft cluster in a browser
   squall play broadcast --bin ./node.py       your own node
-  squall play lin-kv --no-page < script.txt   the same words without a browser";
+  squall play lin-kv --no-page < script.txt   run a script without a browser";
 
 pub(super) const AFTER: &str = "\
-Type on the page or here: kill n2, start n2, pause n2, resume n2, cut n1 n3, isolate n2, heal,
-write x 7 at n3, read x at n3, wait 2s, status, finish.
+Type commands on the page or in the terminal: kill n2, start n2, pause n2, resume n2, cut n1 n3,
+isolate n2, heal, write x 7 at n3, read x at n3, wait 2s, status, finish.
 
-What you do is kept as a plan: squall replay repeats the run.";
+Your actions are saved as a plan, so squall replay can reproduce the run.";
 
-/// What people can see: few requests, and messages that take their time.
+/// Defaults that make a run easy to follow: a low request rate and a visible message latency.
 const USUAL: &[(&str, &str, &str)] = &[
-    ("rate", "2", "Requests per second, of all clients together [default: 2]"),
-    ("time_limit", "1h", "How long the run goes on if nobody says finish [default: 1h]"),
+    ("rate", "2", "Total requests per second across all clients [default: 2]"),
+    ("time_limit", "1h", "How long the run lasts unless you type finish [default: 1h]"),
     (
         "latency",
         SLOW,
         "Mean latency of messages between nodes, in ms [default: 10; in real time: 100]",
     ),
 ];
-/// Flags that mean nothing while somebody watches.
+/// Flags that do not apply to an interactive run.
 const MEANINGLESS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
-/// The latency that people can see.
+/// Placeholder for a latency that is long enough to make messages visible.
 const SLOW: &str = "visible";
 
-/// The same flags, but for those that make many runs, and some other defaults.
+/// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
+/// default.
 pub(super) fn for_people(arg: Arg) -> Arg {
     let arg = bench::without_many(arg);
     let id = arg.get_id().as_str().to_owned();
@@ -46,10 +47,10 @@ pub(super) fn for_people(arg: Arg) -> Arg {
 
 #[derive(Debug, Args)]
 pub(crate) struct PlayArgs {
-    /// Read words from standard input, without a browser.
+    /// Read commands from standard input instead of using a browser.
     #[arg(long, help_heading = "Page")]
     pub(crate) no_page: bool,
-    /// Port of the page; 0 means any free port [default: 7777, or the next free one].
+    /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
     #[arg(long, value_name = "PORT", help_heading = "Page", conflicts_with = "no_page")]
     pub(crate) page: Option<u16>,
     #[command(flatten)]
@@ -57,8 +58,8 @@ pub(crate) struct PlayArgs {
 }
 
 impl PlayArgs {
-    /// The flags of the test, in virtual and in real time: people can see a message there only if
-    /// it takes longer.
+    /// Returns the test arguments for virtual time and for real time. In real time, messages need a
+    /// higher latency to be visible.
     pub(crate) fn into_tests(self) -> (TestArgs, TestArgs) {
         let with = |latency: &str| {
             let mut test = self.test.clone();

@@ -1,4 +1,4 @@
-//! `squall serve`.
+//! Arguments of `squall serve`.
 
 use clap::Args;
 
@@ -11,13 +11,13 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
-    /// Address to listen on. Everybody who can reach it can read all runs.
+    /// Address to listen on. Anyone who can connect to it can read all runs.
     #[arg(short = 'b', long, default_value = "127.0.0.1", value_name = "HOST")]
     pub(crate) host: String,
-    /// Port; 0 means any free port.
+    /// Port to listen on; 0 picks any free port.
     #[arg(short, long, default_value_t = SERVE_PORT, value_name = "PORT")]
     pub(crate) port: u16,
-    /// Folder in which runs are kept.
+    /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,
 }

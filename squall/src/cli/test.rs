@@ -1,4 +1,4 @@
-//! `squall test`.
+//! Arguments of `squall test`.
 
 use std::path::PathBuf;
 
@@ -13,51 +13,51 @@ Examples:
   squall test broadcast --bin ./node.py --latency 100 --assert 'msgs-per-op<30'";
 
 pub(super) const AFTER: &str = "\
-In virtual time a minute takes a moment, and a seed fixes everything. Embedded nodes run so, and
-with --bin your programs, if they use squall's libraries; other programs run in real time. Arguments
-after -- go to the nodes.
+Built-in nodes run in virtual time, which is much faster than real time and fully determined by the
+seed. So do programs given with --bin that use squall's libraries; other programs run in real time.
+Arguments after -- are passed to the nodes.
 
-Durations take a unit: 500ms, 1.5s, 2m. Without one, each flag has its own, shown as S or MS.
+Durations accept a unit: 500ms, 1.5s, 2m. Each flag's default unit is shown as S or MS.
 
 Exit codes:
-  0    held: every promise was kept
-  1    broken: a promise was not kept
-  2    unknown, or not exercised: too little happened for a verdict
+  0    held: no guarantee was violated
+  1    broken: a guarantee was violated
+  2    unknown, or not exercised: not enough data for a verdict
   76   a node crashed, did not start, or violated the protocol
   69   a node cannot be started
-  64   wrong usage
-  65   damaged data; 66 no such file; 73 cannot create a file; 74 cannot write
-  70   a defect of squall
+  64   usage error
+  65   corrupt data; 66 no such file; 73 cannot create a file; 74 cannot write
+  70   a bug in squall
   130  interrupted";
 
 #[derive(Clone, Debug, Args)]
 #[command(next_line_help = false)]
 pub(crate) struct TestArgs {
-    /// The workload, as with -w; any other words are passed to the nodes.
+    /// Workload to run, as with -w; any further arguments are passed to the nodes.
     #[arg(value_name = "WORKLOAD")]
     pub(crate) words: Vec<String>,
-    /// What the nodes do: broadcast, chat, clocks, echo, election, g-counter, g-set, kafka, lin-kv,
+    /// Workload to run: broadcast, chat, clocks, echo, election, g-counter, g-set, kafka, lin-kv,
     /// lock, placement, pn-counter, presence, queue, store, txn-list-append, txn-rw-register or
     /// unique-ids [default: lin-kv].
     #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes")]
     pub(crate) workload: Option<String>,
-    /// Your program, which every node runs; n2=FILE gives node n2 another one.
+    /// Program to run on every node; use n2=FILE to run a different program on node n2.
     #[arg(long, value_name = "[NODE=]FILE", help_heading = "Nodes")]
     pub(crate) bin: Vec<String>,
-    /// Another embedded node; squall doc WORKLOAD lists them.
+    /// Built-in node to test instead of the default; see squall doc WORKLOAD for a list.
     #[arg(long = "impl", value_name = "NAME", help_heading = "Nodes")]
     pub(crate) implementation: Option<String>,
     /// Number of nodes, which are named n0, n1, … [default: 5 nodes, n1 to n5].
     #[arg(long, value_name = "NUM", help_heading = "Nodes")]
     pub(crate) node_count: Option<String>,
-    /// Name of a node. Repeat it for more nodes.
+    /// Name of a node. Repeat the flag to add more nodes.
     #[arg(short = 'n', long = "node", value_name = "NAME", help_heading = "Nodes")]
     pub(crate) node: Vec<String>,
-    /// Number of replicas of the service lww-kv [default: 5].
+    /// Number of replicas in the lww-kv service [default: 5].
     #[arg(long, value_name = "NUM", help_heading = "Nodes")]
     pub(crate) lww_replicas: Option<String>,
-    /// Consistency models that are checked, separated by commas [default: strict-serializable]. For
-    /// the workload store: linearizable, fresh, durable or eventual [default: linearizable].
+    /// Comma-separated consistency models to check [default: strict-serializable]. For the store
+    /// workload: linearizable, fresh, durable or eventual [default: linearizable].
     #[arg(
         long,
         visible_alias = "consistency",
@@ -71,20 +71,20 @@ pub(crate) struct TestArgs {
     /// Maximum operations per transaction [default: 4].
     #[arg(long, value_name = "NUM", help_heading = "Transactions")]
     pub(crate) max_txn_length: Option<String>,
-    /// Maximum writes per key; then a new key replaces it [default: 16].
+    /// Maximum number of writes to a key before it is replaced by a new key [default: 16].
     #[arg(long, value_name = "NUM", help_heading = "Transactions")]
     pub(crate) max_writes_per_key: Option<String>,
-    /// Names of the nodes, separated by commas.
+    /// Comma-separated node names.
     #[arg(long, value_name = "NAMES", help_heading = "Nodes")]
     pub(crate) nodes: Option<String>,
-    /// File with the name of a node on each line.
+    /// File that lists one node name per line.
     #[arg(long, value_name = "FILE", help_heading = "Nodes")]
     pub(crate) nodes_file: Option<String>,
-    /// Arguments of the nodes.
+    /// Arguments passed to the nodes.
     #[arg(last = true, value_name = "ARG")]
     pub(crate) args: Vec<String>,
 
-    /// Requests per second, of all clients together.
+    /// Total requests per second across all clients.
     #[arg(long, default_value = "5", value_name = "RATE", help_heading = "Load")]
     pub(crate) rate: String,
     /// How long clients send requests, in seconds.
@@ -93,18 +93,18 @@ pub(crate) struct TestArgs {
     /// Number of clients; 2n means two per node [default: 1n; lin-kv: 2n].
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub(crate) concurrency: Option<String>,
-    /// Number of times that a client repeats a request after a time-out: with the same id, to the
-    /// next node. The request must take effect only once.
+    /// Number of times a client retries a request after a timeout. Each retry has the same id and
+    /// goes to the next node; the request must take effect only once.
     #[arg(long, default_value = "0", value_name = "N", help_heading = "Load")]
     pub(crate) retries: String,
-    /// Neighbours that nodes are told to have: line grid tree tree2 tree3 tree4 total.
+    /// Topology that assigns each node its neighbors: line grid tree tree2 tree3 tree4 total.
     #[arg(long, default_value = "grid", value_name = "SHAPE", help_heading = "Load")]
     pub(crate) topology: String,
 
     /// Mean latency of messages between nodes, in ms.
     #[arg(long, default_value = "0", value_name = "MS", help_heading = "Network and faults")]
     pub(crate) latency: String,
-    /// Distribution of the latency: constant uniform exponential.
+    /// Latency distribution: constant uniform exponential.
     #[arg(
         long,
         default_value = "constant",
@@ -112,13 +112,13 @@ pub(crate) struct TestArgs {
         help_heading = "Network and faults"
     )]
     pub(crate) latency_dist: String,
-    /// Faults, separated by commas: partition partition-one-way partition-ring partition-bridge
-    /// kill pause clock-skew drop dup delay reorder disk disk-latent disk-rot disk-misdirect
-    /// disk-meta torn-write.
+    /// Comma-separated faults to inject: partition partition-one-way partition-ring
+    /// partition-bridge kill pause clock-skew drop dup delay reorder disk disk-latent disk-rot
+    /// disk-misdirect disk-meta torn-write.
     #[arg(long, alias = "faults", value_name = "FAULTS", help_heading = "Network and faults")]
     pub(crate) nemesis: Option<String>,
-    /// Mean duration of a fault, and of the pause before the next, in seconds [default: several
-    /// faults of many lengths in every run].
+    /// Mean duration of each fault and of the gap between faults, in seconds [default: several
+    /// faults of varying length in every run].
     #[arg(long, value_name = "S", help_heading = "Network and faults")]
     pub(crate) nemesis_interval: Option<String>,
     /// Isolate (partition) or kill each node in turn, and require the others to keep serving.
@@ -129,64 +129,66 @@ pub(crate) struct TestArgs {
         conflicts_with_all = ["nemesis", "nemesis_interval"]
     )]
     pub(crate) outage: Option<String>,
-    /// Let clients take strict turns. By default, lin-kv picks the next client of a program at
-    /// random.
+    /// Pick clients in round-robin order. By default, lin-kv picks the next client at random when
+    /// testing a program.
     #[arg(long, help_heading = "Network and faults")]
     pub(crate) round_robin: bool,
-    /// Add a defect on purpose, to see whether it is found: release-before-sync, lying-disk,
-    /// no-checksums, or panic.
+    /// Inject a deliberate defect to verify that it is detected: release-before-sync, lying-disk,
+    /// no-checksums or panic.
     #[arg(long, value_name = "NAME", help_heading = "Network and faults")]
     pub(crate) law_breaker: Option<String>,
 
-    /// Seed of all random choices, decimal or 0x… [default: a new one].
+    /// Seed for all random choices, in decimal or as 0x… [default: a random seed].
     #[arg(long, value_name = "SEED", help_heading = "Seeds", conflicts_with = "seeds")]
     pub(crate) seed: Option<String>,
-    /// Run every seed from A to B-1. In real time, one runs after another, until one breaks.
+    /// Run every seed from A to B-1. In real time, seeds run sequentially until one fails.
     #[arg(long, value_name = "A..B", help_heading = "Seeds")]
     pub(crate) seeds: Option<String>,
-    /// Number of seeds that run at the same time [default: number of cores].
+    /// Number of seeds to run in parallel [default: number of cores].
     #[arg(long, value_name = "J", help_heading = "Seeds")]
     pub(crate) jobs: Option<String>,
-    /// Number of runs, each with a new seed; the first that does not hold ends the test.
+    /// Number of runs, each with a new seed. The test stops at the first run that does not pass.
     #[arg(long, default_value = "1", value_name = "N", help_heading = "Seeds")]
     pub(crate) test_count: String,
-    /// Run every seed twice, and check only that both runs are identical; no promise is judged.
+    /// Run every seed twice and check only that both runs are identical. Guarantees are not
+    /// checked.
     #[arg(long, help_heading = "Seeds")]
     pub(crate) double: bool,
 
-    /// Share of requests that must succeed: a number from 0 to 1, or total for all.
+    /// Fraction of requests that must succeed: a number from 0 to 1, or total to require all of
+    /// them.
     #[arg(long, value_name = "X", help_heading = "Checks")]
     pub(crate) availability: Option<String>,
-    /// Limit for a figure, such as msgs-per-op<30 or stable-p50<400ms. Repeat it for more.
+    /// Bound on a metric, such as msgs-per-op<30 or stable-p50<400ms. May be repeated.
     #[arg(long = "assert", value_name = "EXPR", help_heading = "Checks")]
     pub(crate) asserts: Vec<String>,
-    /// Meaning of a read that returns null: initial (nothing was written yet), or any (it is
-    /// ignored) [default: any with --bin, initial without].
+    /// How to interpret a read that returns null: initial (nothing has been written yet) or any
+    /// (ignore the read) [default: any with --bin, otherwise initial].
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
 
-    /// Time of programs: virtual, wall (the machine's), or auto, which is virtual for programs that
-    /// use squall's libraries.
-    #[arg(long, default_value = "auto", value_name = "CLOCK", help_heading = "Time-outs")]
+    /// Clock for programs: virtual, wall (real time), or auto, which selects virtual time for
+    /// programs that use squall's libraries.
+    #[arg(long, default_value = "auto", value_name = "CLOCK", help_heading = "Timeouts")]
     pub(crate) clock: String,
-    /// How long a node may take to answer init, in seconds.
-    #[arg(long, default_value = "10", value_name = "S", help_heading = "Time-outs")]
+    /// How long a node may take to respond to init, in seconds.
+    #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
     pub(crate) init_timeout: String,
-    /// How long a client waits for an answer, in seconds [default: 5; lin-kv: 10 times the
+    /// How long a client waits for a response, in seconds [default: 5; lin-kv: 10 times the
     /// latency, at least 1].
-    #[arg(long, value_name = "S", help_heading = "Time-outs")]
+    #[arg(long, value_name = "S", help_heading = "Timeouts")]
     pub(crate) rpc_timeout: Option<String>,
-    /// How long the nodes may recover from faults before the final reads, in seconds.
-    #[arg(long, default_value = "10", value_name = "S", help_heading = "Time-outs")]
+    /// Time allowed for the nodes to recover from faults before the final reads, in seconds.
+    #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
     pub(crate) recovery: String,
 
-    /// Folder in which runs are kept.
+    /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR", help_heading = "Output")]
     pub(crate) store: String,
-    /// Print JSON lines, for programs.
+    /// Print machine-readable JSON lines.
     #[arg(long, help_heading = "Output")]
     pub(crate) json: bool,
-    /// Show what the nodes print to stderr.
+    /// Show the nodes' stderr output.
     #[arg(long, help_heading = "Output")]
     pub(crate) log_stderr: bool,
     /// Show every message that is sent.
@@ -206,39 +208,41 @@ pub(crate) struct TestArgs {
     pub(crate) upstream: UpstreamArgs,
 }
 
-/// Maelstrom flags that don't apply: its commands work unchanged.
+/// Maelstrom flags that have no effect here. They are accepted so that Maelstrom commands work
+/// unchanged.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Maelstrom flags that are accepted and ignored")]
 pub(crate) struct UpstreamArgs {
-    /// Runs are always kept as JSON lines, in trace.jsonl.
+    /// Runs are always saved as JSON lines, in trace.jsonl.
     #[arg(long, hide_short_help = true)]
     pub(crate) logging_json: bool,
-    /// Nodes always end with their run.
+    /// Nodes are always stopped at the end of a run.
     #[arg(long, hide_short_help = true)]
     pub(crate) leave_db_running: bool,
-    /// Nodes run on this machine, without a login.
+    /// Nodes run locally, so no login is needed.
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     username: Option<String>,
-    /// As --username.
+    /// Ignored, like --username.
     #[arg(long, value_name = "WORD", hide_short_help = true)]
     password: Option<String>,
-    /// As --username.
+    /// Ignored, like --username.
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     ssh_private_key: Option<String>,
-    /// As --username.
+    /// Ignored, like --username.
     #[arg(long, hide_short_help = true)]
     strict_host_key_checking: bool,
-    /// As --username.
+    /// Ignored, like --username.
     #[arg(long, hide_short_help = true)]
     no_ssh: bool,
 }
 
 impl UpstreamArgs {
-    /// What to say about flags whose effect somebody may expect.
+    /// Returns warnings for the ignored flags that a user might expect to have an effect.
     pub(crate) fn remarks(&self) -> Vec<&'static str> {
-        let json = "--logging-json is ignored: trace.jsonl always has the run as JSON lines";
-        let running = "--leave-db-running is ignored: nodes end with their run; their output \
-                       is in trace.jsonl and node-logs";
+        let json =
+            "--logging-json is ignored: the run is always saved as JSON lines in trace.jsonl";
+        let running = "--leave-db-running is ignored: nodes are stopped at the end of the run; \
+             their output is in trace.jsonl and node-logs";
         let given = [(self.logging_json, json), (self.leave_db_running, running)];
         given.into_iter().filter(|(is_given, _)| *is_given).map(|(_, text)| text).collect()
     }

@@ -1,4 +1,4 @@
-//! `squall view`.
+//! Arguments of `squall view`.
 
 use std::path::PathBuf;
 
@@ -6,21 +6,21 @@ use clap::Args;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall view latest                      the newest run, in a browser
-  squall view latest --out run.html       one file for a colleague, without a server";
+  squall view latest                      show the most recent run in a browser
+  squall view latest --out run.html       export it as a single file to share";
 
 #[derive(Debug, Args)]
 pub(crate) struct ViewArgs {
-    /// Folder of a run, latest, or a negative number (-1 is the newest run).
+    /// Run to show: its directory, latest, or a negative index (-1 is the most recent run).
     #[arg(allow_negative_numbers = true)]
     pub(crate) run: String,
-    /// Write the run to this file instead. It opens in any browser, and needs no server.
+    /// Export the run to this file instead. The file opens in any browser without a server.
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Port of the page; 0 means any free port. Default: 7777, or the next free one.
+    /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
     #[arg(long, value_name = "PORT")]
     pub(crate) page: Option<u16>,
-    /// Folder in which runs are kept.
+    /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,
 }

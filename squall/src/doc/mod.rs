@@ -1,4 +1,5 @@
-//! `squall doc`: what nodes have to know, as pages: made of what the program itself goes by.
+//! The `squall doc` command, which generates the node reference from the registries that squall
+//! itself uses.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -16,10 +17,10 @@ use crate::cli::{DocArgs, is_typo, unknown};
 use crate::exit::Failure;
 use crate::out::say;
 
-/// The name of a part, and what writes it.
+/// A topic's name, and the function that renders it.
 type Topic = (&'static str, fn() -> String);
 
-/// Parts that can be printed by name, beside those of the workloads.
+/// Topics that can be printed by name, in addition to the individual workloads.
 const TOPICS: &[Topic] = &[
     ("workloads", workloads),
     ("protocol", protocol),
@@ -28,7 +29,7 @@ const TOPICS: &[Topic] = &[
     ("faults", faults),
 ];
 
-/// Prints the part that is named, or writes all of it to a folder.
+/// Prints the requested topic, or writes the full reference to a directory.
 pub(crate) fn run(args: &DocArgs) -> Result<u8, Failure> {
     let folder = &args.folder;
     let name = folder.to_string_lossy();
@@ -42,12 +43,14 @@ pub(crate) fn run(args: &DocArgs) -> Result<u8, Failure> {
     let known: Vec<_> = known.collect();
     if !folder.exists() && is_typo(&name, &known) {
         let topic = unknown("topic", &name, &known);
-        return Err(Failure::usage(format!("{topic}; for a new folder: squall doc ./{name}")));
+        return Err(Failure::usage(format!(
+            "{topic}; to write to a new directory, run: squall doc ./{name}"
+        )));
     }
     write(folder)
 }
 
-/// Writes both pages. A file that is there is never replaced.
+/// Writes both pages. Existing files are never overwritten.
 fn write(folder: &Path) -> Result<u8, Failure> {
     let failed = |path: &Path, error: io::Error| {
         Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
@@ -64,8 +67,8 @@ fn write(folder: &Path) -> Result<u8, Failure> {
             let mut names = (1..).map(|number| format!("./squall-doc-{number}"));
             let free = names.find(|name| !Path::new(name).exists()).unwrap_or_default();
             return Err(Failure::cannot_create(format!(
-                "{} is there already, with another text, so nothing was written; to write the \
-                 pages into a new folder: squall doc {free}",
+                "{} already exists with different contents, so nothing was written; to write the \
+                 pages to a new directory, run: squall doc {free}",
                 path.display()
             )));
         }
@@ -83,11 +86,11 @@ fn write(folder: &Path) -> Result<u8, Failure> {
 }
 
 fn workloads() -> String {
-    let mut out = "# Workloads\n\n\
-        What the clients of `squall test -w NAME` send, what nodes answer, and what is checked.\n\
-        [protocol.md](protocol.md) describes the rest of a message.\n\n\
-        | workload | what nodes do |\n|---|---|\n"
-        .to_owned();
+    let mut out =
+        "# Workloads\n\nThis page lists the requests, responses and guarantees of each `squall \
+         test -w NAME` workload.\n[protocol.md](protocol.md) describes the message format.\n\n| \
+         workload | description |\n|---|---|\n"
+            .to_owned();
     for Workload { name, help, .. } in WORKLOADS {
         writeln!(out, "| [{name}](#{name}) | {help} |").ok();
     }
@@ -100,18 +103,18 @@ fn workloads() -> String {
 fn section(workload: &Workload) -> String {
     let Workload { name, promise, rpcs, options, .. } = workload;
     let mut out =
-        format!("\n## {name}\n\nThe promise: {promise}.\n\n| request | answer |\n|---|---|\n");
+        format!("\n## {name}\n\nGuarantee: {promise}.\n\n| request | response |\n|---|---|\n");
     for call in rpcs.split("; ") {
         let (request, answer) = call.split_once(" -> ").unwrap_or((call, ""));
         writeln!(out, "| `{request}` | `{answer}` |").ok();
     }
-    out.push_str("\nEmbedded nodes (`--impl`):\n\n");
+    out.push_str("\nBuilt-in nodes (`--impl`):\n\n");
     for node in nodes::of_workload(name) {
         writeln!(out, "- `{}`: {}", node.name, node.help).ok();
     }
     if !options.is_empty() {
         let flags = options.iter().map(|option| format!("`--{}`", option.replace('_', "-")));
-        writeln!(out, "\nFlags of this workload: {}.", flags.collect::<Vec<_>>().join(", ")).ok();
+        writeln!(out, "\nFlags for this workload: {}.", flags.collect::<Vec<_>>().join(", ")).ok();
     }
     out
 }
@@ -128,16 +131,16 @@ fn errors() -> String {
         writeln!(out, "| {code} | {name} | {effect} |").ok();
     }
     out.push_str(
-        "\nAfter any other code, too, the request may have taken effect. Codes from 1000 on are \
-         free for your own errors.\n",
+        "\nAny other code also means that the request may have taken effect. Codes from 1000 up \
+         are available for your own errors.\n",
     );
     out
 }
 
 fn services() -> String {
-    let mut out =
-        "## Services\n\nEvery node can send requests to them. No fault cuts them off.\n\n"
-            .to_owned();
+    let mut out = "## Services\n\nEvery node can send requests to these services. They are never \
+         partitioned from the nodes.\n\n"
+        .to_owned();
     for service in SERVICES {
         writeln!(out, "- `{}`: {}", service.name, service.help).ok();
     }
@@ -146,7 +149,8 @@ fn services() -> String {
 
 fn faults() -> String {
     let mut out =
-        "## Faults\n\nWhat `--nemesis` can do to the nodes and their network.\n\n".to_owned();
+        "## Faults\n\n`--nemesis` can inject these faults into the nodes and their network.\n\n"
+            .to_owned();
     for fault in FAULTS {
         writeln!(out, "- `{}`: {}", fault.name, fault.help).ok();
     }

@@ -1,4 +1,4 @@
-//! In which languages nodes can be run or built here.
+//! Detects the language toolchains that are available for building and running nodes.
 
 use std::io::Read;
 use std::process::{Command, Stdio};
@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use super::{Found, State};
 
-/// A language: how its program tells its version, and where to get it.
+/// A language, with the commands that print its version and where to get it.
 struct Language {
     name: &'static str,
-    /// The first one that is there counts.
+    /// Version commands to try, in order.
     commands: &'static [&'static [&'static str]],
     get: &'static str,
 }
@@ -42,10 +42,10 @@ const LANGUAGES: &[Language] = &[
     },
 ];
 
-/// Longer than this nobody takes to tell a version.
+/// Timeout for a version command.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Asks all at the same time.
+/// Probes all languages in parallel.
 pub(super) fn find() -> Vec<Found> {
     thread::scope(|scope| {
         let asked: Vec<_> =
@@ -67,8 +67,8 @@ impl Language {
     }
 }
 
-/// The first line that a program says of its version. One that is there and fails, or says
-/// nothing in time, is of no use.
+/// Returns the first line of a version command's output, or `None` if the command is missing, fails
+/// or times out.
 pub(crate) fn version(command: &[&str]) -> Option<String> {
     let (program, args) = command.split_first()?;
     let mut child = Command::new(program)
@@ -82,7 +82,7 @@ pub(crate) fn version(command: &[&str]) -> Option<String> {
     let (tell, told) = channel();
     thread::spawn(move || {
         let mut text = String::new();
-        // Java tells its version on standard error.
+        // Java prints its version to standard error.
         out.take(BYTES_MAX).read_to_string(&mut text).ok();
         err.take(BYTES_MAX).read_to_string(&mut text).ok();
         tell.send(text).ok();
@@ -96,5 +96,5 @@ pub(crate) fn version(command: &[&str]) -> Option<String> {
     Some(line).filter(|line| is_well && !line.is_empty())
 }
 
-/// So much of what it says is read.
+/// Maximum number of bytes to read from each output stream.
 const BYTES_MAX: u64 = 4_096;

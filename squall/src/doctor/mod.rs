@@ -1,5 +1,5 @@
-//! `squall doctor`: what this machine has of what squall and its nodes need, and what to do about
-//! the rest.
+//! The `squall doctor` command, which checks this machine for the requirements of squall and its
+//! nodes, and suggests fixes.
 
 use std::env;
 use std::fs::{self, File};
@@ -17,23 +17,23 @@ mod languages;
 
 pub(crate) use self::languages::version;
 
-/// Something that was looked for.
+/// The result of one check.
 #[derive(Clone, Debug)]
 struct Found {
     name: &'static str,
     state: State,
-    /// What is there, or what is missing.
+    /// Description of the result.
     text: String,
-    /// What to do, if there is something to do.
+    /// Suggested fix, if any.
     help: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Ok,
-    /// It is not there, and squall works without it.
+    /// An optional feature is unavailable.
     Without,
-    /// Nothing works without it.
+    /// A requirement is missing, so squall cannot run.
     Missing,
 }
 
@@ -47,7 +47,7 @@ impl Found {
     }
 }
 
-/// Looks at everything and tells it.
+/// Runs all checks and prints the results.
 pub(crate) fn run(args: &DoctorArgs) -> Result<u8, Failure> {
     let mut all = vec![store(Path::new(&args.store)), homes(), open_files(), proc(), port()];
     all.extend([terminal(), letters()]);
@@ -75,7 +75,7 @@ fn text(all: &[Found], is_able: bool) -> String {
     let last = if is_able {
         "squall works here; try: squall test broadcast"
     } else {
-        "squall does not work here yet: see what is missing above"
+        "squall cannot run here yet; see the missing items above"
     };
     format!("{text}\n{last}\n")
 }
@@ -95,28 +95,35 @@ fn json_lines(all: &[Found], exit: u8) -> String {
     lines.map(|line| line.to_string()).collect::<Vec<_>>().join("\n")
 }
 
-/// Whether runs can be kept. The folder need not exist yet, and is not made.
+/// Checks that runs can be saved. The directory need not exist yet, and is not created.
 fn store(folder: &Path) -> Found {
     let absolute = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let nearest = absolute.ancestors().find(|path| path.exists()).unwrap_or(&absolute);
     let shown = folder.display();
     match write_in(nearest) {
-        Ok(()) => Found::ok("store", format!("runs can be kept in {shown}")),
+        Ok(()) => Found::ok("store", format!("runs can be saved in {shown}")),
         Err(error) => {
-            let text = format!("runs cannot be kept in {shown}: {}: {error}", nearest.display());
-            Found::not(State::Missing, "store", text, "choose another folder with --store DIR")
+            let text = format!("runs cannot be saved in {shown}: {}: {error}", nearest.display());
+            Found::not(
+                State::Missing,
+                "store",
+                text,
+                "choose a different directory with --store DIR",
+            )
         }
     }
 }
 
-/// Whether nodes that are programs can have homes.
+/// Checks that temporary data directories can be created for node processes.
 fn homes() -> Found {
     let folder = env::temp_dir();
     match write_in(&folder) {
-        Ok(()) => Found::ok("homes", format!("nodes can keep their files in {}", folder.display())),
+        Ok(()) => {
+            Found::ok("homes", format!("nodes can store their files in {}", folder.display()))
+        }
         Err(error) => {
-            let text = format!("nodes cannot keep their files in {}: {error}", folder.display());
-            Found::not(State::Missing, "homes", text, "set TMPDIR to a writable folder")
+            let text = format!("nodes cannot store their files in {}: {error}", folder.display());
+            Found::not(State::Missing, "homes", text, "set TMPDIR to a writable directory")
         }
     }
 }
@@ -127,7 +134,7 @@ fn write_in(folder: &Path) -> std::io::Result<()> {
     fs::remove_file(file)
 }
 
-/// Fewer open files than this are soon used up by nodes that are programs.
+/// Recommended minimum for the open file limit. Node processes quickly exhaust a lower one.
 const OPEN_FILES_MIN: u64 = 1_024;
 
 #[cfg(unix)]
@@ -139,29 +146,26 @@ fn open_files() -> Found {
             Found::ok(name, format!("at most {} at a time", crate::out::grouped(soft)))
         }
         Ok((soft, _)) => {
-            let text = format!("at most {soft} at a time: too few for many nodes");
+            let text = format!("at most {soft} at a time, which is too few for large clusters");
             Found::not(State::Without, name, text, "ulimit -n 4096")
         }
-        Err(error) => Found::not(
-            State::Without,
-            name,
-            format!("the limit cannot be read: {error}"),
-            "ulimit -n",
-        ),
+        Err(error) => {
+            Found::not(State::Without, name, format!("cannot read the limit: {error}"), "ulimit -n")
+        }
     }
 }
 
 #[cfg(not(unix))]
 fn open_files() -> Found {
-    Found::ok("open files", "no limit is known")
+    Found::ok("open files", "no known limit")
 }
 
 fn proc() -> Found {
     if Path::new("/proc/self/stat").is_file() {
-        return Found::ok("/proc", "all processes that nodes start can be found");
+        return Found::ok("/proc", "all processes started by nodes can be tracked");
     }
-    let text = "processes that leave the process group of their node are not stopped";
-    Found::not(State::Without, "/proc", text, "use Linux, or nodes that start no daemon")
+    let text = "processes that leave their node's process group will not be stopped";
+    Found::not(State::Without, "/proc", text, "use Linux, or avoid starting daemons from nodes")
 }
 
 fn port() -> Found {
@@ -187,24 +191,24 @@ fn port() -> Found {
 fn terminal() -> Found {
     let name = "terminal";
     if is_lively(&std::io::stdout()) {
-        return Found::ok(name, "colours and a progress line are shown");
+        return Found::ok(name, "colors and a progress line are shown");
     }
     let (text, help) = if std::io::stdout().is_terminal() {
-        ("plain text: CI, NO_COLOR or TERM=dumb is set", "unset them to see colours")
+        ("plain text: CI, NO_COLOR or TERM=dumb is set", "unset them to enable colors")
     } else {
-        ("plain text: the output is not a terminal", "run squall in a terminal to see colours")
+        ("plain text: the output is not a terminal", "run squall in a terminal to enable colors")
     };
     Found::not(State::Without, name, text, help)
 }
 
-/// Whether the letters of pictures and verdicts can be shown.
+/// Checks that the locale can display the symbols used in diagrams and verdicts.
 fn letters() -> Found {
     let set = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(|name| env::var(name).ok());
     let locale = set.into_iter().find(|value| !value.is_empty()).unwrap_or_default();
     let is_utf8 = locale.to_ascii_lowercase().replace('-', "").contains("utf8");
     if is_utf8 {
-        return Found::ok("letters", format!("✓ ✗ → can be shown ({locale})"));
+        return Found::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
     }
-    let text = "the locale is not UTF-8: ✓ ✗ → may look wrong";
+    let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
     Found::not(State::Without, "letters", text, "export LANG=C.UTF-8")
 }

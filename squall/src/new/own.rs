@@ -1,5 +1,5 @@
-//! Folders of nodes: which language they are in, what belongs beside the program, and how it is
-//! made ready to run.
+//! Node project directories: detects their language, lists their supporting files and builds their
+//! programs.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -15,22 +15,23 @@ fn language(name: &str) -> Result<&'static Language, Failure> {
     found.ok_or_else(|| not_known("language", name, LANGUAGES.iter().map(|it| it.name)))
 }
 
-/// The name of a language that may be given by its short one.
+/// Returns a language's canonical name, given its full or short name.
 pub(crate) fn language_name(name: &str) -> Option<&'static str> {
     language(&name.to_lowercase()).ok().map(|language| language.name)
 }
 
-/// What a program of a language has beside it.
+/// Returns the supporting files for a language, such as its library.
 pub(crate) fn library(name: &str) -> Result<Vec<(&'static str, String)>, Failure> {
     Ok((language(name)?.files)())
 }
 
-/// The file of a program.
+/// Returns the path of a language's main source file.
 pub(crate) fn main_file(name: &str) -> Result<&'static str, Failure> {
     Ok(language(name)?.main)
 }
 
-/// Writes files into a folder that has none of them yet. Returns their names, for a sentence.
+/// Writes files to a directory that contains none of them yet. Returns their names, joined for use
+/// in a sentence.
 pub(crate) fn create(
     folder: &Path,
     files: &[(&'static str, String)],
@@ -50,10 +51,11 @@ pub(crate) fn create(
     })
 }
 
-/// The program that was written in a folder: the newest, if there are several.
+/// Finds the main source file in a directory, preferring the newest if there are several.
 pub(crate) fn main_in(folder: &Path) -> Option<PathBuf> {
     let mains = LANGUAGES.iter().map(|language| folder.join(language.main));
-    // What was compiled from TypeScript is newer than its source, and nobody has written it.
+    // Skip JavaScript compiled from TypeScript, which is newer than its source but not written by
+    // the user.
     let is_compiled = |main: &PathBuf| {
         main.extension().is_some_and(|end| end == "js") && main.with_extension("ts").exists()
     };
@@ -61,7 +63,7 @@ pub(crate) fn main_in(folder: &Path) -> Option<PathBuf> {
     mains.filter_map(|path| Some((written(&path)?, path))).max().map(|(_, path)| path)
 }
 
-/// The language of that program.
+/// Returns the language of the main source file in a directory.
 pub(crate) fn language_in(folder: &Path) -> Option<&'static str> {
     let main = main_in(folder)?;
     LANGUAGES.iter().find(|it| folder.join(it.main) == main).map(|language| language.name)
@@ -71,7 +73,7 @@ fn written(path: &Path) -> Option<SystemTime> {
     path.metadata().and_then(|data| data.modified()).ok()
 }
 
-/// Compiles a program if it needs that, and returns what can be run.
+/// Compiles a program if necessary, and returns the path to execute.
 pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
     let folder = main.parent().unwrap_or(Path::new("."));
     match main.extension().and_then(|end| end.to_str()) {
@@ -85,8 +87,8 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
             compile("Rust", "https://rustup.rs", folder, &command)?;
             Ok(folder.join("target/release/node"))
         }
-        // A Node that cannot run TypeScript gets what was compiled. What compiles it is installed
-        // by the learner, since that downloads something.
+        // Use the compiled output if Node cannot run TypeScript. Installing the compiler requires a
+        // download, so that is left to the learner.
         Some("ts") => {
             let compiled = main.with_extension("js");
             if written(&compiled) < written(main) {
@@ -103,20 +105,21 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
     }
 }
 
-/// Runs a compiler, whose own words go to the learner.
+/// Runs a compiler, passing its output through to the learner.
 fn compile(name: &str, address: &str, folder: &Path, command: &[&str]) -> Result<(), Failure> {
     let [program, args @ ..] = command else { return Ok(()) };
     let ended = Command::new(program).args(args).current_dir(folder).status();
     match ended {
         Ok(status) if status.success() => Ok(()),
         Ok(_) => {
-            let text = format!("your program does not compile: {} says why", command.join(" "));
+            let text =
+                format!("your program does not compile; see the output of {}", command.join(" "));
             Err(Failure::data(text))
         }
         Err(error) if error.kind() == ErrorKind::NotFound => Err(Failure::environment(format!(
-            "{name} is not installed here, or not in PATH; get it at {address}"
+            "{name} is not installed or not in PATH; download it from {address}"
         ))),
-        Err(error) => Err(Failure::environment(format!("{program} cannot be run: {error}"))),
+        Err(error) => Err(Failure::environment(format!("cannot run {program}: {error}"))),
     }
 }
 

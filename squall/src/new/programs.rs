@@ -1,4 +1,4 @@
-//! `squall new LANGUAGE worker` and `chat-client`: programs that use a system of `squall run`.
+//! `squall new LANGUAGE worker` and `chat-client`: client programs for the systems of `squall run`.
 
 use std::path::PathBuf;
 
@@ -7,26 +7,26 @@ use crate::cli::NewArgs;
 use crate::exit::Failure;
 use crate::out::{paragraph, say, shell_word};
 
-/// A program: its name, which stands for that of a workload, and how people go on with it.
+/// A client program template. Its name is given in place of a workload.
 struct Program {
     name: &'static str,
-    /// What it is, behind the names of its files.
+    /// Description, printed after the name of the generated file.
     does: &'static str,
     system: &'static str,
-    /// What is typed behind the name of the program.
+    /// Arguments for the example command.
     args: &'static str,
     languages: [Language; 2],
-    /// What may come next.
+    /// Suggested next step.
     more: &'static str,
 }
 
 struct Language {
     names: [&'static str; 2],
-    /// The program, and its text.
+    /// Name and contents of the main source file.
     main: (&'static str, &'static str),
-    /// Commands that make it ready.
+    /// Commands that build the program or install its dependencies.
     prepare: &'static str,
-    /// What is started.
+    /// Path of the executable.
     program: &'static str,
 }
 
@@ -36,8 +36,8 @@ const TYPESCRIPT: [&str; 2] = ["typescript", "ts"];
 const PROGRAMS: &[Program] = &[
     Program {
         name: "worker",
-        does: "It takes one task after the other; the function work does them. Start a queue, and \
-               then the worker in another terminal:",
+        does: "It processes tasks one at a time, in its work function. Start a queue, and then \
+             start the worker in another terminal:",
         system: "queue --no-workers",
         args: "",
         languages: [
@@ -54,14 +54,13 @@ const PROGRAMS: &[Program] = &[
                 program: "./worker.js",
             },
         ],
-        more: "Give it something to do:\n\n  \
-               curl http://127.0.0.1:3000/task \\\n    \
-               -d '{\"type\":\"email\",\"payload\":{\"to\":\"you@example.org\"}}'\n",
+        more: "Submit a task:\n\n  curl http://127.0.0.1:3000/task \\\n    -d \
+             '{\"type\":\"email\",\"payload\":{\"to\":\"you@example.org\"}}'\n",
     },
     Program {
         name: "chat-client",
-        does: "It says what you type, and goes on at another server when its own dies. Start a \
-               chat, and then the client in another terminal:",
+        does: "It sends the messages that you type, and reconnects to another server if its server \
+             fails. Start the chat, and then start the client in another terminal:",
         system: "chat",
         args: " ada",
         languages: [
@@ -78,16 +77,16 @@ const PROGRAMS: &[Program] = &[
                 program: "./chat.js",
             },
         ],
-        more: "Then type kill n1 where the chat runs, and write on.\n",
+        more: "Then type kill n1 in the terminal that runs the chat, and keep chatting.\n",
     },
 ];
 
-/// What can be written instead of the name of a workload.
+/// Returns the program names that are accepted in place of a workload.
 pub(super) fn names() -> impl Iterator<Item = &'static str> {
     PROGRAMS.iter().map(|program| program.name)
 }
 
-/// Writes a program and says how to go on; `None` if there is none of this name.
+/// Writes a program and prints the next steps. Returns `None` if no program has the requested name.
 pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
     PROGRAMS.iter().find(|it| it.name == args.workload).map(|program| program.create(args))
 }
@@ -97,12 +96,12 @@ impl Program {
         let of = |it: &&Language| it.names.contains(&&*args.language);
         let language = self.languages.iter().find(of).ok_or_else(|| {
             let known = self.languages.iter().map(|it| it.names[0]);
-            not_known(&format!("language of a {}", self.name), &args.language, known)
+            not_known(&format!("{} language", self.name), &args.language, known)
         })?;
         let (main, text) = language.main;
         let mut files = vec![(main, text.to_owned())];
         if language.names == TYPESCRIPT {
-            // Those of a node are about its program.
+            // Adapt the node's configuration files to this program's file names.
             let program = language.program.trim_start_matches("./");
             let of_this = |text: &str| text.replace("node.ts", main).replace("node.js", program);
             files.push(("package.json", of_this(PACKAGE)));

@@ -1,6 +1,6 @@
-//! Points a saved plan at the programs of the checkout that the plan is in.
+//! Points a saved plan at the programs in the checkout that contains the plan.
 //!
-//! A plan names its programs by absolute paths, which lead to the checkout where it was recorded.
+//! A plan refers to its programs by absolute paths into the checkout where it was recorded.
 
 use std::path::{Path, PathBuf};
 
@@ -37,7 +37,7 @@ pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<Pat
     moved
 }
 
-/// The file in the checkout around `home` that corresponds to `old`.
+/// Finds the file that corresponds to `old` in the checkout that contains `home`.
 fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
     let root = repository(home);
     if let (Some(root), Some(old_root)) = (root, repository(old)) {
@@ -46,7 +46,8 @@ fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
     if is_of_run && old.exists() {
         return None;
     }
-    // Without two repositories, the nearest directory that has the end of the path decides.
+    // Unless both paths are in repositories, use the nearest ancestor directory in which a suffix
+    // of the old path exists.
     let folders =
         home.ancestors().take_while(|folder| root.is_none_or(|root| folder.starts_with(root)));
     let mut prefixes: Vec<_> = old.ancestors().skip(1).collect();
@@ -55,13 +56,13 @@ fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
     folders.flat_map(|folder| ends.iter().map(|end| folder.join(end))).find(|new| new.exists())
 }
 
-/// Whether a program is in another Git checkout than the plan in `file`.
+/// Returns whether a program and the plan in `file` are in different Git checkouts.
 pub(super) fn is_foreign(program: &str, file: &Path) -> bool {
     let root = |path: &Path| Some(repository(&path.canonicalize().ok()?)?.to_owned());
     root(Path::new(program)).zip(root(file)).is_some_and(|(theirs, ours)| theirs != ours)
 }
 
-/// The root of the Git checkout that contains a path.
+/// Returns the root of the Git checkout that contains `path`.
 fn repository(path: &Path) -> Option<&Path> {
     path.ancestors().find(|folder| folder.join(".git").exists())
 }

@@ -1,5 +1,5 @@
-//! Which time passes in a run: programs that say when they are done with a message have virtual
-//! time, and one that does not puts its whole cluster on the machine's clock.
+//! Selects a run's clock. Programs that signal when they have finished handling a message can run
+//! in virtual time. If any program does not, the whole cluster uses the wall clock.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,18 +13,18 @@ use super::running::passing_folder;
 use crate::cli::unknown;
 use crate::exit::Failure;
 
-/// The time of a run, and why it is real if nobody asked for that.
+/// A run's clock, and the reason for using real time if that was not requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Timing {
     pub(crate) clock: Clock,
     pub(crate) why: Option<String>,
-    /// What nodes say to each other: storms aim at it.
+    /// The messages observed between nodes, which faults can target.
     pub(crate) talk: Talk,
 }
 
-/// How long programs are listened to, ms, before faults aim at what they say.
+/// Duration of the trial run that observes the messages for faults to target, in milliseconds.
 const LISTEN_MS: u64 = 2_000;
-/// Least rate of requests in a trial: enough to reach each handler.
+/// Minimum request rate in a trial run, high enough to exercise every handler.
 const TRIAL_RATE_MILLIONTHS: u64 = 10_000_000;
 
 impl Default for Timing {
@@ -34,7 +34,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// As `--clock` says. Programs are started once to see whether they can have virtual time.
+    /// Selects the clock according to `--clock`. Programs are started once to check whether they
+    /// support virtual time.
     pub(super) fn of(word: &str, settings: &Settings) -> Result<Self, Failure> {
         match word {
             "wall" => Ok(Self::default()),
@@ -47,7 +48,7 @@ impl Timing {
                 std::fs::remove_dir_all(&folder).ok();
                 match other {
                     Some(other) => Ok(Self::real(format!(
-                        "{} does not use a library of squall's that knows virtual time",
+                        "{} does not use a squall library that supports virtual time",
                         name(&other)
                     ))),
                     None => Self::listening(Clock::Virtual, settings),
@@ -57,8 +58,8 @@ impl Timing {
         }
     }
 
-    /// The same for a run that cannot begin again: programs get some requests first, since only
-    /// their handlers may show that one keeps time by itself.
+    /// Like [`Self::of`], for a run that cannot be restarted. Sends the programs some requests
+    /// first, because a program may use its own clock only inside a handler.
     pub(crate) fn tried(word: &str, settings: &Settings) -> Result<Self, Failure> {
         let timing = Self::of(word, settings)?;
         if timing.clock != Clock::Virtual || !settings.has_program() {
@@ -69,8 +70,8 @@ impl Timing {
         Ok(if tried.is_virtual() { timing } else { tried })
     }
 
-    /// Virtual time. Faults aim at the leaders of embedded nodes, if they have any; what else these
-    /// promise each other is known without listening.
+    /// Selects virtual time for built-in nodes. Faults target their leaders, if any. Their other
+    /// guarantees to each other are known without a trial run.
     fn of_embedded(settings: &Settings) -> Result<Self, Failure> {
         let timing = Self { clock: Clock::Virtual, ..Self::default() };
         let is_aimed = settings.fault_interval_ms == Settings::NO_FAULT_INTERVAL;
@@ -83,7 +84,7 @@ impl Timing {
         }
     }
 
-    /// Virtual time, with faults that aim at what programs say to each other.
+    /// Selects virtual time, with faults that target the messages between programs.
     fn listening(clock: Clock, settings: &Settings) -> Result<Self, Failure> {
         let timing = Self { clock, ..Self::default() };
         if settings.faults.is_empty() || settings.nodes.len() == 1 {
@@ -92,7 +93,8 @@ impl Timing {
         timing.listened(settings)
     }
 
-    /// What programs say to each other. Always the same short run tells that: a seed has one plan.
+    /// Observes the messages between programs. The short trial run is always the same, so that a
+    /// seed always yields the same plan.
     fn listened(self, settings: &Settings) -> Result<Self, Failure> {
         let calm = Settings {
             faults: Vec::new(),
@@ -106,17 +108,18 @@ impl Timing {
         Ok(self.replaced(findings).unwrap_or(Self { talk, ..self }))
     }
 
-    /// Real time, for this reason.
+    /// Selects real time and records the reason.
     fn real(why: String) -> Self {
         Self { clock: Clock::Wall, why: Some(why), talk: Talk::default() }
     }
 
-    /// The time that a run should have had: a program kept time by itself, and was cheated of it.
+    /// Returns the real-time fallback if a program used its own clock during a run in virtual time.
     pub(super) fn after(&self, judged: &Judged) -> Option<Self> {
         self.replaced(judged.findings.iter().map(|(finding, _)| finding))
     }
 
-    /// Why a plan in virtual time has to run in real time instead, if its run has shown that.
+    /// Returns the reason why a plan must be rerun in real time, if its virtual-time run revealed
+    /// one.
     pub(crate) fn why_real(judged: &Judged) -> Option<String> {
         let strict = Self { clock: Clock::Virtual, ..Self::default() };
         strict.after(judged).filter(|_| judged.end == End::Interrupted)?.why
@@ -134,7 +137,7 @@ impl Timing {
     }
 }
 
-/// Each program once.
+/// Returns the distinct programs that the nodes run.
 fn programs(settings: &Settings) -> Vec<PathBuf> {
     let mut programs: Vec<PathBuf> = settings.mixed.iter().map(|(_, file)| file.clone()).collect();
     if let NodeChoice::Program(program) = &settings.node {

@@ -1,4 +1,4 @@
-//! A test whose result somebody else tells: `squall learn check`.
+//! Runs a test without printing a report, for `squall learn check`, which prints its own.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,21 +14,22 @@ use crate::cli::TestArgs;
 use crate::exit::Failure;
 use crate::stop;
 
-/// The run that decides a test: the first seed that did not hold, or else the last one.
+/// The run that determines a test's verdict: the first seed that did not pass, or else the last
+/// seed.
 #[derive(Debug)]
 pub(crate) struct Decisive {
     pub(crate) plan: Arc<Plan>,
     pub(crate) judged: Judged,
     wall: Duration,
-    /// Where it is kept.
+    /// Directory in which the run is saved.
     folder: PathBuf,
-    /// Why time was real. Then only one seed was tried.
+    /// The reason for falling back to real time, in which case only one seed was tried.
     pub(crate) why_real: Option<String>,
     has_many_seeds: bool,
 }
 
 impl Decisive {
-    /// Runs the seeds of a test, this one before all others, until one does not hold.
+    /// Runs a test's seeds, starting with `suspect`, until one does not pass.
     pub(crate) fn find(args: &TestArgs, suspect: Option<u64>) -> Result<Self, Failure> {
         let mut request = Request::of(args)?;
         stop::listen();
@@ -45,7 +46,7 @@ impl Decisive {
         request.told(&|request| request.plan(decisive))
     }
 
-    /// Runs a plan with the program of a test, in the time that this program can have.
+    /// Runs a plan with the test's program, in virtual time if the program supports it.
     pub(crate) fn of_plan(args: &TestArgs, plan: &Plan) -> Result<Self, Failure> {
         let mut request = Request::of(args)?;
         request.timing = Timing::of(&args.clock, &request.settings)?;
@@ -56,12 +57,12 @@ impl Decisive {
         })
     }
 
-    /// Whether there are more seeds, which were left out.
+    /// Returns whether the remaining seeds were skipped because the run used real time.
     pub(crate) const fn has_tried_one_of_many(&self) -> bool {
         self.why_real.is_some() && self.has_many_seeds
     }
 
-    /// The run as a report shows it.
+    /// Returns the data needed to report the run.
     pub(crate) fn shown(&self) -> Shown<'_> {
         Shown {
             plan: &self.plan,
@@ -78,7 +79,7 @@ impl Decisive {
 }
 
 impl Request {
-    /// The first of these seeds that does not hold, or the last one.
+    /// Returns the first seed that does not pass, or the last seed if all pass.
     fn first_bad(&self, seeds: &[u64]) -> Result<u64, Failure> {
         for some in seeds.chunks(self.jobs) {
             let run = |seed: u64| -> Result<Word, Failure> {
@@ -87,7 +88,8 @@ impl Request {
             };
             let words = thread::scope(|scope| {
                 let runs: Vec<_> = some.iter().map(|seed| scope.spawn(|| run(*seed))).collect();
-                let end = |run: thread::ScopedJoinHandle<'_, _>| run.join().expect("no run panics");
+                let end =
+                    |run: thread::ScopedJoinHandle<'_, _>| run.join().expect("runs do not panic");
                 runs.into_iter().map(end).collect::<Result<Vec<_>, _>>()
             })?;
             let bad = some.iter().zip(words).find(|(_, word)| *word != Word::Held);
@@ -101,7 +103,7 @@ impl Request {
         Ok(seeds.last().copied().unwrap_or_default())
     }
 
-    /// Runs a plan, and keeps it. It is made anew if time turns out to be real.
+    /// Runs and saves a plan. If the run needs real time, rebuilds the plan and runs it again.
     fn told(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<Decisive, Failure> {
         let plan = Arc::new(make(self));
         let kept = Store::new(&self.store).begin(&plan.workload, &stamp())?;

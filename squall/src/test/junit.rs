@@ -1,4 +1,4 @@
-//! `--junit FILE`: what a test came to, as servers of continuous integration read it. Each run or
+//! Implements `--junit FILE`, which writes test results as JUnit XML for CI servers. Each run or
 //! seed is a test case.
 
 use std::fs::{self, File};
@@ -12,19 +12,19 @@ use squall_workbench::Word;
 use crate::exit::Failure;
 use crate::out::plain;
 
-/// A run, as far as the file tells of it.
+/// The result of one run, as a JUnit test case.
 #[derive(Clone, Debug)]
 pub(super) struct Case {
     pub(super) seed: u64,
     pub(super) word: Word,
-    /// Why it did not hold, in one sentence.
+    /// One-sentence reason why the run did not pass.
     pub(super) why: Option<String>,
-    /// How to see it again.
+    /// Instructions for reproducing the run.
     pub(super) again: String,
     pub(super) seconds: Option<f64>,
 }
 
-/// The file, and what will be in it.
+/// The output file and the test cases collected for it.
 #[derive(Debug)]
 pub(super) struct Junit {
     path: PathBuf,
@@ -32,8 +32,8 @@ pub(super) struct Junit {
 }
 
 impl Junit {
-    /// A file that cannot be made is told before anything runs; of a test that ends early nothing
-    /// is left that an earlier one said.
+    /// Creates the file up front, so that errors are reported before anything runs and an aborted
+    /// test leaves no stale results.
     pub(super) fn create(path: &Path) -> Result<Self, Failure> {
         match File::create(path) {
             Ok(_) => Ok(Self { path: path.to_owned(), cases: Vec::new() }),
@@ -48,7 +48,7 @@ impl Junit {
         self.cases.push(case);
     }
 
-    /// Writes the file. `word` is the verdict of the whole test.
+    /// Writes the file. `word` is the overall verdict of the test.
     pub(super) fn write(&self, workload: &str, word: Word) -> Result<(), Failure> {
         let failed = |error: io::Error| {
             Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
@@ -88,7 +88,7 @@ impl Junit {
     }
 }
 
-/// What readers of the file know.
+/// The test outcomes that JUnit defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Passed,
@@ -98,7 +98,8 @@ enum Outcome {
 }
 
 impl Outcome {
-    /// Only what held has passed. A few seeds in which too little happened do not spoil a sweep.
+    /// Only `held` counts as a pass. A few `not exercised` seeds do not fail a sweep that otherwise
+    /// held.
     fn of(word: Word, of_all: Word) -> Self {
         match word {
             Word::Held => Self::Passed,

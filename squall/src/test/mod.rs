@@ -1,4 +1,4 @@
-//! `squall test`.
+//! The `squall test` command.
 
 mod clock;
 mod decisive;
@@ -42,10 +42,11 @@ use crate::needed::Smallest;
 use crate::out::{self, Paint, remark, say, shell_word};
 use crate::stop;
 
-/// The command that makes a run, in its folder: whoever gets no more than its page can repeat it.
+/// File in a run's directory that records the command, so that the run can be reproduced from its
+/// exported page alone.
 pub(crate) const COMMAND_FILE: &str = "command.txt";
 
-/// Runs a test, or many.
+/// Runs a single test, a series of tests or a sweep.
 pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
     let mut request = Request::of(args)?;
     for remark in args.upstream.remarks() {
@@ -69,8 +70,8 @@ pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
         if !request.timing.is_virtual() {
             if request.is_double {
                 let why = request.timing.why.unwrap_or_else(|| "--clock wall".to_owned());
-                let text = "--double compares runs in virtual time, but with this --bin time is";
-                return Err(Failure::usage(format!("{text} real: {why}")));
+                let text = "--double requires virtual time, but this --bin runs in";
+                return Err(Failure::usage(format!("{text} real time: {why}")));
             }
             return series::run(&mut request, seeds, junit);
         }
@@ -92,24 +93,24 @@ pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
     Ok(if stop::is_asked() { INTERRUPTED } else { last.exit() })
 }
 
-/// A program was named, but not what it is to do.
+/// Warns that a program is being tested with the default workload because none was given.
 fn name_workload(request: &Request) {
     let name = request.settings.workload.name;
     let others = WORKLOADS.iter().map(|it| it.name).filter(|other| *other != name);
     let others = others.collect::<Vec<_>>().join(", ");
     remark(&format!(
-        "squall: no workload is named, so this tests {name}; to test another one, add -w NAME, \
-         where NAME is {others}"
+        "squall: no workload given, so testing {name}; to test a different one, add -w NAME, \
+         where NAME is one of {others}"
     ));
 }
 
-/// Runs a seed in virtual time. Gives real time, if a program has kept time by itself.
+/// Runs a seed in virtual time. Returns the real-time fallback if a program used its own clock.
 fn real_time_of(request: &Request, seed: u64) -> Result<Option<Timing>, Failure> {
     let plan = Arc::new(request.plan(seed));
     Ok(request.timing.after(&judge(&plan, in_virtual_time(&plan, None)?)))
 }
 
-/// One run: made, run, judged, kept, shown. Returns the verdict, and the command that repeats it.
+/// Plans, executes, checks, saves and reports one run. Returns the verdict and the replay command.
 fn once(
     request: &mut Request,
     seed: u64,
@@ -148,7 +149,7 @@ fn once(
         verdict["needed"] = smallest.json();
         say(&format!("{lines}{verdict}"))?;
     } else if request.seeds.is_some() && judged.word == Word::Held {
-        // Of many runs only those are told in full that did not hold.
+        // In a series, only runs that did not pass get a full report.
         say(&report::head(&shown, Paint::stdout()))?;
     } else {
         say(&report::text_with(&shown, &smallest.text()))?;
@@ -162,7 +163,7 @@ fn once(
     Ok((judged.word, again))
 }
 
-/// Runs a plan into its folder, judges it and draws it.
+/// Runs a plan, checks the result, and saves it with its diagrams in the run's directory.
 pub(crate) fn perform(
     plan: &Arc<Plan>,
     kept: &Kept,
@@ -179,7 +180,7 @@ pub(crate) fn perform(
     };
     if let Some(error) = &report.trace_error {
         return Err(Failure::input_output(format!(
-            "cannot write {}: {error}; the run was not kept, and latest is as it was",
+            "cannot write {}: {error}; the run was not saved, and latest is unchanged",
             kept.path.join("trace.jsonl").display()
         )));
     }
@@ -187,7 +188,7 @@ pub(crate) fn perform(
     kept.finish(&judged)?;
     if let Some(typed) = Typed::now() {
         let line = typed.with("--seed", &format!("0x{:x}", plan.seed)).line();
-        // The run is worth more than its command.
+        // Failing to record the command is no reason to discard the run.
         fs::write(kept.path.join(COMMAND_FILE), line + "\n").ok();
     }
     let wall = now().saturating_sub(begun);
@@ -197,18 +198,18 @@ pub(crate) fn perform(
     Ok((judged, wall))
 }
 
-/// Since 1970.
+/// Returns the time since the Unix epoch.
 pub(crate) fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// A seed that nobody chose; it is always printed.
+/// Returns a random seed, for when none was given. The seed is always printed.
 pub(crate) fn drawn_seed() -> u64 {
     let nanos = u64::try_from(now().as_nanos()).unwrap_or(u64::MAX);
     squall_workbench::mix(nanos ^ u64::from(std::process::id()) << 40) >> 32
 }
 
-/// The name of a run's folder: local time, as Maelstrom writes it.
+/// Returns the name for a run's directory: the local time, in Maelstrom's format.
 pub(crate) fn stamp() -> String {
     let zoned = jiff::Zoned::now();
     let millis = zoned.millisecond();

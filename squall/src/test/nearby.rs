@@ -1,5 +1,5 @@
-//! A node of the user's own, where none was named and squall's own node is tested: it is easily
-//! taken for the user's.
+//! Detects a user's node nearby when no program was given. In that case a built-in node is tested,
+//! and users may mistake its result for their own.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -10,19 +10,20 @@ use super::typed::Typed;
 use crate::cli::TestArgs;
 use crate::out::{remark, shell_word};
 
-/// Maximum files of a folder that are looked at, and bytes of each.
+/// Maximum number of files to inspect in a directory, and of bytes to read from each.
 const FILES_MAX: usize = 200;
 const BYTES_MAX: u64 = 64 << 10;
-/// Embedded nodes need no real time, so the default time limit is long for a program.
+/// Suggested time limit. The default suits virtual time, and is too long for a program in real
+/// time.
 const TIME_LIMIT_S: &str = "10";
 
-/// A program that looks like a node, as `--bin` takes it.
+/// Path of a program that looks like a node, in the form that `--bin` accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Nearby(String);
 
 impl Nearby {
-    /// A node in this folder, or in the one that `squall new` makes for the workload, if no node
-    /// was chosen.
+    /// If no node was selected, looks for one in the current directory and in the directory that
+    /// `squall new` creates for the workload.
     pub(super) fn find(args: &TestArgs, workload: &str) -> Option<Self> {
         let is_chosen = !args.bin.is_empty() || args.implementation.is_some();
         if is_chosen || !args.args.is_empty() {
@@ -31,24 +32,24 @@ impl Nearby {
         [Path::new("."), &Path::new(".").join(workload)].into_iter().find_map(node_in).map(Self)
     }
 
-    /// The command that tests it instead.
+    /// Returns the command that tests this program instead of the built-in node.
     pub(super) fn command(&self, typed: &Typed) -> Typed {
         let typed = typed.clone().with("--bin", &self.0);
         if typed.has("--time-limit") { typed } else { typed.with("--time-limit", TIME_LIMIT_S) }
     }
 
-    /// Says what is tested instead of it.
+    /// Warns that the built-in node is being tested rather than this program.
     pub(super) fn remark(&self, workload: &str) {
         let program = shell_word(&self.0);
         remark(&format!(
-            "squall: no program is named, so this tests squall's own {workload} node, not {}; to \
-             test yours, add --bin {program}",
+            "squall: no program given, so testing the built-in {workload} node, not {}; to test \
+             yours, add --bin {program}",
             self.0
         ));
     }
 }
 
-/// The node in a folder: `node.py` before others.
+/// Finds a node in a directory, preferring files named like `node.py`.
 fn node_in(folder: &Path) -> Option<String> {
     let files = fs::read_dir(folder).ok()?.flatten().take(FILES_MAX);
     let mut paths: Vec<_> = files.map(|file| file.path()).filter(|path| is_node(path)).collect();
@@ -56,8 +57,8 @@ fn node_in(folder: &Path) -> Option<String> {
     paths.first().map(|path| path.display().to_string())
 }
 
-/// Whether a file is a program that speaks the protocol: a script that says so, or what compilers
-/// are told to make of a node.
+/// Returns whether a file looks like a node: a script that uses the protocol or squall's library,
+/// or an executable named `node`.
 fn is_node(path: &Path) -> bool {
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
     if !path.is_file() || stem == "squall" {

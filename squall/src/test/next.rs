@@ -1,4 +1,4 @@
-//! The command that makes sense after a run, by its verdict.
+//! Suggests the next command to run, based on a run's verdict.
 
 use squall_check::{Reason, ReasonCode, Remedy, Verdict};
 use squall_workbench::{Judged, Settings, Word, enough_recovery, is_impossible, recovery_for};
@@ -8,35 +8,37 @@ use super::report::{explains, is_flawed};
 use super::settings::Request;
 use super::typed::Typed;
 
-/// Seeds of programs, which run one after the other in real time, and of embedded nodes.
+/// Suggested seed ranges for programs, which may run sequentially in real time, and for built-in
+/// nodes.
 const SEEDS: [&str; 2] = ["0..10", "0..100"];
-/// A usual network's.
+/// Latency of a typical network.
 const LATENCY_MS: &str = "10";
-/// A run that is made longer lasts at least so many seconds.
+/// Minimum time limit when suggesting a longer run, in seconds.
 const LONGER_MIN_S: u64 = 20;
 
-/// What to type next.
+/// A suggested next command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Next {
-    /// What it is for.
+    /// Short description of the command's purpose.
     pub(super) why: &'static str,
     pub(super) command: Typed,
     pub(super) aim: Aim,
 }
 
-/// What a command leads to.
+/// The goal of a suggested command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Aim {
-    /// The node may be for another workload, which has to be named.
+    /// Specify the workload, since the node may implement a different one.
     Naming,
-    /// This run had too little for a verdict.
+    /// Collect enough data for a verdict.
     Verdict,
-    /// Another node, or harder conditions.
+    /// Test a different node, or harsher conditions.
     More,
 }
 
 impl Next {
-    /// After one run; `None` if the same run has to be repeated, with another node or as it was.
+    /// Returns the suggestion after a single run, or `None` if the same run should be replayed,
+    /// with or without a fix.
     pub(super) fn after(
         typed: &Typed,
         request: &Request,
@@ -78,7 +80,7 @@ impl Next {
     }
 }
 
-/// What held has to hold with more nodes, then under faults, then under others.
+/// Suggests a harder test after a pass: first more nodes, then faults, then more seeds.
 fn harder(typed: &Typed, settings: &Settings) -> (&'static str, Typed) {
     let enough_s = recovery_for(settings.time_limit_ms);
     let is_enough = settings.recovery_ms >= enough_s * 1_000;
@@ -91,20 +93,20 @@ fn harder(typed: &Typed, settings: &Settings) -> (&'static str, Typed) {
     }
     if settings.faults.is_empty() {
         let typed = recovering(typed.with("--nemesis", "partition"));
-        return ("test them while the network fails", typed);
+        return ("test under network partitions", typed);
     }
     let [of_programs, of_embedded] = SEEDS;
     let seeds = if settings.has_program() { of_programs } else { of_embedded };
     let typed = typed.with("--seeds", seeds);
     if settings.has_program() && settings.latency_ms == 0 {
-        // A node that answers too early is caught only while something is on its way.
-        let why = "one run proves little: try other seeds, and messages that take time";
+        // A premature response can be detected only while messages are in flight.
+        let why = "one run proves little: try more seeds, and add message latency";
         return (why, typed.with("--latency", LATENCY_MS));
     }
-    ("one run proves little: try other seeds", typed)
+    ("one run proves little: try more seeds", typed)
 }
 
-/// The command that gives a verdict.
+/// Suggests a command that should yield a definite verdict.
 fn decisive(
     typed: &Typed,
     settings: &Settings,
@@ -123,7 +125,7 @@ fn decisive(
         return Some((RECOVER, typed.with("--recovery", &seconds.to_string())));
     }
     if settings.rate_millionths == 0 {
-        return Some(("let clients send requests", typed.with("--rate", "10")));
+        return Some(("make clients send requests", typed.with("--rate", "10")));
     }
     let has_no_possible_fault = !settings.faults.is_empty()
         && settings.faults.iter().all(|fault| is_impossible(plan, fault.name));
@@ -131,10 +133,10 @@ fn decisive(
         ReasonCode::BudgetMemory | ReasonCode::BudgetSteps => {
             let seconds = (settings.time_limit_ms / 2_000).max(1);
             let command = typed.with("--time-limit", &seconds.to_string());
-            Some(("make the run shorter, so that it can be checked", command))
+            Some(("shorten the run so that it can be checked", command))
         }
         ReasonCode::Empty if has_no_possible_fault => {
-            Some(("kill nodes instead, to test what they keep", typed.with("--nemesis", "kill")))
+            Some(("kill nodes instead, to test durability", typed.with("--nemesis", "kill")))
         }
         // No fault took effect.
         ReasonCode::Empty if remedy.is_none() && settings.nodes.len() == 1 => {
@@ -148,5 +150,5 @@ fn decisive(
     }
 }
 
-const NAME: &str = "say which workload the node is for, in place of NAME";
+const NAME: &str = "replace NAME with the workload that the node implements";
 const RECOVER: &str = "give the nodes enough time to recover";

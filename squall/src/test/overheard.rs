@@ -1,5 +1,5 @@
-//! `--log-net-send` and `--log-net-recv`: the messages of a run on stderr, on their way into its
-//! trace. Of a run in real time some are told a little after they happened.
+//! Implements `--log-net-send` and `--log-net-recv` by echoing messages to stderr as they are
+//! written to the trace. In real time, some messages appear with a short delay.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -8,29 +8,29 @@ use squall_history::trace::{Kind, Line};
 
 use crate::out::{plain, remark};
 
-/// What a run shows on stderr while it goes on.
+/// Selects the output that a run prints to stderr while it is in progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Loud {
-    /// What nodes print there.
+    /// Print the nodes' stderr output.
     pub(crate) stderr: bool,
-    /// Messages that are sent.
+    /// Print messages when they are sent.
     pub(crate) sent: bool,
-    /// Messages that are received.
+    /// Print messages when they are received.
     pub(crate) received: bool,
 }
 
-/// A trace of which the messages are also shown.
+/// A trace writer that also prints the messages to stderr.
 pub(super) struct Overheard {
     trace: Box<dyn Write>,
     loud: Loud,
-    /// The line that has begun.
+    /// The incomplete line written so far.
     line: Vec<u8>,
-    /// Sender and body of what is on its way, by the number of its line.
+    /// Sender and body of each message in flight, keyed by its trace line number.
     under_way: BTreeMap<u64, (String, String)>,
 }
 
 impl Overheard {
-    /// The trace itself, if nobody wants to hear it.
+    /// Wraps `trace`, or returns it unchanged if no messages are to be printed.
     pub(super) fn of(trace: Box<dyn Write>, loud: Loud) -> Box<dyn Write> {
         if !loud.sent && !loud.received {
             return trace;
@@ -43,7 +43,7 @@ impl Overheard {
         let here = &line.a;
         match (line.k, line.body, &line.to, line.of) {
             (Kind::Send, Some(body), Some(to), _) => {
-                // A binary body is shown by its text.
+                // For a binary body, print its text representation.
                 let body = line.text.as_deref().unwrap_or_else(|| body.get());
                 if self.loud.sent {
                     remark(&plain(&format!("{seconds} {here} → {to} {body}")));
@@ -70,7 +70,7 @@ impl Write for Overheard {
             self.line.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
                 let whole = std::mem::take(&mut self.line);
-                // The first line is none of these.
+                // The header line is not an event, so it fails to parse and is skipped.
                 if let Ok(line) = serde_json::from_slice(&whole) {
                     self.hear(&line);
                 }

@@ -1,4 +1,4 @@
-//! The program that `--bin` names: found, looked at, and explained if it cannot run.
+//! Locates and validates the program given with `--bin`, and explains why it cannot run.
 
 use std::env;
 use std::ffi::OsStr;
@@ -13,8 +13,8 @@ use crate::doctor;
 use crate::exit::Failure;
 use crate::out::shell_word;
 
-/// A program by its path, or by its name in PATH. Links are kept: a virtual environment of
-/// Python lives by them. `squall` is this program.
+/// Finds a program by path, or by name in PATH; `squall` means this executable. Symlinks are not
+/// resolved, because Python virtual environments depend on them.
 pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
     let is_bare = !name.contains('/');
     if is_bare {
@@ -46,7 +46,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
     Ok(std::path::absolute(path)?)
 }
 
-/// `--bin "python3 node.py"`, as it has to be written.
+/// Returns an error message with the correct syntax for a value such as `--bin "python3 node.py"`.
 fn with_words(name: &str) -> Option<String> {
     let (program, words) = name.split_once(' ')?;
     find_program(program).ok()?;
@@ -59,12 +59,12 @@ fn with_words(name: &str) -> Option<String> {
         }
     };
     Some(format!(
-        "SQ09 --bin {name:?}: only the program belongs there, and its arguments after all flags; \
+        "SQ09 --bin {name:?}: expected only the program; put its arguments after all other flags; \
          try: {right}"
     ))
 }
 
-/// Programs that run scripts, and how the names of these end.
+/// Script interpreters and the file extensions of their scripts.
 pub(super) const INTERPRETERS: &[(&str, &[&str])] = &[
     ("python", &["py"]),
     ("node", &["js", "cjs", "mjs", "ts", "mts"]),
@@ -79,8 +79,8 @@ pub(super) const INTERPRETERS: &[(&str, &[&str])] = &[
     ("bash", &["sh"]),
 ];
 
-/// `--bin python3 -- node.py`: gives the script of an interpreter its absolute path. Nodes begin in
-/// a folder of their own, where the path that was typed names nothing.
+/// Makes the script path absolute in a command such as `--bin python3 -- node.py`. Each node starts
+/// in its own directory, where the relative path would not resolve.
 pub(super) fn find_script(
     program: &Path,
     args: &mut [String],
@@ -107,11 +107,11 @@ pub(super) fn find_script(
     Ok(())
 }
 
-/// The first versions of Node that run TypeScript: 22.18, and 23.6 of the next line.
+/// The first Node releases that can run TypeScript: 22.18, and 23.6 in the next major version.
 const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
 
-/// The version of Node here, if that cannot run TypeScript. Without Node the interpreter is what is
-/// missing, and that is said elsewhere.
+/// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
+/// elsewhere, as a missing interpreter.
 pub(crate) fn node_without_typescript() -> Option<String> {
     let version = doctor::version(&["node", "--version"])?;
     let version = version.trim_start_matches('v');
@@ -122,7 +122,7 @@ pub(crate) fn node_without_typescript() -> Option<String> {
     (!runs_it).then(|| version.to_owned())
 }
 
-/// A script in TypeScript needs a Node that runs it, or a compiler.
+/// Fails if `path` is a TypeScript script that the installed Node cannot run without compilation.
 fn check_typescript(path: &Path) -> Result<(), Failure> {
     let is_typescript = path.extension().is_some_and(|end| end == "ts" || end == "mts");
     if !is_typescript || !path.is_file() || has_other_interpreter(path) {
@@ -151,17 +151,17 @@ fn check_typescript(path: &Path) -> Result<(), Failure> {
         ),
     };
     Err(Failure::environment(format!(
-        "SQ09 --bin: Node {version} cannot run TypeScript, as 22.18 and newer do; compile {shown}, \
+        "SQ09 --bin: Node {version} cannot run TypeScript (22.18 or newer can); compile {shown}, \
          then use --bin {compiled}; try: {build}"
     )))
 }
 
-/// Whether a script says itself that it is not for Node, but for Deno, tsx or another program.
+/// Returns whether a script's shebang names an interpreter other than Node, such as Deno or tsx.
 fn has_other_interpreter(path: &Path) -> bool {
     first_line(path).is_some_and(|line| line.starts_with("#!") && !line.contains("node"))
 }
 
-/// The beginning of a file, if it is a text.
+/// Returns the first line of a file, if it is valid text.
 fn first_line(path: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(path).ok()?.take(1_024)).read_line(&mut line).ok()?;

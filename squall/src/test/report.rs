@@ -1,4 +1,5 @@
-//! What a person reads after a run: the verdict first, the next command last.
+//! The report printed after a run. It starts with the verdict and ends with a suggested next
+//! command.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -17,34 +18,34 @@ use crate::exit::INTERRUPTED;
 use crate::out::{COLUMNS, Paint, found, grouped, paragraph, plain, shell_word, told, told_alone};
 use crate::stop;
 
-/// A run to be shown.
+/// The data needed to report a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shown<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) judged: &'a Judged,
     pub(crate) wall: Duration,
-    /// Where it is kept, if it is.
+    /// The run's directory, if it was saved.
     pub(crate) folder: Option<&'a Path>,
-    /// The command.
+    /// The subcommand that produced the report.
     pub(crate) verb: &'static str,
-    /// The faults that were asked for, where that is known.
+    /// The requested faults, if known.
     pub(crate) asked: &'a [&'static Fault],
-    /// What was needed to break a promise, if that is known.
+    /// The minimal plan that reproduces the violation, if known.
     pub(crate) needed: Option<&'a Needed>,
-    /// What to type next, if it is another command.
+    /// The suggested next command, if it is not a replay.
     pub(crate) next: Option<&'a Next>,
-    /// Why time is real, if it could be virtual.
+    /// The reason for falling back from virtual to real time, if any.
     pub(crate) why_real: Option<&'a str>,
 }
 
-/// So many findings are shown; the others are counted.
+/// Maximum number of findings to show; the rest are only counted.
 const SHOWN_MAX: usize = 5;
-/// So much of a node's line is shown.
+/// Maximum number of characters to show from a line of node output.
 const LINE_SHOWN: usize = 160;
-/// So much of it before the place that is pointed at.
+/// Number of characters to show before the marked position in a long line.
 const BEFORE_SHOWN: usize = 60;
 
-/// What a person reads, with these lines at its end, before the closing one.
+/// Returns the human-readable report, with `last` inserted before the closing line.
 pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
     let paint = Paint::stdout();
     let word = shown.judged.word;
@@ -52,8 +53,8 @@ pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
     text.push_str(&format!("{}\n\n", head(shown, paint)));
     if shown.next.is_some_and(|next| next.aim == Aim::Naming) {
         let doubt = format!(
-            "No workload was named, so the node was asked what a node of {} answers. If the node \
-             is for another workload, ignore what follows, and run the command at \"next\".",
+            "No workload was given, so the node was tested with {}. If it implements a different \
+             workload, ignore this report and run the command shown under \"next\".",
             shown.plan.workload
         );
         paragraph(2, &doubt, &mut text);
@@ -63,7 +64,7 @@ pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
         paragraph(2, meaning, &mut text);
         text.push('\n');
     }
-    // What a node did wrong explains what its clients saw.
+    // Show a node's errors first if they explain what its clients observed.
     let is_cause = word != Word::Held && shown.judged.findings.iter().any(explains);
     if is_cause {
         findings(shown, paint, &mut text);
@@ -84,9 +85,9 @@ pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
     }
     match word {
         Word::Held if is_flawed(shown.judged) => {
-            text.push_str("Apart from the mistake that ! marks above: ");
+            text.push_str("Apart from the error marked with ! above: ");
         }
-        // What Maelstrom says then is no help to who reads it for the first time.
+        // Maelstrom's closing line for these verdicts confuses first-time readers, so introduce it.
         Word::NotExercised | Word::Unknown => {
             text.push_str("There is no verdict yet, or in Maelstrom's words:\n");
         }
@@ -96,12 +97,13 @@ pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
     text
 }
 
-/// Whether a node has a mistake that its clients may not notice: a handler fails, or never answers.
+/// Returns whether a node has a bug that its clients may not notice, such as a handler that fails
+/// or never responds.
 pub(super) fn is_flawed(judged: &Judged) -> bool {
     judged.findings.iter().any(|(finding, _)| ["SQ12", "SQ14", "SQ16"].contains(&finding.code))
 }
 
-/// Why a run did not hold, for somebody who gives advice of their own.
+/// Explains why a run did not pass, without advice, for callers that add their own.
 pub(crate) fn reasons(shown: &Shown<'_>) -> String {
     let paint = Paint::stdout();
     let mut text = String::new();
@@ -119,12 +121,13 @@ pub(crate) fn reasons(shown: &Shown<'_>) -> String {
     text
 }
 
-/// Whether a promise is broken by what can be shown: then that comes before the list of promises.
+/// Returns whether a violation has anomalies to show. These are printed before the list of
+/// guarantees.
 fn is_told(outcome: &Outcome) -> bool {
     outcome.verdict == Verdict::Broken && !outcome.anomalies.is_empty()
 }
 
-/// Whether a finding says why requests had no answer, or no right one.
+/// Returns whether a finding explains missing or incorrect responses.
 pub(super) fn explains((finding, _): &(Finding, u64)) -> bool {
     const CODES: &[&str] = &[
         "SQ01", "SQ02", "SQ03", "SQ04", "SQ05", "SQ06", "SQ07", "SQ09", "SQ10", "SQ11", "SQ12",
@@ -133,13 +136,14 @@ pub(super) fn explains((finding, _): &(Finding, u64)) -> bool {
     CODES.contains(&finding.code)
 }
 
-/// What a verdict means that does not explain itself.
+/// Returns an explanation for verdicts that are not self-explanatory.
 pub(super) fn meaning(word: Word) -> Option<&'static str> {
     match word {
-        Word::NotExercised => {
-            Some("No promise was found broken, but too little happened to check them all.")
-        }
-        Word::Unknown => Some("Whether every promise was kept could not be decided."),
+        Word::NotExercised => Some(
+            "No violation was found, but there was too little activity to check every \
+                 guarantee.",
+        ),
+        Word::Unknown => Some("The checker could not determine whether every guarantee held."),
         Word::Held | Word::Broken | Word::NodeError => None,
     }
 }
@@ -154,7 +158,7 @@ fn mark(word: Word, paint: Paint) -> String {
     }
 }
 
-/// The first line alone.
+/// Returns the first line of the report.
 pub(super) fn head(shown: &Shown<'_>, paint: Paint) -> String {
     let plan = shown.plan;
     let seed = paint.bold(&format!("seed 0x{:x}", plan.seed));
@@ -163,13 +167,13 @@ pub(super) fn head(shown: &Shown<'_>, paint: Paint) -> String {
     format!("{word}  {workload}  {}  {seed}", cluster(plan))
 }
 
-/// How many nodes, what they are, and in which time.
+/// Describes the cluster: its node count, node implementation and clock.
 pub(crate) fn cluster(plan: &Plan) -> String {
     let what = match (plan.text_knob("bin"), plan.text_knob("impl")) {
         (Some(bin), _) => bin.rsplit('/').next().unwrap_or(bin).to_owned(),
-        (None, Some(node)) if node != plan.workload => format!("embedded {node}"),
-        // The node of a workload has its name, which is said already.
-        (None, _) => "embedded".to_owned(),
+        (None, Some(node)) if node != plan.workload => format!("built-in {node}"),
+        // The default node is named after the workload, which is already shown.
+        (None, _) => "built-in".to_owned(),
     };
     let mixed = if plan.knobs.contains_key("bins") { " and others" } else { "" };
     let clock = match plan.clock {
@@ -195,7 +199,7 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         };
         out.push_str(&format!("  {symbol} {word:<width$}  {name}\n"));
         if let Some(reason) = &outcome.reason {
-            // What was wrong with a node is said above.
+            // Skip a reason that was already printed as a finding.
             let is_said = shown.judged.findings.iter().any(|(found, _)| found.what == reason.text);
             if !is_said {
                 paragraph(width + 6, &plain(&reason.text), out);
@@ -206,9 +210,9 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
                         format!("{}, as shown below", next.why)
                     }
                     _ if is_idle => {
-                        "raise --rate or --time-limit, so that clients send requests".to_owned()
+                        "increase --rate or --time-limit so that clients send requests".to_owned()
                     }
-                    _ if has_own_time => "let time be real: --clock wall".to_owned(),
+                    _ if has_own_time => "use real time: --clock wall".to_owned(),
                     _ => how_to_decide(shown.plan, reason),
                 };
                 let how = format!("to get a verdict: {how}");
@@ -224,18 +228,19 @@ fn promises(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     }
     if shown.judged.end != End::Done {
         let end = figure_text(&shown.judged.results, "end");
-        let text = if has_own_time { "a node keeps time by itself" } else { &end };
+        let text = if has_own_time { "a node uses its own clock" } else { &end };
         out.push_str(&format!("  {} the run ended early: {text}\n", paint.doubtful("?")));
     }
     out.push('\n');
 }
 
-/// What a checker advises, which knows histories only, with the flags that do it.
+/// Adds the relevant flags to a checker's advice. Checkers see only histories and know nothing
+/// about flags.
 fn how_to_decide(plan: &Plan, reason: &Reason) -> String {
     let Some(remedy) = reason.remedy() else { return reason.how_to_decide.clone() };
     let has_faults = !plan.events.is_empty();
     let faster = "at a higher rate (--rate)";
-    let calmer = has_faults.then_some("with fewer faults (a greater --nemesis-interval)");
+    let calmer = has_faults.then_some("with fewer faults (a larger --nemesis-interval)");
     let others = match remedy {
         Remedy::MoreOperations => vec![faster],
         Remedy::FewerFaults => calmer.into_iter().collect(),
@@ -246,8 +251,8 @@ fn how_to_decide(plan: &Plan, reason: &Reason) -> String {
             return format!("{} (--recovery)", remedy.as_str());
         }
         Remedy::InitialNilReads => {
-            return "run longer (--time-limit); or, if null means that nothing was written yet, add \
-                    --nil-read initial"
+            return "run longer (--time-limit); or, if null means that nothing has been written \
+                 yet, add --nil-read initial"
                 .to_owned();
         }
         _ => Vec::new(),
@@ -271,7 +276,7 @@ fn findings(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         one_finding(first, &times(first, *count, findings), paint, out);
         let nodes: Vec<_> = others.iter().map(|(other, _)| other.node.as_str()).collect();
         if !nodes.is_empty() {
-            paragraph(6, &format!("the same on {}", nodes.join(", ")), out);
+            paragraph(6, &format!("also on {}", nodes.join(", ")), out);
         }
     }
     if let Some(rest) = different.len().checked_sub(SHOWN_MAX).filter(|rest| *rest > 0) {
@@ -281,7 +286,7 @@ fn findings(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     if !told {
         for (node, how) in &shown.judged.exits {
             out.push_str(&format!(
-                "  {} {node} ended by itself: {}\n",
+                "  {} {node} exited unexpectedly: {}\n",
                 paint.bad("SQ06"),
                 plain(how)
             ));
@@ -292,8 +297,8 @@ fn findings(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     }
 }
 
-/// How often it happened. Of a node that prints too many bad lines only the first are told one by
-/// one; a finding without a line counts the others.
+/// Formats how often a finding occurred. If a node prints too many invalid lines, only the first
+/// few are reported individually, and a finding without a line number counts the rest.
 fn times(finding: &Finding, count: u64, findings: &[(Finding, u64)]) -> String {
     let is_rest = |(other, _): &(Finding, u64)| {
         other.code == "SQ01" && other.line_no.is_none() && other.node == finding.node
@@ -302,7 +307,7 @@ fn times(finding: &Finding, count: u64, findings: &[(Finding, u64)]) -> String {
     let has_more = is_bad_line && findings.iter().any(is_rest);
     match count {
         0 | 1 => String::new(),
-        _ if has_more => format!("  ({} times and more)", grouped(count)),
+        _ if has_more => format!("  (at least {} times)", grouped(count)),
         _ => format!("  ({} times)", grouped(count)),
     }
 }
@@ -321,7 +326,7 @@ fn one_finding(finding: &Finding, times: &str, paint: Paint, out: &mut String) {
         out.push_str(&format!("  {mark} {}\n", paint.bold(line)));
     }
     if finding.code == "SQ06" && !finding.raw.is_empty() {
-        out.push_str("      its last lines on stderr:\n");
+        out.push_str("      last lines on stderr:\n");
     }
     match finding.column {
         Some(column) => pointed(&finding.raw, column, out),
@@ -334,11 +339,11 @@ fn one_finding(finding: &Finding, times: &str, paint: Paint, out: &mut String) {
     paragraph(6, &format!("help: {}", plain(&finding.help)), out);
 }
 
-/// A line with a mark under the byte that is meant, which is kept in sight.
+/// Appends a line with a caret under `column`, trimming the line so that the caret stays visible.
 fn pointed(line: &str, column: u64, out: &mut String) {
     let place = usize::try_from(column.saturating_sub(1)).unwrap_or(usize::MAX);
     let Some(chars) = line.get(..place).map(|before| before.chars().count()) else {
-        // What is meant lies beyond the part that was kept.
+        // The column is beyond the part of the line that was recorded.
         out.push_str(&format!("      {}\n", cut(line, 0)));
         return;
     };
@@ -347,7 +352,7 @@ fn pointed(line: &str, column: u64, out: &mut String) {
     out.push_str(&format!("      {}\n      {gap}^ here\n", cut(line, from)));
 }
 
-/// What is shown of a line, from this character on.
+/// Returns the visible part of a line, starting at character `from`.
 fn cut(line: &str, from: usize) -> String {
     let rest = line.chars().skip(from);
     let shown: String = rest.clone().take(LINE_SHOWN).collect();
@@ -387,7 +392,7 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         let per_op = per_op.parse().map_or(per_op, |n: f64| format!("{n:.2}"));
         let text = match total.as_str() {
             "0" => "none between nodes".to_owned(),
-            _ => format!("{per_op} between nodes per operation ({total} in all)"),
+            _ => format!("{per_op} between nodes per operation ({total} in total)"),
         };
         row("messages", &text);
     }
@@ -401,37 +406,37 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let (impossible, missing): (Vec<_>, Vec<_>) =
         missing.map(|fault| fault.name).partition(|name| is_impossible(shown.plan, name));
     if !impossible.is_empty() {
-        row("", &format!("{} programs have no disk faults", paint.doubtful("?")));
+        row("", &format!("{} disk faults do not apply to external programs", paint.doubtful("?")));
     }
     if !missing.is_empty() && judged.end == End::Done {
-        let text = format!("this run had no {}; to get one, raise", missing.join(", and no "));
+        let text = format!("this run had no {}; to get one, increase", missing.join(", and no "));
         row("", &format!("{} {text}", paint.doubtful("?")));
-        row("", "--time-limit, lower --nemesis-interval, or try another --seed");
+        row("", "--time-limit, reduce --nemesis-interval, or try another --seed");
     }
     if figure(&judged.results, "cut-messages").as_deref() == Some("0") {
         let mark = paint.doubtful("?");
-        row("", &format!("{mark} the partitions cut nothing: no message crossed them."));
+        row("", &format!("{mark} the partitions had no effect: no message crossed them."));
         if shown.plan.knobs.contains_key("bin") {
-            row("", "Messages through the nodes' own sockets or files bypass squall.");
+            row("", "Messages sent via the nodes' own sockets or files bypass squall.");
         }
     }
     for unmet in &judged.unmet {
         row("", &format!("{} {}", paint.doubtful("?"), plain(unmet)));
     }
     let seconds = shown.wall.as_secs_f64();
-    // In real time no two runs are the same.
+    // Real-time runs are not reproducible, so their hash is omitted.
     let hash = match shown.plan.clock {
         ClockKind::Virtual => format!(", hash {:016x}", judged.hash),
         ClockKind::Wall => String::new(),
     };
     row("took", &format!("{seconds:.2} s{hash}"));
     if let Some(why) = shown.why_real.filter(|_| shown.judged.word != Word::NodeError) {
-        row("", &format!("time is real: {}", plain(why)));
+        row("", &format!("using real time: {}", plain(why)));
     }
     out.push('\n');
 }
 
-/// How long values took to reach every node, and how many never did.
+/// Returns report rows for how long values took to reach every node, and how many never did.
 fn latency(results: &Value) -> Vec<(&'static str, String)> {
     let of = |name| figure(results, name).unwrap_or_default();
     let count = |name| of(name).parse::<u64>().unwrap_or(0);
@@ -456,7 +461,7 @@ fn asserted(shown: &Shown<'_>, paint: Paint, out: &mut String) {
             Verdict::Broken => paint.bad("✗"),
             Verdict::Unknown | Verdict::NotExercised => paint.doubtful("?"),
         };
-        let figure = asserted.figure.as_deref().unwrap_or("this run has no such figure");
+        let figure = asserted.figure.as_deref().unwrap_or("this run has no such metric");
         out.push_str(&format!("  {symbol} assert {}  ({figure})\n", asserted.text));
     }
     if !shown.judged.asserted.is_empty() {
@@ -464,16 +469,16 @@ fn asserted(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     }
 }
 
-/// Where to look, and what to type next.
+/// Appends the paths of the run's files and the suggested next commands.
 fn commands(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let Some(folder) = shown.folder else { return };
     let word = shell_word(&folder.display().to_string()).into_owned();
     let mut row = |name: &str, text: &str| {
         out.push_str(&format!("  {} {text}\n", paint.faint(&format!("{name:<10}"))));
     };
-    row("kept in", &word);
+    row("saved in", &word);
     let is_broken = shown.judged.word == Word::Broken;
-    for (name, file) in [("pictures", "timeline.html"), ("", "messages.svg")] {
+    for (name, file) in [("diagrams", "timeline.html"), ("", "messages.svg")] {
         if is_broken && folder.join(file).is_file() {
             row(name, &format!("{word}/{file}"));
         }
@@ -486,7 +491,7 @@ fn commands(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let was_stopped = matches!(shown.judged.end, End::Interrupted);
     let is_wrong = shown.judged.word != Word::Held || is_flawed(shown.judged);
     if is_program && shown.next.is_none() && is_wrong && !was_stopped {
-        row("next", "correct the node, then repeat this run:");
+        row("next", "fix the node, then replay this run:");
         row("", &replay);
     } else {
         row("again", &replay);
@@ -498,14 +503,14 @@ fn commands(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     out.push('\n');
 }
 
-/// Columns before what a row says.
+/// Column at which the text of a report row starts.
 pub(super) const MARGIN: usize = 13;
 
 fn figure_text(results: &Value, key: &str) -> String {
     results.get(key).and_then(Value::as_text).unwrap_or_default().to_owned()
 }
 
-/// The first line of `--json`.
+/// Returns the first line of `--json` output.
 pub(crate) fn start(plan: &Plan) -> String {
     let faults: std::collections::BTreeSet<_> =
         plan.events.iter().map(|event| event.what.as_str()).collect();
@@ -517,7 +522,7 @@ pub(crate) fn start(plan: &Plan) -> String {
     .to_string()
 }
 
-/// What a program reads: the lines before the verdict, and the verdict, which is the last line.
+/// Returns the `--json` output in two parts: the leading lines, and the verdict for the last line.
 pub(crate) fn json_parts(shown: &Shown<'_>) -> (String, serde_json::Value) {
     let Shown { plan, judged, folder, verb, .. } = shown;
     let exit = if stop::is_asked() { INTERRUPTED } else { judged.word.exit() };

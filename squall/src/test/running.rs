@@ -1,4 +1,4 @@
-//! A plan is run, with a live line on a terminal while real time passes.
+//! Executes a plan, showing a progress line on the terminal during real-time runs.
 
 use std::fs;
 use std::io::{self, Write};
@@ -17,7 +17,7 @@ use crate::exit::Failure;
 use crate::out::Status;
 use crate::stop;
 
-/// Where the processes of a run live: what they keep goes when the run is over.
+/// Temporary data directories for a run's processes, removed when the run ends.
 #[derive(Debug)]
 pub(crate) struct Homes {
     root: PathBuf,
@@ -26,7 +26,7 @@ pub(crate) struct Homes {
 }
 
 impl Homes {
-    /// Homes of a run whose logs go to this folder.
+    /// Creates the temporary directory for a run that writes its logs to `logs`.
     pub(crate) fn new(logs: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
         Ok(Self { root: passing_folder()?, logs, shows_stderr })
     }
@@ -42,7 +42,7 @@ pub(super) fn passing_folder() -> Result<PathBuf, Failure> {
     let name = format!("squall-{}-{}", std::process::id(), now().as_nanos());
     let path = std::env::temp_dir().join(name);
     make(&std::env::temp_dir())?;
-    // What was there before is not ours to remove.
+    // Fail if the directory exists, so that cleanup never removes someone else's files.
     fs::create_dir(&path).map_err(|error| cannot_create(&path, &error))?;
     Ok(path)
 }
@@ -55,7 +55,7 @@ fn cannot_create(path: &Path, error: &io::Error) -> Failure {
     Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
 }
 
-/// Runs a plan in virtual time. What its programs say to people is lost.
+/// Runs a plan in virtual time, discarding its programs' log output.
 pub(crate) fn in_virtual_time(
     plan: &Arc<Plan>,
     trace: Option<Box<dyn Write>>,
@@ -68,7 +68,7 @@ pub(crate) fn in_virtual_time(
     Ok(world.run())
 }
 
-/// Puts a plan together whose nodes are processes.
+/// Builds the World for a plan whose nodes are processes.
 pub(crate) fn with_processes(
     plan: &Arc<Plan>,
     homes: &Homes,
@@ -86,7 +86,7 @@ pub(crate) fn with_processes(
     Ok(squall_workbench::build_processes(plan, habitat)?)
 }
 
-/// Runs a plan with nodes that are programs.
+/// Runs a plan whose nodes are external programs.
 pub(super) fn with_programs(
     plan: &Arc<Plan>,
     trace: Option<Box<dyn Write>>,
@@ -107,7 +107,8 @@ pub(super) fn with_programs(
     }
 }
 
-/// If a node could not be started and nothing was asked of any, nothing was tested.
+/// Returns an error if a node failed to start before any request was sent, since nothing was
+/// tested.
 fn not_started(report: &Report) -> Option<Failure> {
     let was_asked = report.history.iter().any(|r| matches!(r.what, RecordedWhat::Op(_)));
     let mut findings = report.findings.iter().map(|(_, finding)| finding);
@@ -115,14 +116,14 @@ fn not_started(report: &Report) -> Option<Failure> {
     Some(Failure::environment(format!("{found}; try: {}", found.help)))
 }
 
-/// This program, as the guard over the processes of a run.
+/// Spawns this executable as the guard that cleans up a run's processes.
 pub(crate) fn guard() -> io::Result<Guard> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("__guard");
     Guard::spawn(command)
 }
 
-/// One live line on a terminal while real time passes.
+/// A progress line that is shown on the terminal during a real-time run.
 struct Ticker {
     bell: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -144,15 +145,15 @@ impl Ticker {
     }
 }
 
-/// What a run does after so many seconds, and how long that takes.
+/// Describes the phase that a run is in after `seconds`, and how long the phase lasts.
 fn progress(seconds: u64, [main, recovery]: [u64; 2]) -> String {
     let total = main + recovery;
     let phase = if seconds < main {
         format!("clients send requests for {main} s, then the nodes recover for {recovery} s")
     } else if seconds < total {
-        format!("the nodes recover for {recovery} s, then clients read a last time")
+        format!("the nodes recover for {recovery} s, then clients do their final reads")
     } else {
-        "clients read a last time".to_owned()
+        "clients do their final reads".to_owned()
     };
     format!("{seconds} of {total} s: {phase}")
 }
@@ -177,8 +178,8 @@ mod tests {
             told,
             [
                 "3 of 15 s: clients send requests for 5 s, then the nodes recover for 10 s",
-                "5 of 15 s: the nodes recover for 10 s, then clients read a last time",
-                "15 of 15 s: clients read a last time",
+                "5 of 15 s: the nodes recover for 10 s, then clients do their final reads",
+                "15 of 15 s: clients do their final reads",
             ]
         );
     }

@@ -1,4 +1,4 @@
-//! Several runs in real time, one after another, and what they come to.
+//! Runs several seeds sequentially in real time, and summarizes the results.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,7 +13,7 @@ use crate::exit::{Failure, INTERRUPTED};
 use crate::out::{Paint, grouped, paragraph, plain, remark, say};
 use crate::stop;
 
-/// Runs one seed after another until one of them breaks.
+/// Runs the seeds in order, stopping at the first failure.
 pub(super) fn run(
     request: &mut Request,
     seeds: Range<u64>,
@@ -23,14 +23,14 @@ pub(super) fn run(
     let asked = seeds.end - seeds.start;
     let seconds = asked.saturating_mul(settings.time_limit_ms + settings.recovery_ms) / 1_000;
     remark(&format!(
-        "squall: in real time {asked} seeds take about {}; the first that breaks ends the test",
+        "squall: {asked} seeds take about {} in real time; the test stops at the first failure",
         duration(seconds)
     ));
     if let Some(why) = &request.timing.why {
-        remark(&format!("squall: time is real: {}", plain(why)));
+        remark(&format!("squall: using real time: {}", plain(why)));
     }
     let mut words: BTreeMap<Word, u64> = BTreeMap::new();
-    // The run that the verdict comes from.
+    // Track the worst run, which determines the overall verdict.
     let (mut worst, mut again) = (Word::Held, None);
     for seed in seeds.clone() {
         let (word, replay) = once(request, seed, junit.as_mut())?;
@@ -48,7 +48,7 @@ pub(super) fn run(
     if !request.is_json {
         let more = || {
             let command = more_seeds(&Typed::now()?, &seeds)?.lines(MARGIN);
-            Some([vec!["to be more certain, try the next seeds:".to_owned()], command].concat())
+            Some([vec!["for more confidence, try the next seeds:".to_owned()], command].concat())
         };
         let next = again.map(|again| vec![again]).or_else(more).unwrap_or_default();
         say(&total(settings.workload.name, (&words, asked), worst, &next))?;
@@ -56,7 +56,7 @@ pub(super) fn run(
     Ok(if stop::is_asked() { INTERRUPTED } else { worst.exit() })
 }
 
-/// The command with as many seeds, from the next one on.
+/// Returns the command that tests the next range of seeds of the same size.
 pub(super) fn more_seeds(typed: &Typed, seeds: &Range<u64>) -> Option<Typed> {
     let end = seeds.end.checked_add(seeds.end - seeds.start)?;
     Some(typed.clone().with("--seeds", &format!("{}..{end}", seeds.end)))
@@ -95,7 +95,7 @@ fn total(
     text
 }
 
-/// A time for people.
+/// Formats a duration in seconds, minutes or hours.
 fn duration(seconds: u64) -> String {
     match seconds {
         0..=120 => format!("{seconds} s"),

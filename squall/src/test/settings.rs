@@ -1,4 +1,5 @@
-//! From what was typed to what is meant. After this nothing is checked again.
+//! Converts command-line arguments into validated settings. Later stages do not validate them
+//! again.
 
 use std::fs;
 use std::ops::Range;
@@ -27,13 +28,14 @@ use crate::cli::{TestArgs, unknown};
 use crate::exit::Failure;
 use crate::out::{remark, shell_word};
 
-/// A command, understood.
+/// A parsed and validated test command.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) settings: Settings,
-    /// Whether a program is tested, but nobody said for which workload.
+    /// Whether a program is being tested with the default workload because none was given.
     pub(crate) is_workload_guessed: bool,
-    /// Which time programs have. Real, until somebody has looked at them.
+    /// The clock for programs. It is real time until they have been probed for virtual-time
+    /// support.
     pub(crate) timing: Timing,
     pub(crate) seed: Option<u64>,
     pub(crate) seeds: Option<Range<u64>>,
@@ -44,15 +46,15 @@ pub(crate) struct Request {
     pub(crate) is_json: bool,
     pub(crate) junit: Option<PathBuf>,
     pub(crate) loud: Loud,
-    /// A node of the user's own that was not named.
+    /// A user's node that was found nearby but not selected with `--bin`.
     pub(crate) nearby: Option<Nearby>,
 }
 
-/// More nodes than this are nobody's intention.
+/// Maximum node count. Larger values are almost certainly a mistake.
 const NODES_MAX: u64 = 10_000;
 
 impl Request {
-    /// Understands what was typed.
+    /// Parses and validates the arguments.
     pub(crate) fn of(args: &TestArgs) -> Result<Self, Failure> {
         let settings = settings(args)?;
         let cores = std::thread::available_parallelism().map_or(1, Into::into);
@@ -86,49 +88,50 @@ impl Request {
         })
     }
 
-    /// The plan of a seed.
+    /// Generates the plan for a seed.
     pub(crate) fn plan(&self, seed: u64) -> Plan {
         plan_aimed(&self.settings, seed, self.timing.clock, &self.timing.talk)
     }
 }
 
-/// Refuses a cluster that cannot fit in memory. Every node is told the names of all others, so the
-/// memory grows with the square of their number.
+/// Rejects a cluster that cannot fit in memory. Every node receives the names of all the others, so
+/// memory use is quadratic in the node count.
 pub(crate) fn check_memory(nodes: usize) -> Result<(), Failure> {
     const BYTES_PER_PAIR: u64 = 48;
-    /// Smaller clusters need less than a process has in any case.
+    /// Smaller clusters need so little memory that the check is skipped.
     const NODES_MIN: usize = 500;
     let needed = (nodes as u64).saturating_pow(2).saturating_mul(BYTES_PER_PAIR);
     let available = (nodes >= NODES_MIN).then(squall_tcp::available_memory).flatten();
     match available.filter(|available| *available < needed) {
         None => Ok(()),
         Some(available) => Err(Failure::usage(format!(
-            "{nodes} nodes need about {} MB of memory, and {} MB are available; use fewer nodes",
+            "{nodes} nodes need about {} MB of memory, but only {} MB is available; use fewer \
+             nodes",
             needed / 1_000_000,
             available / 1_000_000
         ))),
     }
 }
 
-/// Flags that mean nothing beside each other.
+/// Rejects invalid combinations of flags.
 fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
     let wrong = |text: &str| Err(Failure::usage(text));
     if args.double && args.seeds.is_none() {
         return wrong("--double needs --seeds A..B, such as --seeds 0..100");
     }
     if args.double && !args.asserts.is_empty() {
-        return wrong("--double only compares runs: leave out --assert");
+        return wrong("--double only compares runs; remove --assert");
     }
     if args.double && args.junit.is_some() {
-        return wrong("--double only compares runs: leave out --junit");
+        return wrong("--double only compares runs; remove --junit");
     }
     if args.test_count != "1" && args.seeds.is_some() {
-        return wrong("--test-count and --seeds both say how many runs there are: use one of them");
+        return wrong("--test-count and --seeds both set the number of runs; use only one of them");
     }
     if args.test_count != "1" && args.seed.is_some() && !settings.has_program() {
         return wrong(
-            "--test-count with --seed would repeat the same run: in virtual time a seed fixes \
-             everything; use --seeds A..B",
+            "--test-count with --seed would repeat the same run, because virtual time is \
+             deterministic; use --seeds A..B",
         );
     }
     if args.outage.is_some() && settings.nodes.len() < 3 {
@@ -136,13 +139,13 @@ fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
     }
     if args.node_cwd.is_some() && !settings.has_program() {
         return wrong(
-            "--node-cwd is for programs (--bin): embedded nodes have no working directory",
+            "--node-cwd applies only to programs (--bin); built-in nodes have no working directory",
         );
     }
     Ok(())
 }
 
-/// Promises about figures that runs of this workload have.
+/// Parses the `--assert` flags, and checks that the workload reports their metrics.
 fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failure> {
     let mut asserts = Vec::new();
     for text in &args.asserts {
@@ -154,13 +157,13 @@ fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failu
     Ok(asserts)
 }
 
-/// What only this workload wants to know.
+/// Parses the workload-specific options.
 fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Value)>, Failure> {
     let models = args.consistency_models.as_deref();
     match models {
         Some(name) if workload.is_store() && Promise::named(name).is_none() => {
             let known = Promise::ALL.map(Promise::name);
-            return Err(Failure::usage(unknown("consistency of a store", name, &known)));
+            return Err(Failure::usage(unknown("store consistency level", name, &known)));
         }
         Some(list) if !workload.is_store() => drop(check::models(Some(list))?),
         _ => {}
@@ -185,7 +188,10 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         if !workload.options.contains(&name) {
             let of = WORKLOADS.iter().filter(|it| it.options.contains(&name)).map(|it| it.name);
             let of = of.collect::<Vec<_>>().join(", ");
-            return Err(Failure::usage(format!("{flag} is for {of}, not for {}", workload.name)));
+            return Err(Failure::usage(format!(
+                "{flag} applies to {of}, not to {}",
+                workload.name
+            )));
         }
         let limit = OPTION_LIMITS.iter().find(|(known, _)| *known == name);
         if let Some((_, most)) = limit.filter(|(_, most)| value.as_u64() > Some(*most)) {
@@ -193,13 +199,14 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         }
         options.push((name, value));
     }
-    // In strict turns, each node of lin-kv gets a change between any two reads, which hides caches.
+    // In round-robin order, each lin-kv node sees an update between any two reads, which would hide
+    // stale caches.
     if workload.name == "lin-kv" && !args.bin.is_empty() && !args.round_robin {
         options.push(("random_clients", true.into()));
     }
     match args.outage.as_deref() {
         Some(kind) if OUTAGE_KINDS.contains(&kind) => options.push(("outage", kind.into())),
-        Some(kind) => return Err(Failure::usage(unknown("kind of outage", kind, OUTAGE_KINDS))),
+        Some(kind) => return Err(Failure::usage(unknown("outage kind", kind, OUTAGE_KINDS))),
         None => {}
     }
     Ok(options)
@@ -241,11 +248,7 @@ fn settings(args: &TestArgs) -> Result<Settings, Failure> {
             "any" => false,
             "initial" => true,
             other => {
-                return Err(Failure::usage(unknown(
-                    "rule of --nil-read",
-                    other,
-                    &["any", "initial"],
-                )));
+                return Err(Failure::usage(unknown("--nil-read rule", other, &["any", "initial"])));
             }
         },
         init_timeout_ms: seconds("--init-timeout", &args.init_timeout, 1)?,
@@ -264,7 +267,8 @@ fn settings(args: &TestArgs) -> Result<Settings, Failure> {
     })
 }
 
-/// `-w`, else the first word, else lin-kv. The other words go to the nodes.
+/// Selects the workload from `-w` or the first positional argument, defaulting to lin-kv. Also
+/// returns the remaining arguments, which are passed to the nodes.
 fn workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Failure> {
     let (name, words) = match (&args.workload, args.words.split_first()) {
         (Some(name), _) => (name.as_str(), &args.words[..]),
@@ -281,7 +285,7 @@ fn workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Failure> 
     })
 }
 
-/// `squall test node.py`, as it has to be written.
+/// Returns an error message with the correct syntax for a command such as `squall test node.py`.
 fn is_a_file(name: &str, args: &TestArgs) -> String {
     let bin = match args.bin.first() {
         Some(program) => format!("{} -- {}", shell_word(program), shell_word(name)),
@@ -307,7 +311,7 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
         if let Some(count) = list.trim().parse::<u32>().ok().filter(|_| names.len() == 1) {
             remark(&format!(
                 "squall: --nodes takes names, so this tests one node called {count}; for {count} \
-                 nodes: --node-count {count}"
+                 nodes, use --node-count {count}"
             ));
         }
     }
@@ -315,14 +319,16 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     names.retain(|name| !name.is_empty());
     let is_named = args.nodes_file.is_some() || args.nodes.is_some() || !args.node.is_empty();
     if names.is_empty() && is_named {
-        return Err(Failure::usage("--nodes, --node or --nodes-file is given, but names no node"));
+        return Err(Failure::usage(
+            "--nodes, --node or --nodes-file was given, but lists no nodes",
+        ));
     }
     if names.is_empty() {
         names = (1..=5).map(|at| format!("n{at}")).collect();
     }
     if names.len() as u64 > NODES_MAX {
         return Err(Failure::usage(format!(
-            "{} nodes are named; the limit is {NODES_MAX}",
+            "{} node names were given; the limit is {NODES_MAX}",
             names.len()
         )));
     }
@@ -336,7 +342,7 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     Ok(names)
 }
 
-/// What every node is: `--bin`, `--impl`, or our first one.
+/// Selects each node's implementation: `--bin`, `--impl`, or the workload's default built-in node.
 fn choice(
     args: &TestArgs,
     workload: &'static Workload,
@@ -358,7 +364,7 @@ fn choice(
             }
             _ if program.is_some() => {
                 let text =
-                    format!("--bin {bin}: a second program needs the name of its node: n2=FILE");
+                    format!("--bin {bin}: a second program needs a node name, as in n2=FILE");
                 return Err(Failure::usage(text));
             }
             _ => program = Some(find_program(bin)?),
@@ -369,7 +375,7 @@ fn choice(
         (None, name) => NodeChoice::Embedded(embedded(workload, name.as_deref())?),
         (Some(_), Some(_)) => {
             return Err(Failure::usage(
-                "--impl names an embedded node, --bin a program: use one of them",
+                "--impl selects a built-in node and --bin selects a program; use only one of them",
             ));
         }
     };
@@ -384,7 +390,7 @@ fn embedded(workload: &Workload, name: Option<&str>) -> Result<&'static Embedded
     };
     found.ok_or_else(|| {
         let names: Vec<_> = known.iter().map(|node| node.name).collect();
-        let what = format!("embedded node of {}", workload.name);
+        let what = format!("built-in {} node", workload.name);
         Failure::usage(unknown(&what, name.unwrap_or(""), &names))
     })
 }
@@ -407,7 +413,7 @@ fn topology(name: &str) -> Result<&'static Topology, Failure> {
 fn law_breaker(name: Option<&str>) -> Result<Option<String>, Failure> {
     match name {
         Some(name) if !LAW_BREAKERS.contains(&name) => {
-            Err(Failure::usage(unknown("law to break", name, LAW_BREAKERS)))
+            Err(Failure::usage(unknown("--law-breaker defect", name, LAW_BREAKERS)))
         }
         name => Ok(name.map(str::to_owned)),
     }
@@ -420,7 +426,7 @@ fn faults(list: Option<&str>) -> Result<Vec<&'static Fault>, Failure> {
     })
 }
 
-/// `N` or `Nn`. Some workloads need a multiple of the node count.
+/// Parses `N` or `Nn`. Some workloads need a multiple of the node count.
 fn concurrency(text: Option<&str>, workload: &Workload, nodes: u64) -> Result<u64, Failure> {
     let unit = workload.concurrency_per_node * nodes;
     let Some(text) = text else { return Ok(unit) };
@@ -440,7 +446,7 @@ fn concurrency(text: Option<&str>, workload: &Workload, nodes: u64) -> Result<u6
         let near =
             if below == 0 { unit.to_string() } else { format!("{below} or {}", below + unit) };
         return Err(Failure::usage(format!(
-            "--concurrency {text}: {} needs a multiple of {} times the {nodes} nodes; \
+            "--concurrency {text}: {} needs a multiple of {} times the node count ({nodes}); \
              nearest: {near}",
             workload.name, workload.concurrency_per_node
         )));

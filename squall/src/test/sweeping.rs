@@ -1,4 +1,4 @@
-//! `squall test --seeds A..B`.
+//! Seed sweeps: `squall test --seeds A..B`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -22,24 +22,24 @@ use crate::needed::Smallest;
 use crate::out::{COLUMNS, Paint, Status, grouped, paragraph, plain, say, shell_word};
 use crate::stop;
 
-/// So many seeds that did not hold are kept whole: the worst ones, the first of them.
+/// Maximum number of failing seeds to save in full, ordered by severity and then by seed.
 const KEPT_MAX: usize = 10;
 
-/// The folders of the runs that were kept, and what was needed to break the first.
+/// The directories of the saved runs, and the minimal plan for the first of them.
 type Runs<'a> = (&'a [String], Option<&'a Smallest>);
 
-/// What is told of a sweep as it goes.
+/// The results accumulated during a sweep.
 struct Sweep<'a> {
     request: &'a Request,
     junit: Option<Junit>,
-    /// How many seeds were asked for.
+    /// Number of seeds requested.
     asked: u64,
     summary: Summary,
     bad: Vec<(u64, Word, Option<String>)>,
-    /// How often each assertion held, was false, and had no figure.
+    /// For each assertion, the number of seeds in which it held, failed or lacked its metric.
     asserted: BTreeMap<String, [u64; 3]>,
     figures: BTreeMap<&'static str, Vec<f64>>,
-    /// The first seeds of which two runs differed.
+    /// The first few seeds that diverged when run twice.
     different: Vec<(u64, Divergence)>,
 }
 
@@ -74,7 +74,7 @@ pub(super) fn run(request: &mut Request, junit: Option<Junit>) -> Result<u8, Fai
     series::run(request, seeds, junit)
 }
 
-/// The first line of `--json`.
+/// Returns the first line of `--json` output.
 fn start(request: &Request) -> String {
     let settings = &request.settings;
     let faults: Vec<_> = settings.faults.iter().map(|fault| fault.name).collect();
@@ -88,7 +88,7 @@ fn start(request: &Request) -> String {
 }
 
 impl Sweep<'_> {
-    /// Runs them all; each leaves its line.
+    /// Runs all seeds, writing one line per seed to `sweep.jsonl`.
     fn all(mut self, kept: &Kept) -> Result<Self, Failure> {
         let path = kept.path.join("sweep.jsonl");
         let failed = |error: io::Error| {
@@ -106,7 +106,7 @@ impl Sweep<'_> {
             let done = self.summary.total();
             if done.is_multiple_of(50) {
                 let (asked, bad) = (self.asked, self.bad.len());
-                status.set(&format!("{done} of {asked} seeds done, {bad} did not hold"));
+                status.set(&format!("{done} of {asked} seeds done, {bad} did not pass"));
             }
         })?;
         status.clear();
@@ -114,7 +114,8 @@ impl Sweep<'_> {
         Ok(self)
     }
 
-    /// Real time, if a seed has no verdict because a program kept time by itself there.
+    /// Returns the real-time fallback if a seed has no verdict because a program used its own
+    /// clock.
     fn real_time(&self) -> Result<Option<Timing>, Failure> {
         if !self.request.settings.has_program() || stop::is_asked() {
             return Ok(None);
@@ -128,7 +129,7 @@ impl Sweep<'_> {
         self.summary.add(&row);
         if let Some(junit) = &mut self.junit {
             let (seed, word, why) = (row.seed, row.word, row.why.clone());
-            let again = format!("the same command with --seed 0x{seed:x}, and without --seeds");
+            let again = format!("rerun the command with --seed 0x{seed:x} instead of --seeds");
             junit.add(Case { seed, word, why, again, seconds: None });
         }
         for asserted in row.asserted {
@@ -154,13 +155,13 @@ impl Sweep<'_> {
         }
     }
 
-    /// Keeps the worst runs, and says how it went.
+    /// Saves the worst runs and prints the summary.
     fn end(mut self, store: &Store, kept: &Kept) -> Result<u8, Failure> {
-        // What is broken must not hide behind seeds in which too little happened.
+        // Sort by severity, so that `not exercised` seeds do not crowd out violations.
         self.bad.sort_by_key(|(seed, word, _)| (Reverse(*word), *seed));
         let (folders, smallest) = self.keep(store)?;
         let is_cut = stop::is_asked() && self.summary.total() < self.asked;
-        // Seeds that were not run may be those that break.
+        // An interrupted sweep cannot pass, because the skipped seeds might have failed.
         let word = match self.summary.word() {
             Word::Held if is_cut => Word::Unknown,
             word => word,
@@ -177,8 +178,8 @@ impl Sweep<'_> {
         say(&self.text(word, is_cut, (&folders, smallest.as_ref()), &path)).map(|()| exit)
     }
 
-    /// Runs the worst seeds again, with everything written down. The first of them also leaves what
-    /// was needed to break it, and is `latest` in the end.
+    /// Reruns the worst seeds and saves them in full. The first is also shrunk to a minimal plan,
+    /// and becomes `latest`.
     fn keep(&self, store: &Store) -> Result<(Vec<String>, Option<Smallest>), Failure> {
         let (mut folders, mut smallest, mut worst) = (Vec::new(), None, None);
         for (seed, ..) in self.bad.iter().take(KEPT_MAX) {
@@ -275,8 +276,8 @@ impl Sweep<'_> {
         text.push_str(&format!("  faults           {faults}\n"));
         for (name, seeds) in &self.summary.goals {
             let met = match seeds {
-                0 => paint.doubtful("? never met"),
-                seeds => format!("met in {} seeds", grouped(*seeds)),
+                0 => paint.doubtful("? never reached"),
+                seeds => format!("reached in {} seeds", grouped(*seeds)),
             };
             text.push_str(&format!("  goal             {}: {met}\n", plain(name)));
         }
@@ -286,26 +287,26 @@ impl Sweep<'_> {
         ));
         for (assertion, [held, broken, absent]) in &self.asserted {
             let mark = if broken + absent == 0 { paint.good("✓") } else { paint.bad("✗") };
-            let absent = if *absent == 0 { String::new() } else { format!(", no figure {absent}") };
+            let absent = if *absent == 0 { String::new() } else { format!(", no data {absent}") };
             let counts = format!("true {held}, false {broken}{absent}");
             text.push_str(&format!("  {mark} assert {assertion}  {counts}\n"));
         }
         for (seed, divergence) in &self.different {
             text.push_str(&format!("\n  SQ08 seed 0x{seed:x}: {divergence}"));
         }
-        text.push_str(&format!("\n  kept in          {path}\n"));
+        text.push_str(&format!("\n  saved in         {path}\n"));
         self.next(is_cut, (folders, smallest), &mut text);
         text.push('\n');
         text.push_str(word.closing());
         text
     }
 
-    /// The commands that come next.
+    /// Appends suggested follow-up commands.
     fn next(&self, is_cut: bool, (folders, smallest): Runs<'_>, text: &mut String) {
         if let (Some((seed, ..)), Some(folder)) = (self.bad.first(), folders.first()) {
             let others = match folders.len() - 1 {
                 0 => String::new(),
-                others => format!("  others kept      {others} runs: squall serve lists them\n"),
+                others => format!("  also saved       {others} runs: squall serve lists them\n"),
             };
             text.push_str(&format!("  again            squall replay {}\n", shell_word(folder)));
             text.push_str(&smallest.map_or_else(String::new, Smallest::text_of_sweep));
@@ -319,7 +320,7 @@ impl Sweep<'_> {
         }
     }
 
-    /// Least, median and greatest value of each figure that asserts can name and people ask for.
+    /// Returns the minimum, median and maximum of the most commonly asserted metrics.
     fn medians(&self) -> BTreeMap<&'static str, [f64; 3]> {
         let asked = ["msgs-per-op", "stable-p50", "stable-max", "ok-fraction"];
         let mut medians = BTreeMap::new();
@@ -336,12 +337,12 @@ impl Sweep<'_> {
     }
 }
 
-/// A figure with two decimals at most.
+/// Formats a number with at most two decimal places.
 fn rounded(figure: f64) -> String {
     format!("{figure:.2}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// What fits a terminal of a line.
+/// Truncates a line to the terminal width.
 fn cut(line: &str) -> String {
     match line.char_indices().nth(COLUMNS) {
         Some(_) => line.chars().take(COLUMNS - 1).chain(['…']).collect(),
@@ -349,7 +350,7 @@ fn cut(line: &str) -> String {
     }
 }
 
-/// Runs every seed twice and compares event by event.
+/// Runs every seed twice and compares the two runs event by event.
 fn twice(request: &Request) -> Result<u8, Failure> {
     let seeds = request.seeds.clone().unwrap_or(0..0);
     let total = seeds.end - seeds.start;
@@ -403,12 +404,12 @@ fn twice(request: &Request) -> Result<u8, Failure> {
         text.push_str(&line.to_string());
     } else if is_cut {
         text.push_str(&format!(
-            "{count} of {done} seeds differed when run twice; interrupted before the other {}",
+            "{count} of {done} seeds differed when run twice; interrupted before the remaining {}",
             total - done
         ));
     } else {
         text.push_str(&format!("{count} of {total} seeds differed when run twice"));
-        text.push_str("; --double judges no promises");
+        text.push_str("; --double does not check guarantees");
     }
     say(&text).map(|()| exit)
 }

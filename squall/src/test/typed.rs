@@ -1,25 +1,26 @@
-//! The command that was typed, with other flags: it can be copied from a report.
+//! Rewrites the user's command line with different flags, so that reports can suggest commands to
+//! copy.
 
 use crate::out::{COLUMNS, shell_word};
 
-/// Flags of which one replaces the others.
+/// Groups of flags in which setting one removes the others.
 const GROUPS: &[&[&str]] = &[
     &["--seed", "--seeds", "--test-count"],
-    // Some workloads need a number of clients that fits the number of nodes.
+    // Some workloads need a client count that depends on the node count.
     &["--node-count", "--node", "-n", "--nodes", "--nodes-file", "--concurrency"],
     &["--nemesis", "--faults", "--outage"],
 ];
 
-/// A command of `squall test`, in words.
+/// A `squall test` command line, split into arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Typed {
     words: Vec<String>,
-    /// From `--` on: arguments of the nodes.
+    /// The `--` separator and the node arguments that follow it.
     rest: Vec<String>,
 }
 
 impl Typed {
-    /// What was typed; `None` if this is no `squall test`, but a demo.
+    /// Returns the current command line, or `None` if it is not `squall test`, as in a demo.
     pub(super) fn now() -> Option<Self> {
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let typed = Self::of(words);
@@ -33,7 +34,7 @@ impl Typed {
         Self { words, rest }
     }
 
-    /// With this flag, in place of those that say something else about the same.
+    /// Sets a flag, replacing any earlier value and any conflicting flags.
     pub(super) fn with(self, flag: &str, value: &str) -> Self {
         let group = GROUPS.iter().find(|group| group.contains(&flag));
         let is_replaced = |word: &str| {
@@ -57,7 +58,7 @@ impl Typed {
         Self { words, rest: self.rest }
     }
 
-    /// With these arguments of the nodes, before those that were typed.
+    /// Inserts node arguments before the existing ones.
     pub(super) fn with_arguments(mut self, words: Vec<String>) -> Self {
         if self.rest.is_empty() {
             self.rest.push("--".to_owned());
@@ -66,7 +67,7 @@ impl Typed {
         self
     }
 
-    /// Whether this flag was typed once, with this value.
+    /// Returns whether `flag` appears exactly once, with this value.
     pub(super) fn has_only(&self, flag: &str, value: &str) -> bool {
         let words = self.words.iter().zip(self.words.iter().skip(1).map(Some).chain([None]));
         let mut values = words.filter_map(|(word, next)| match word.split_once('=') {
@@ -77,7 +78,7 @@ impl Typed {
         values.next() == Some(value) && values.next().is_none()
     }
 
-    /// Whether this flag was typed.
+    /// Returns whether `flag` appears in the command.
     pub(super) fn has(&self, flag: &str) -> bool {
         self.words.iter().any(|word| word.split('=').next() == Some(flag))
     }
@@ -86,19 +87,20 @@ impl Typed {
         self.words.iter().chain(&self.rest).map(|word| shell_word(word).into_owned())
     }
 
-    /// The command in one line.
+    /// Formats the command on one line.
     pub(super) fn line(&self) -> String {
         self.shell_words().collect::<Vec<_>>().join(" ")
     }
 
-    /// The command in lines that fit behind this margin, and can be copied together.
+    /// Wraps the command to fit after `margin`, with backslash continuations so that it can be
+    /// pasted into a shell.
     pub(super) fn lines(&self, margin: usize) -> Vec<String> {
         const CONTINUED: &str = " \\";
         let width = COLUMNS - margin - CONTINUED.len();
         let mut lines: Vec<String> = Vec::new();
         let mut words = self.shell_words().peekable();
         while let Some(mut word) = words.next() {
-            // A flag stays with its value.
+            // Keep a flag and its value on the same line.
             if word.starts_with('-')
                 && let Some(value) = words.next_if(|next| !next.starts_with('-'))
             {

@@ -1,10 +1,10 @@
-//! Values of flags: numbers with their bounds, and what to say about the rest.
+//! Parsers for numeric flag values, with bounds checks and error messages.
 
 use std::ops::Range;
 
 use crate::exit::Failure;
 
-/// A decimal number in millionths, not negative.
+/// Parses a non-negative decimal number into millionths.
 pub(crate) fn millionths(flag: &str, text: &str) -> Result<u64, Failure> {
     let wrong =
         || Failure::usage(format!("{flag} {text}: expected a decimal number, such as 100 or 0.5"));
@@ -18,11 +18,11 @@ pub(crate) fn millionths(flag: &str, text: &str) -> Result<u64, Failure> {
     whole.checked_mul(1_000_000).and_then(|whole| whole.checked_add(part)).ok_or_else(wrong)
 }
 
-/// Units of durations, in ms. The longest name comes first.
+/// Duration units, in milliseconds. `ms` must come before `s`, which is its suffix.
 const UNITS: &[(&str, u64)] =
     &[("ms", 1), ("s", 1_000), ("min", 60_000), ("m", 60_000), ("h", 3_600_000)];
 
-/// A duration with its unit, in ms; `None` if there is no unit.
+/// Parses a duration with a unit into milliseconds. Returns `None` if there is no unit.
 fn with_unit(flag: &str, text: &str) -> Result<Option<u64>, Failure> {
     let found = UNITS.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)));
     let Some((number, ms)) = found else { return Ok(None) };
@@ -32,10 +32,10 @@ fn with_unit(flag: &str, text: &str) -> Result<Option<u64>, Failure> {
     number.checked_mul(*ms).map(|ms| Some(ms / 1_000_000)).ok_or_else(wrong)
 }
 
-/// A duration in ms. A number without a unit is seconds.
+/// Parses a duration into milliseconds. The default unit is seconds.
 pub(super) fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure> {
     let wrong = || {
-        let expected = "expected seconds, or a number with its unit, such as 0.5, 10s, 500ms or 2m";
+        let expected = "expected seconds, or a number with a unit, such as 0.5, 10s, 500ms or 2m";
         Failure::usage(format!("{flag} {text}: {expected}"))
     };
     let ms = match with_unit(flag, text)? {
@@ -48,7 +48,7 @@ pub(super) fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, F
     Ok(ms)
 }
 
-/// A duration in ms. A number without a unit is ms.
+/// Parses a duration into milliseconds. The default unit is milliseconds.
 pub(super) fn milliseconds(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
     match with_unit(flag, text)? {
         Some(ms) => whole(flag, &ms.to_string(), bounds),
@@ -56,7 +56,7 @@ pub(super) fn milliseconds(flag: &str, text: &str, bounds: Range<u64>) -> Result
     }
 }
 
-/// A whole number in these bounds.
+/// Parses an integer within `bounds`.
 pub(super) fn whole(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
     let number = text.parse::<u64>().ok().filter(|number| bounds.contains(number));
     number.ok_or_else(|| {
@@ -65,14 +65,14 @@ pub(super) fn whole(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, F
     })
 }
 
-/// A seed.
+/// Parses a decimal or hexadecimal seed.
 pub(super) fn seed(flag: &str, text: &str) -> Result<u64, Failure> {
     squall_world::parse_seed(text).ok_or_else(|| {
-        Failure::usage(format!("{flag} {text}: expected a seed, decimal or 0x… hexadecimal"))
+        Failure::usage(format!("{flag} {text}: expected a seed in decimal or hexadecimal (0x…)"))
     })
 }
 
-/// Seeds `A..B`, the last one excluded.
+/// Parses a half-open range of seeds, `A..B`.
 pub(super) fn seeds(text: &str) -> Result<Range<u64>, Failure> {
     let wrong = || Failure::usage(format!("--seeds {text}: expected A..B, for example 0..200"));
     let (from, to) = text.split_once("..").ok_or_else(wrong)?;
@@ -80,11 +80,11 @@ pub(super) fn seeds(text: &str) -> Result<Range<u64>, Failure> {
     let (from, to) = (whole(from)?, whole(to)?);
     if from >= to {
         return Err(Failure::usage(format!(
-            "--seeds {text}: the range is empty, as B is excluded"
+            "--seeds {text}: the range is empty because B is exclusive"
         )));
     }
     Ok(from..to)
 }
 
-/// How often a test may be repeated, and the like.
+/// Exclusive upper bound for counts, such as the number of test repetitions.
 pub(super) const MANY: u64 = 1_000_000_001;
