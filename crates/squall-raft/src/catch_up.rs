@@ -1,5 +1,5 @@
-//! Snapshots for members that lack entries which are gone (R §7): one part at a time, each asked
-//! for by the answer to the one before.
+//! Sending snapshots to followers that need entries that have been compacted (R §7). Parts are sent
+//! one at a time, and each response requests the next part.
 
 use alloc::vec::Vec;
 
@@ -12,8 +12,8 @@ use crate::message::Body;
 use crate::raft::{Raft, Role};
 
 impl Raft {
-    /// A follower wants this part. If it wants one of a snapshot that is gone, it gets the first of
-    /// the current one.
+    /// Handles a follower's request for a snapshot part. If that snapshot has been replaced, sends
+    /// the first part of the current one.
     pub(crate) fn on_snapshot_reply(
         &mut self,
         cx: &mut impl Cx,
@@ -38,7 +38,7 @@ impl Raft {
         }
     }
 
-    /// Sends the part that a follower lacks.
+    /// Sends the next snapshot part that a follower needs.
     pub(crate) fn send_part(&mut self, cx: &mut impl Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(Pace::Snapshot { want, .. }) = leader.followers.get(&to).map(|it| it.pace) else {
@@ -46,13 +46,13 @@ impl Raft {
         };
         match self.snapshots.part(cx.disk(), want) {
             Ok(Some(part)) => self.tell_early(cx, to, (self.term, Body::Snapshot(part))),
-            // It has all of them, and will say so when they are durable.
+            // The follower has every part, and will acknowledge the snapshot once it is durable.
             Ok(None) => {}
             Err(error) => self.failed(cx, "the snapshot", &error),
         }
     }
 
-    /// Parts and their answers get lost, too.
+    /// Resends the current part to each follower that has not responded since the last heartbeat.
     pub(crate) fn repeat_parts(&mut self, cx: &mut impl Cx) {
         let Role::Leader(leader) = &mut self.role else { return };
         let mut silent = Vec::new();

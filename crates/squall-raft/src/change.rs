@@ -1,4 +1,4 @@
-//! Changes of who takes part, and of who leads (R §6; D §3.10, §4).
+//! Membership changes and leadership transfer (R §6; D §3.10, §4).
 
 use alloc::vec::Vec;
 
@@ -12,27 +12,30 @@ use crate::message::Body;
 use crate::raft::{Denied, Placed, Raft, Role};
 use crate::rules::Rule;
 
-/// Members.
+/// Membership changes.
 impl Raft {
-    /// Changes the members to these. If more than one voter comes or goes, old and new ones decide
-    /// together until both know (D §4.3). A learner gets a vote only when it has nearly all
-    /// entries: else the group could not go on without it.
+    /// Changes the membership to `target`. Adding or removing more than one voter goes through
+    /// joint consensus (D §4.3). A learner is promoted only once it has nearly caught up, because
+    /// the group could otherwise stall waiting for it.
     ///
     /// # Errors
-    /// Nothing has changed; see [`Denied`].
+    /// Returns [`Denied`] and leaves the membership unchanged.
     pub fn change_members(&mut self, cx: &mut impl Cx, target: &Members) -> Result<Placed, Denied> {
         let Role::Leader(leader) = &self.role else { return Err(Denied::NotLeader(self.leader)) };
-        // One change at a time (D §4.1), and none before this leader knows what is committed: that
-        // the dissertation lacks, and Ongaro added it in 2015 on the list raft-dev.
+        // Allow one change at a time (D §4.1), and none until this leader has committed an entry in
+        // its term. The second condition is missing from the dissertation; Ongaro added it on the
+        // raft-dev mailing list in 2015.
         let has_first = self.commit >= leader.first || !self.keeps(Rule::ChangeAfterFirst);
         let is_changing = self.log.members_since() > self.commit || self.log.members().is_joint();
         if !has_first || is_changing && self.keeps(Rule::OneChange) {
             return Err(Denied::ChangePending);
         }
         if target.voters.is_empty() || target.is_joint() {
-            return Err(Denied::Unfit("a group needs voters, and one configuration"));
+            return Err(Denied::Unfit(
+                "the target must be a single configuration with at least one voter",
+            ));
         }
-        // It may lack a tenth, but no more than what stays in the log for it.
+        // A new voter may lag by a tenth of the log, but by at most `catch_up` entries.
         let last = self.log.last().index.0;
         let may_lack = (last / 10).min(self.config.catch_up);
         let is_late = |node: &NodeId| {
@@ -44,7 +47,7 @@ impl Raft {
         if is_any_late && self.keeps(Rule::VotersAreComplete) {
             cx.mark("raft: a member that lacks entries gets no vote");
             return Err(Denied::Unfit(
-                "a new voter must have nearly all entries: let it learn first",
+                "a new voter must be nearly caught up; add it as a learner first",
             ));
         }
         let next = self.log.members().towards(target.sorted());
@@ -53,7 +56,7 @@ impl Raft {
         Ok(placed)
     }
 
-    /// The members change from this entry on, committed or not (R §6).
+    /// Appends a membership entry, which takes effect even before it is committed (R §6).
     fn put_members(&mut self, cx: &mut impl Cx, members: &Members) -> Result<Placed, Denied> {
         let mut data = Vec::new();
         members.encode(&mut data);
@@ -69,21 +72,21 @@ impl Raft {
         Ok(placed)
     }
 
-    /// Something was committed: a change that was waiting for it goes on.
+    /// Continues a pending membership change after the commit index has advanced.
     pub(crate) fn go_on_with_members(&mut self, cx: &mut impl Cx) {
         if self.log.members_since() > self.commit || !self.is_leader() {
             return;
         }
         let members = self.log.members();
         if members.is_joint() && self.keeps(Rule::LeaveJoint) {
-            // Both majorities know of both: the old one may go.
+            // The joint configuration is committed, so the outgoing voters can be dropped.
             cx.mark("raft: the old members leave");
             let next = Members { outgoing: Vec::new(), ..members.clone() };
             if self.put_members(cx, &next).is_ok() {
                 self.flush(cx);
             }
         } else if !members.is_voter(self.me) && self.keeps(Rule::RemovedLeaderGoes) {
-            // The leader has led the others to go on without it (D §4.2.2).
+            // The leader has committed its own removal, so it steps down (D §4.2.2).
             cx.mark("raft: a leader that was removed hands over");
             let heir = self.most_complete();
             if let Some(heir) = heir {
@@ -103,13 +106,13 @@ impl Raft {
     }
 }
 
-/// Leaders.
+/// Leadership transfer.
 impl Raft {
-    /// Hands over to `heir`, or to whoever has most entries. Until that is done, or has taken an
-    /// election time-out, no proposals are taken.
+    /// Transfers leadership to `heir`, or by default to the most up-to-date voter. Proposals are
+    /// rejected until the transfer completes or an election timeout elapses.
     ///
     /// # Errors
-    /// If this is not the leader, or the heir has no vote.
+    /// Fails if this member is not the leader, or if `heir` is not another voter.
     pub fn transfer(&mut self, cx: &mut impl Cx, heir: Option<NodeId>) -> Result<(), Denied> {
         let heir = heir.or_else(|| self.most_complete());
         let is_fit = heir.is_some_and(|it| it != self.me && self.log.members().is_voter(it));
@@ -117,7 +120,7 @@ impl Raft {
             return Err(Denied::NotLeader(self.leader));
         };
         if !is_fit {
-            return Err(Denied::Unfit("only another voter can lead"));
+            return Err(Denied::Unfit("leadership can be transferred only to another voter"));
         }
         leader.heir = heir;
         cx.arm(self.config.election, Timer::Transfer(self.term));
@@ -125,8 +128,8 @@ impl Raft {
         Ok(())
     }
 
-    /// The heir stands for election as soon as it has every entry. Those that most members have no
-    /// space for give way to it, unless they are committed.
+    /// Sends `TimeoutNow` to the transfer target once it has every entry. If a majority is out of
+    /// disk space, the target needs only the committed entries.
     pub(crate) fn hand_over(&mut self, cx: &mut impl Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(heir) = leader.heir else { return };
@@ -138,7 +141,7 @@ impl Raft {
         }
     }
 
-    /// Nobody has taken over.
+    /// Aborts a leadership transfer that has timed out.
     pub(crate) fn keep_office(&mut self, cx: &mut impl Cx) {
         if let Role::Leader(leader) = &mut self.role
             && leader.heir.take().is_some()

@@ -1,33 +1,34 @@
-//! What whoever runs a group decides.
+//! Configuration of a Raft group.
 
 use squall_node::Duration;
 
 use crate::rules::Rule;
 
-/// How a member behaves. All members of a group have the same.
+/// A member's settings, which must be the same for all members of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// A leader says at least so often that it leads. Usual: 50 ms, several round trips.
+    /// Heartbeat interval. It should span several round trips. Default: 50 ms.
     pub beat: Duration,
-    /// A follower waits for at least so long, and less than twice as long, before it thinks that
-    /// the leader is gone. At least five beats (R §5.6). Usual: 500 ms.
+    /// Minimum election timeout; each timeout is drawn between this value and twice this value. It
+    /// must be at least five heartbeat intervals (R §5.6). Default: 500 ms.
     pub election: Duration,
-    /// So long a leader goes on without a majority, before it tells its clients to ask elsewhere.
-    /// Usual: 500 ms.
+    /// How long a leader may go without responses from a majority before it steps down and
+    /// redirects its clients. Default: 500 ms.
     pub lonely: Duration,
-    /// One message holds entries of about so many bytes, at least one entry. Usual: 1 MiB.
+    /// Approximate size limit for the entries in one message, which can always hold at least one
+    /// entry. Default: 1 MiB.
     pub append_bytes: usize,
-    /// The last so many entries stay in the log although a snapshot covers them, for members that
-    /// are a little late. Nobody who lacks more gets a vote. Usual: 5,000.
+    /// Number of recent entries retained after a snapshot, so that slightly lagging members can
+    /// catch up from the log. A member that lags further cannot become a voter. Default: 5,000.
     pub catch_up: u64,
-    /// But no more of them than have about so many bytes. Usual: 64 MiB.
+    /// Approximate size limit for the entries retained by `catch_up`. Default: 64 MiB.
     pub catch_up_bytes: u64,
-    /// A rule that is left out, to show what it is for; see [`Rule`]. Usual: none.
+    /// A rule to disable, to show why it is needed; see [`Rule`]. Default: none.
     pub without: Option<Rule>,
 }
 
 impl Config {
-    /// The usual values, for networks whose round trip is far below 50 ms.
+    /// Returns the defaults, which suit networks with a round-trip time well below 50 ms.
     #[must_use]
     pub const fn usual() -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! What a member asks of whoever runs it.
+//! The interface between a member and its host.
 
 use alloc::string::String;
 
@@ -7,61 +7,61 @@ use squall_node::{ActorId as NodeId, Ctx, Duration, Files, Instant, Node, Positi
 use crate::entry::Term;
 use crate::message::Message;
 
-/// The verbs of a member. Every [`Ctx`] has them whose node can wait for a [`Timer`] and whose
-/// messages can carry a [`Message`]; they mean the same there, and what is said of durability
-/// holds here.
+/// The operations that a member needs from its host. [`Ctx`] implements this trait if the node's
+/// timer type converts from [`Timer`] and its message type from [`Message`]. The methods have the
+/// same meaning and durability guarantees as those of [`Ctx`].
 pub trait Cx {
-    /// The node's own monotonic clock.
+    /// Returns the time on the node's monotonic clock.
     fn now(&self) -> Instant;
 
-    /// Chance.
+    /// Returns a random number generator.
     fn random(&self) -> Random;
 
-    /// Says this when everything that the node has written, in this step too, is durable.
+    /// Sends a message once all the node's writes, including those of this step, are durable.
     fn send(&mut self, to: NodeId, message: Message);
 
-    /// Says this at the end of the step, durable or not.
+    /// Sends a message at the end of the step, without waiting for the disk.
     fn send_early(&mut self, to: NodeId, message: Message);
 
-    /// Hands the timer back after this long; an equal one that is armed already is replaced.
+    /// Schedules `timer` to fire after the given delay, replacing any equal timer.
     fn arm(&mut self, after: Duration, timer: Timer);
 
-    /// The node's files.
+    /// Returns the node's files.
     fn disk(&mut self) -> Files<'_>;
 
-    /// How far what it has written is durable.
+    /// Returns the position up to which the node's writes are durable.
     fn durable(&self) -> Position;
 
-    /// Asks for [`Input::Synced`](crate::Input::Synced) once this step's writes are durable.
+    /// Requests an [`Input::Synced`](crate::Input::Synced) once this step's writes are durable.
     fn tell_when_durable(&mut self);
 
-    /// Tells what happened, for people and for faults that wait for it.
+    /// Logs a human-readable event, which can also trigger a fault.
     fn note(&mut self, name: &'static str, fields: &dyn Fn(&mut View));
 
-    /// Says that a rare situation has come, so that tests can tell whether they have met it.
+    /// Records that a rare code path was reached, so that tests can check their coverage.
     fn mark(&mut self, name: &'static str);
 
-    /// Says something of a key that all members must agree about. `value` is asked for only if
-    /// somebody compares.
+    /// Reports a value for `key` on which all members must agree. `value` is evaluated only if the
+    /// runtime compares such claims.
     fn agree(&mut self, name: &'static str, key: u64, value: &dyn Fn() -> u64);
 
-    /// Tells that a promise of the protocol is broken, which no fault can excuse.
+    /// Reports the violation of a protocol invariant that must hold under any fault.
     fn broken(&mut self, promise: &'static str);
 
-    /// Stops the node for good: it can no longer vouch for what it has promised.
+    /// Stops the node permanently, because it can no longer uphold its guarantees.
     fn halt(&mut self, reason: String);
 }
 
-/// What a member waits for. Those that belong to a term carry it, so that a late one is known.
+/// A member's timers. The leader's timers carry their term, so that stale ones can be ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// Silence may have lasted for an election time-out.
+    /// The election timeout may have elapsed.
     Election,
-    /// The leader of this term says that it still leads.
+    /// The leader of this term sends heartbeats.
     Beat(Term),
-    /// The leader of this term looks whether a majority still answers.
+    /// The leader of this term checks that a majority is still responding.
     Quorum(Term),
-    /// The leader of this term takes its office back if nobody has taken it over.
+    /// The leader of this term aborts its leadership transfer if it has not completed.
     Transfer(Term),
 }
 

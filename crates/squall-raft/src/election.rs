@@ -1,4 +1,4 @@
-//! Elections: who stands, who is asked, who votes (R §5.2, §5.4.1; D §4.2.3, §9.6).
+//! Leader election, including pre-vote (R §5.2, §5.4.1; D §4.2.3, §9.6).
 
 use squall_node::{ActorId as NodeId, Instant, Quorum};
 
@@ -9,8 +9,8 @@ use crate::raft::{Raft, Role};
 use crate::rules::Rule;
 
 impl Raft {
-    /// Gives whoever leads, or will lead, time to say so: between one election time-out and two,
-    /// drawn anew each time, so that two members rarely stand together (R §5.2).
+    /// Resets the election timer to a random duration between one and two election timeouts, so
+    /// that two members rarely become candidates at the same time (R §5.2).
     pub(crate) fn wait_for_leader(&mut self, cx: &mut impl Cx) {
         let election = self.config.election;
         let more = cx.random().below(election.0);
@@ -20,7 +20,8 @@ impl Raft {
         cx.arm(self.patience, Timer::Election);
     }
 
-    /// The timer is due, perhaps too early: it is not armed again for every word of the leader.
+    /// Handles the election timer. It may fire early, because it is not reset on every message from
+    /// the leader.
     pub(crate) fn election_timer(&mut self, cx: &mut impl Cx) {
         if self.is_leader() {
             return;
@@ -36,7 +37,7 @@ impl Raft {
         } else if self.snapshots.is_ahead(self.log.last()) && self.keeps(Rule::InstallFirst) {
             cx.mark("raft: a member that gets a snapshot does not stand");
         } else if !self.may_stand() {
-            // It learns, or has left.
+            // This member is a learner or has been removed.
         } else if self.keeps(Rule::PreVote) {
             self.ask_whether(cx);
         } else {
@@ -44,15 +45,16 @@ impl Raft {
         }
     }
 
-    /// Whoever has a vote may stand; and whoever had one, as long as the entry that took it away is
-    /// not known to be committed (D §4.2.2). The others may lack that entry: then they need this
-    /// member's vote, and cannot get it, as it has more than they.
+    /// Returns whether this member may start an election. Voters may, and so may a former voter
+    /// until its removal is known to be committed (D §4.2.2). The others may lack the removal
+    /// entry, in which case they need this member's vote but cannot get it, because its log is
+    /// longer.
     fn may_stand(&self) -> bool {
         let may_leave = || self.log.has_vote_since(self.commit, self.me);
         self.electorate().is_voter(self.me) || self.keeps(Rule::StandUntilRemoved) && may_leave()
     }
 
-    /// Asks whether an election would be won, and disturbs nobody by that (D §9.6).
+    /// Starts a pre-vote, which tests for a majority without disrupting the group (D §9.6).
     fn ask_whether(&mut self, cx: &mut impl Cx) {
         self.leader = None;
         self.role = Role::PreCandidate(Quorum::new(self.electorate().need(), 0));
@@ -64,7 +66,7 @@ impl Raft {
         self.count_pre_vote(cx, self.me, true);
     }
 
-    /// Another member asks whether it would get this one's vote. Nothing changes by the answer.
+    /// Responds to a pre-vote request without changing any state.
     pub(crate) fn on_pre_vote(&self, cx: &mut impl Cx, from: NodeId, term: Term, last: EntryId) {
         let granted = self.recovery.is_none() && self.is_complete(last);
         self.tell_early(cx, from, (term, Body::PreVoteReply { granted }));
@@ -80,8 +82,8 @@ impl Raft {
         }
     }
 
-    /// Stands for election: a new term, the own vote, and requests for the others (R §5.2). They
-    /// leave when term and vote are durable.
+    /// Starts an election: increments the term, votes for itself and requests the other votes (R
+    /// §5.2). The requests are sent once the term and vote are durable.
     fn stand(&mut self, cx: &mut impl Cx, is_transfer: bool) {
         self.enter(self.term.next());
         self.vote_for(self.me);
@@ -100,16 +102,16 @@ impl Raft {
         }
     }
 
-    /// The own vote counts when it is durable, as that of anybody else. Who needs no other one
-    /// would lead in a term that it may forget, and somebody else could lead in it, too.
+    /// Counts the candidate's own vote once it is durable, like any other vote. Otherwise a sole
+    /// voter could lead a term, forget it in a crash, and allow a second leader in that term.
     pub(crate) fn count_own_vote(&mut self, cx: &mut impl Cx) {
         if matches!(self.role, Role::Candidate(_)) && self.is_saved(cx) {
             self.count_vote(cx, self.me, true);
         }
     }
 
-    /// A candidate of this term asks for the vote. The first who is fit gets it, and nobody else
-    /// does in this term (R §5.2). Fit is who lacks nothing that may be committed (R §5.4.1).
+    /// Handles a vote request for the current term. The vote goes only to the first candidate (R
+    /// §5.2) whose log is at least as up to date as this member's (R §5.4.1).
     pub(crate) fn on_vote(&mut self, cx: &mut impl Cx, from: NodeId, last: EntryId) {
         let is_free = self.vote.is_none_or(|vote| vote == from) || !self.keeps(Rule::VoteOnce);
         let granted = is_free && self.recovery.is_none() && self.is_complete(last);
@@ -122,7 +124,7 @@ impl Raft {
         self.tell(cx, from, Body::VoteReply { granted });
     }
 
-    /// Whether a log that ends like this has all that this member has.
+    /// Returns whether a log that ends at `last` is at least as up to date as this member's.
     fn is_complete(&self, last: EntryId) -> bool {
         last >= self.log.last() || !self.keeps(Rule::VoteForComplete)
     }
@@ -138,7 +140,7 @@ impl Raft {
         }
     }
 
-    /// The leader hands over to this member, which has every entry (D §3.10).
+    /// Starts an election at the request of a leader that is transferring leadership (D §3.10).
     pub(crate) fn on_timeout_now(&mut self, cx: &mut impl Cx) {
         let is_fit = self.electorate().is_voter(self.me) && self.recovery.is_none();
         if is_fit && !self.is_leader() {
@@ -147,8 +149,8 @@ impl Raft {
         }
     }
 
-    /// Whether to refuse this, as it would take away a leader that works (D §4.2.3). Whom that
-    /// leader has asked to stand is not refused (D §3.10).
+    /// Returns whether to reject a vote request because it would disrupt a healthy leader (D
+    /// §4.2.3). Requests from the target of a leadership transfer are exempt (D §3.10).
     pub(crate) fn defends_leader(&self, now: Instant, body: &Body) -> bool {
         let is_heir = matches!(body, Body::Vote { is_transfer: true, .. });
         match body {
@@ -160,7 +162,7 @@ impl Raft {
         }
     }
 
-    /// Whether a leader works, as far as this member can tell.
+    /// Returns whether this member is the leader or has recently received a message from one.
     fn has_working_leader(&self, now: Instant) -> bool {
         let is_recent = now.since(self.heard) < self.config.election;
         self.is_leader() || self.leader.is_some() && is_recent

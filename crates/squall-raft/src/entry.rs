@@ -1,4 +1,4 @@
-//! Entries of the log, and how they are counted.
+//! Log entries, terms and indexes.
 
 use squall_node::{Bytes, WireError, hash_bytes, mix};
 
@@ -8,12 +8,12 @@ use crate::cx::Cx;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Term(pub u64);
 
-/// A place in the log, from 1. 0 is before the first entry.
+/// A position in the log. Entries are numbered from 1; 0 precedes the first entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Index(pub u64);
 
 impl Term {
-    /// The term after this one.
+    /// Returns the next term.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
@@ -21,65 +21,65 @@ impl Term {
 }
 
 impl Index {
-    /// Before the first entry.
+    /// The index that precedes the first entry.
     pub const ZERO: Self = Self(0);
 
-    /// The place after this one.
+    /// Returns the next index.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The place before this one; there is none before [`Index::ZERO`].
+    /// Returns the previous index, saturating at [`Index::ZERO`].
     #[must_use]
     pub const fn before(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 }
 
-/// Which entry: two that share both numbers are the same (Log Matching, R §5.3).
+/// Identifies an entry: entries with the same term and index are identical (Log Matching, R §5.3).
 ///
-/// Their order is that of R §5.4.1: by term, then by index. A log is at least as up to date as
-/// another one if its last entry is not less.
+/// IDs are ordered by term, then by index, as in R §5.4.1. One log is at least as up to date as
+/// another if the ID of its last entry is greater or equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct EntryId {
-    /// The term of the leader that made it.
+    /// The term of the leader that created the entry.
     pub term: Term,
-    /// Its place.
+    /// The entry's position in the log.
     pub index: Index,
 }
 
-/// What an entry is for.
+/// The type of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Nothing: the first entry of a leader's term, which lets it commit (R §8).
+    /// A no-op: a leader's first entry, which lets it commit entries from earlier terms (R §8).
     Noop,
-    /// For the state machine.
+    /// A command for the state machine.
     Command,
-    /// The members from here on (R §6).
+    /// A new membership configuration (R §6).
     Members,
 }
 
-/// An entry of the log.
+/// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Which one.
+    /// The entry's term and index.
     pub id: EntryId,
-    /// What it is for.
+    /// The entry's type.
     pub kind: Kind,
-    /// The command, or the members.
+    /// The encoded command or membership.
     pub data: Bytes,
 }
 
 impl Entry {
-    /// Log Matching (R §5.3): whoever has an entry of this index and term has the same.
+    /// Asserts Log Matching (R §5.3): entries with the same index and term are identical.
     pub(crate) fn claim(&self, cx: &mut impl Cx) {
         let EntryId { term, index } = self.id;
         let key = mix(term.0) ^ index.0;
         cx.agree("entries of one index and term are the same", key, &|| self.digest());
     }
 
-    /// State Machine Safety (R §5.4.3): whoever applies an entry at this index applies the same.
+    /// Asserts State Machine Safety (R §5.4.3): all members apply the same entry at this index.
     pub fn claim_applied(&self, cx: &mut impl Cx) {
         let value = || self.digest() ^ mix(self.id.term.0);
         cx.agree("all apply the same entry at an index", self.id.index.0, &value);
@@ -104,7 +104,7 @@ impl Kind {
             0 => Ok(Self::Noop),
             1 => Ok(Self::Command),
             2 => Ok(Self::Members),
-            _ => Err(WireError::Malformed(alloc::format!("no entry is of kind {number}"))),
+            _ => Err(WireError::Malformed(alloc::format!("unknown entry kind {number}"))),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a follower does with what the leader sends (R §5.3, §7).
+//! The follower's handling of entries, heartbeats and snapshots (R §5.3, §7).
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -13,11 +13,11 @@ use crate::rules::Rule;
 use crate::snapshot::Received;
 
 impl Raft {
-    /// The leader of this term speaks: whoever thought of standing does not (R §5.2).
+    /// Recognizes the leader of this term, abandons any candidacy and defers elections (R §5.2).
     fn accept_leader(&mut self, cx: &mut impl Cx, leader: NodeId) {
         if self.is_leader() {
             cx.broken("a term has one leader");
-            cx.halt(format!("{leader:?} leads in term {}, and so does this one", self.term.0));
+            cx.halt(format!("both {leader:?} and this member are leaders in term {}", self.term.0));
             return;
         }
         if !matches!(self.role, Role::Follower) || self.leader != Some(leader) {
@@ -26,7 +26,7 @@ impl Raft {
         (self.heard, self.quiet) = (cx.now(), cx.now());
     }
 
-    /// Entries come.
+    /// Handles an `AppendEntries` request.
     pub(crate) fn on_append(&mut self, cx: &mut impl Cx, from: NodeId, append: Append) {
         self.accept_leader(cx, from);
         let Append { prev, commit, round, entries } = append;
@@ -35,7 +35,7 @@ impl Raft {
             Some(conflict) => conflict,
             None => match self.take_in(cx, prev.index, entries) {
                 index if index < last => Appended::Full(index),
-                // All is stored, in the reserve: the leader should take less from its clients.
+                // The entries fit only by using reserved space, so ask the leader to slow down.
                 index if cx.disk().is_nearly_full() => {
                     self.is_full = true;
                     Appended::Full(index)
@@ -44,15 +44,16 @@ impl Raft {
             },
         };
         if let Appended::Upto(index) | Appended::Full(index) = outcome {
-            // Only up to here the log is known to be the leader's: what stands behind may be left
-            // over from another one.
+            // The log is known to match the leader's only up to `index`. Later entries may be left
+            // over from another leader.
             let known = if self.keeps(Rule::CommitMatched) { commit.min(index) } else { commit };
             self.commit_upto(known);
         }
         self.tell(cx, from, Body::AppendReply { outcome, round });
     }
 
-    /// Whether something else stands where `prev` should. What is gone was committed, and fits.
+    /// Returns the conflict if the log does not contain `prev`. Compacted entries were committed,
+    /// so they always match.
     fn misfit(&self, prev: EntryId) -> Option<Appended> {
         let last = self.log.last().index;
         if prev.index > last {
@@ -65,9 +66,9 @@ impl Raft {
         Some(Appended::Conflict { prev: prev.index, term, first })
     }
 
-    /// Takes in entries behind `prev`, and says how far the log is the leader's then. An entry is
-    /// removed only if another one stands in its place: a message may be late, and shorter than
-    /// what has come since.
+    /// Appends entries after `prev` and returns the index up to which the log matches the leader's.
+    /// Only conflicting entries are removed, because a delayed message may contain fewer entries
+    /// than have arrived since.
     fn take_in(&mut self, cx: &mut impl Cx, prev: Index, entries: Vec<Entry>) -> Index {
         let mut upto = prev;
         for entry in entries {
@@ -102,7 +103,8 @@ impl Raft {
             if index <= self.commit {
                 let (has, index) = (self.log.term_at(index), index.0);
                 cx.broken("what is committed stays");
-                let text = format!("committed entry {index} of term {has:?} became {entry:?}");
+                let text =
+                    format!("committed entry {index} of term {has:?} was replaced by {entry:?}");
                 return Err(DiskError::Corrupt(text));
             }
             cx.mark("raft: entries of another leader are removed");
@@ -112,18 +114,18 @@ impl Raft {
         self.log.append(cx.disk(), entry)
     }
 
-    /// The leader says that it leads, and how far it has committed what this member has.
+    /// Handles a heartbeat. Its commit index covers only entries that this member is known to have.
     pub(crate) fn on_beat(&mut self, cx: &mut impl Cx, from: NodeId, commit: Index, round: u64) {
         self.accept_leader(cx, from);
         self.commit_upto(commit);
         self.tell_early(cx, from, (self.term, Body::BeatReply { round }));
     }
 
-    /// A part of a snapshot comes.
+    /// Handles a snapshot part from the leader.
     pub(crate) fn on_snapshot(&mut self, cx: &mut impl Cx, from: NodeId, part: &Part) {
         self.accept_leader(cx, from);
         if part.last.index <= self.commit && self.keeps(Rule::SnapshotForward) {
-            // It is late: everything in it was applied here.
+            // The snapshot is stale: this member has already committed everything in it.
             cx.mark("raft: a snapshot comes that is older than the state");
             let outcome = Appended::Upto(part.last.index);
             self.tell(cx, from, Body::AppendReply { outcome, round: 0 });
@@ -133,13 +135,13 @@ impl Raft {
             Ok(Received::Want(want)) => {
                 self.tell(cx, from, Body::SnapshotReply { last: part.last, want });
             }
-            // It counts once it is durable.
+            // The snapshot is installed once it is durable.
             Ok(Received::Whole) => cx.tell_when_durable(),
             Err(DiskError::Full) => {
                 self.is_full = true;
                 cx.mark("raft: no space for a snapshot");
             }
-            Err(error) => self.failed(cx, "a part of a snapshot", &error),
+            Err(error) => self.failed(cx, "a snapshot part", &error),
         }
     }
 }

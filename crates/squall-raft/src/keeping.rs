@@ -1,5 +1,5 @@
-//! Snapshots of this member (R §7): the host hands out its state, all at once or in pieces between
-//! other work. When all of it is durable, the entries that it covers may go.
+//! Taking and installing snapshots (R §7). The host supplies its state either all at once or
+//! incrementally. Once a snapshot is durable, the entries that it covers can be compacted.
 
 use alloc::format;
 
@@ -13,22 +13,22 @@ use crate::raft::{Raft, Role};
 use crate::rules::Rule;
 use crate::snapshot::{Fill, Meta};
 
-/// How far a snapshot is that is written in pieces.
+/// The progress of a snapshot that is written incrementally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Draft {
-    /// There is none: it is whole, or was given up.
+    /// No snapshot is being written; the last one was completed or abandoned.
     None,
-    /// The disk is still busy with the last piece.
+    /// The previous chunk is not durable yet.
     Waits,
-    /// The next piece may come.
+    /// The next chunk can be written.
     Ready,
 }
 
-/// Snapshots that are written.
+/// Writing snapshots.
 impl Raft {
-    /// Keeps the state after the entry `applied`, whose bytes `fill` hands out. Once it is durable
-    /// the entries before it may go. Does nothing while another snapshot is being written, sent or
-    /// received.
+    /// Takes a snapshot of the state after entry `applied`, with the bytes that `fill` supplies.
+    /// Once it is durable, the entries that it covers can be compacted. Does nothing while another
+    /// snapshot is being written, sent or received.
     pub fn keep_snapshot(&mut self, cx: &mut impl Cx, applied: Index, fill: Fill<'_>) {
         if self.begin_snapshot(cx, applied) {
             fill(&mut |bytes: &[u8]| self.extend_snapshot(cx, bytes));
@@ -36,14 +36,14 @@ impl Raft {
         }
     }
 
-    /// Begins a snapshot of the state after the entry `applied`, whose bytes follow by
-    /// [`Raft::extend_snapshot`], in this step or later. Says whether it has: not while another
-    /// snapshot is being written, sent or received.
+    /// Begins a snapshot of the state after entry `applied`. Supply its bytes with
+    /// [`Raft::extend_snapshot`], in this step or later ones. Returns `false` if it cannot begin,
+    /// for example while another snapshot is being written, sent or received.
     pub fn begin_snapshot(&mut self, cx: &mut impl Cx, applied: Index) -> bool {
         let is_sending = matches!(&self.role, Role::Leader(leader) if leader.is_sending());
         let Some(term) = self.log.term_at(applied) else { return false };
         if let Err(error) = self.snapshots.forget_incoming(&mut cx.disk(), self.commit) {
-            self.failed(cx, "a part of a snapshot", &error);
+            self.failed(cx, "a snapshot part", &error);
         }
         if self.snapshots.is_busy() || is_sending || applied <= self.snapshot().last.index {
             return false;
@@ -54,8 +54,8 @@ impl Raft {
         self.drafted(cx, begun)
     }
 
-    /// How far it is. It is given up when the disk is full, and when the leader sends one that goes
-    /// further.
+    /// Returns the progress of the snapshot being written. A snapshot is abandoned if the disk
+    /// fills up or the leader sends a newer one.
     #[must_use]
     pub fn draft(&self, cx: &impl Cx) -> Draft {
         match self.snapshots.drafted() {
@@ -65,14 +65,14 @@ impl Raft {
         }
     }
 
-    /// Writes more of it. Does nothing if it was given up.
+    /// Appends bytes to the snapshot being written. Does nothing if it was abandoned.
     pub fn extend_snapshot(&mut self, cx: &mut impl Cx, bytes: &[u8]) {
         let written = self.snapshots.extend(&mut cx.disk(), bytes);
         self.drafted(cx, written);
     }
 
-    /// It is whole. Once it is durable the entries that it covers may go. Says whether it was not
-    /// given up.
+    /// Finishes the snapshot being written. Once it is durable, the entries that it covers can be
+    /// compacted. Returns `false` if it was abandoned.
     pub fn end_snapshot(&mut self, cx: &mut impl Cx) -> bool {
         if self.snapshots.drafted().is_none() {
             return false;
@@ -92,7 +92,7 @@ impl Raft {
     fn drafted(&mut self, cx: &mut impl Cx, outcome: Result<(), DiskError>) -> bool {
         match &outcome {
             Ok(()) => {}
-            // The disk is full: the log stays as it is, and so does the snapshot before.
+            // The disk is full, so keep the log and the previous snapshot.
             Err(DiskError::Full) => {
                 self.is_full = true;
                 cx.mark("raft: no space for a snapshot");
@@ -103,9 +103,9 @@ impl Raft {
     }
 }
 
-/// Snapshots that have become durable.
+/// Installing durable snapshots.
 impl Raft {
-    /// Writes up to here are durable: a snapshot may have become current.
+    /// Installs the pending snapshot if it is covered by the durable position.
     pub(crate) fn settle(&mut self, cx: &mut impl Cx, durable: Position) {
         match self.snapshots.settle(&mut cx.disk(), durable) {
             Ok(true) => self.use_snapshot(cx),
@@ -114,12 +114,12 @@ impl Raft {
         }
     }
 
-    /// A snapshot is current now: the leader's, or the member's own. What it covers may go.
+    /// Switches to a new snapshot, local or from the leader, and discards the entries it covers.
     fn use_snapshot(&mut self, cx: &mut impl Cx) {
         let last = self.snapshot().last;
         let has_it = self.log.term_at(last.index) == Some(last.term);
         if has_it && self.keeps(Rule::KeepSuffix) {
-            // The log has all that it covers; what follows stays (R §7).
+            // The log contains the snapshot's last entry, so keep the entries after it (R §7).
             let kept = if core::mem::take(&mut self.is_full) {
                 last.index
             } else {
@@ -133,17 +133,17 @@ impl Raft {
                 self.replaced(cx);
             }
         } else if self.commit < last.index || !self.keeps(Rule::SnapshotForward) {
-            // The log has none of it, or another history: the snapshot replaces it.
+            // The log is too short or has diverged, so the snapshot replaces it.
             self.log = Log::behind(self.snapshot());
             if let Err(error) = self.log.replace(&mut cx.disk()) {
-                // Memory and disk would differ from here on.
-                cx.halt(format!("the log cannot begin behind a snapshot: {error}"));
+                // Continuing would leave memory and disk inconsistent.
+                cx.halt(format!("cannot reset the log after installing a snapshot: {error}"));
             }
             self.replaced(cx);
         }
     }
 
-    /// The state is that of the snapshot now. The leader, if one is known, goes on behind it.
+    /// Advances the commit index to the installed snapshot and acknowledges it to the leader.
     fn replaced(&mut self, cx: &mut impl Cx) {
         if self.snapshot().last.index < self.commit {
             cx.broken("a state never goes back");

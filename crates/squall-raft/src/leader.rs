@@ -1,4 +1,4 @@
-//! What a leader knows of its followers, and how it keeps them going (R §5.3, §5.4.2; D §10.2).
+//! The leader: log replication and follower progress tracking (R §5.3, §5.4.2; D §10.2).
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -14,95 +14,96 @@ use crate::raft::{Denied, Placed, Raft, Role};
 use crate::reads::Reads;
 use crate::rules::Rule;
 
-/// So many messages with entries are on their way to a follower at most; then its answers are
-/// waited for.
+/// Maximum number of append messages in flight to a follower. At the limit, the leader waits for
+/// responses.
 const FLYING_MAX: usize = 256;
-/// And so many bytes, one message at least: what a member that was away lacks does not keep the
-/// leader from its other work.
+/// Maximum bytes in flight to a follower; one message is always allowed. This keeps a lagging
+/// member from monopolizing the leader.
 const FLYING_BYTES_MAX: usize = 4 << 20;
-/// After so many beats without a new part taken a snapshot is not kept for its receiver any more.
+/// Number of heartbeats without progress after which a snapshot transfer stops blocking new
+/// snapshots.
 const TRIES_MAX: u8 = 10;
-/// So many bytes wait to be committed at most; then proposals are denied.
+/// Maximum size of the uncommitted entries. Above it, proposals are rejected.
 const WAITING_BYTES_MAX: usize = 64 << 20;
-/// After so many beats without an answer to entries they are thought lost.
+/// Number of heartbeats after which unacknowledged entries are presumed lost.
 const STALLS_MAX: u8 = 2;
 
-/// What only a leader knows.
+/// State that only the leader keeps.
 #[derive(Clone, Debug)]
 pub(crate) struct Leader {
-    /// The other members.
+    /// The replication progress of the other members.
     pub(crate) followers: BTreeMap<NodeId, Follower>,
-    /// The first entry of this term. Until it is committed, nothing is known to be (R §8).
+    /// The first entry of this term. The commit index may be stale until it is committed (R §8).
     pub(crate) first: Index,
-    /// The leader's own entries are durable up to here.
+    /// The last index that is durable on the leader's own disk.
     own: Index,
-    /// And will be up to there when the disk has written so far.
+    /// Pending writes: each index is durable once the disk reaches the paired position.
     writing: VecDeque<(Position, Index)>,
-    /// Bytes of each entry that is not committed, and of all of them.
+    /// The size of each uncommitted entry; `waiting_bytes` is their sum.
     waiting: VecDeque<(Index, usize)>,
     waiting_bytes: usize,
     pub(crate) reads: Reads,
-    /// Followers learn at once that this is committed; see [`Raft::tell_commit`].
+    /// The commit index that followers are sent without delay; see [`Raft::tell_commit`].
     urgent: Index,
-    /// To whom it hands over.
+    /// The target of the leadership transfer in progress.
     pub(crate) heir: Option<NodeId>,
 }
 
-/// What a leader knows of a follower.
+/// The leader's view of a follower's progress.
 ///
 /// - `matched` < `next`.
-/// - `flying` has the last entry of each message whose answer has not come, and its bytes.
+/// - `flying` holds the last index and the size of each unacknowledged message.
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
-    /// Up to here its log is the leader's, durably.
+    /// The last index known to be durably replicated on the follower (`matchIndex`).
     pub(crate) matched: Index,
-    /// What it is sent next.
+    /// The index of the next entry to send (`nextIndex`).
     pub(crate) next: Index,
     pub(crate) pace: Pace,
     flying: VecDeque<(Index, usize)>,
     flying_bytes: usize,
-    /// The last question whether this leader still leads that it has answered.
+    /// The latest leadership confirmation round that the follower has acknowledged.
     pub(crate) round: u64,
-    /// How often the leader has counted its followers since this one was heard.
+    /// Number of quorum checks since the follower last responded.
     missed: u8,
-    /// Whether it was sent entries since the last beat, which they stand for.
+    /// Whether entries were sent since the last heartbeat, which makes the next one unnecessary.
     is_told: bool,
-    /// Beats since entries were sent that have not been answered.
+    /// Number of heartbeats for which entries have gone unacknowledged.
     stalls: u8,
-    /// What it has said of its disk.
+    /// The free disk space that the follower last reported.
     room: Room,
 }
 
-/// How much more a disk takes.
+/// The amount of free space on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
-    /// Nothing.
+    /// The disk is full.
     None,
-    /// Short entries only: a reserve is left.
+    /// Only the reserve is left, so only short entries fit.
     Reserve,
-    /// Enough, as far as is known.
+    /// No shortage has been reported.
     Enough,
 }
 
-/// How a follower is sent entries.
+/// The replication mode of a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// One message at a time, to find out where its log is the leader's.
+    /// Send one message at a time to find where the follower's log matches the leader's.
     Probe {
-        /// It has been sent.
+        /// Whether a probe is awaiting its response.
         waits: bool,
     },
-    /// One behind the other.
+    /// Pipeline entries without waiting for responses.
     Stream,
-    /// None: it gets a snapshot first.
+    /// Send a snapshot before any more entries.
     Snapshot {
-        /// What that covers.
+        /// The last entry that the snapshot covers.
         last: EntryId,
-        /// The part that it gets next.
+        /// The number of the next part to send.
         want: u32,
-        /// Whether it has answered since the last beat.
+        /// Whether the follower has responded since the last heartbeat.
         is_answered: bool,
-        /// Beats since it has taken a new part.
+        /// Number of heartbeats since the follower last accepted a new part.
         tries: u8,
     },
 }
@@ -123,21 +124,21 @@ impl Follower {
         }
     }
 
-    /// Asks anew, from `next` on.
+    /// Restarts probing at `next`.
     fn probe(&mut self, next: Index) {
         self.next = next.max(self.matched.next());
         self.pace = Pace::Probe { waits: false };
         self.land();
     }
 
-    /// Nothing is on its way any more.
+    /// Forgets all in-flight messages.
     fn land(&mut self) {
         self.flying.clear();
         (self.flying_bytes, self.stalls) = (0, 0);
     }
 
-    /// Its log is the leader's up to here. An answer proves what its message held and no more;
-    /// what is known already is not forgotten by an older one.
+    /// Records that the follower's log matches up to `index`. A response acknowledges only the
+    /// entries in its request, and a stale one never lowers `matched`.
     fn set_matched(&mut self, index: Index) {
         if index > self.matched {
             (self.matched, self.stalls) = (index, 0);
@@ -163,13 +164,13 @@ impl Follower {
         }
     }
 
-    /// It has answered what was said with this round, or with an earlier one.
+    /// Records a response from the follower, which acknowledges all rounds up to `round`.
     pub(crate) fn set_answered(&mut self, round: u64) {
         self.round = self.round.max(round);
         self.missed = 0;
     }
 
-    /// Entries were sent some time ago, and nothing has come back.
+    /// Falls back to probing, because in-flight entries may have been lost.
     fn ask_again(&mut self) {
         match self.pace {
             Pace::Probe { .. } => self.probe(self.next),
@@ -180,7 +181,7 @@ impl Follower {
 }
 
 impl Leader {
-    /// Whether a snapshot is on its way to somebody who takes it: then it must stay.
+    /// Returns whether a follower is actively receiving the snapshot, which must then be kept.
     pub(crate) fn is_sending(&self) -> bool {
         let gets = |it: &Follower| {
             matches!(it.pace, Pace::Snapshot { tries, .. } if tries < TRIES_MAX) && it.missed < 2
@@ -189,10 +190,10 @@ impl Leader {
     }
 }
 
-/// Office.
+/// Leadership.
 impl Raft {
-    /// A majority has voted for this member: it leads. Its first entry says nothing, and lets it
-    /// commit what earlier terms have left (R §8).
+    /// Becomes the leader after winning an election. Appends a no-op entry, which commits any
+    /// entries left over from earlier terms (R §8).
     pub(crate) fn lead(&mut self, cx: &mut impl Cx) {
         let last = self.log.last().index;
         let others = self.log.members().everybody().into_iter().filter(|&node| node != self.me);
@@ -212,7 +213,7 @@ impl Raft {
         cx.note("leader", &|view| view.set("term", self.term.0));
         cx.arm(self.config.beat, Timer::Beat(self.term));
         cx.arm(self.config.lonely, Timer::Quorum(self.term));
-        // Nothing can keep the leader's own entry out but its disk, and then it steps down.
+        // Only a disk error can reject the no-op entry, in which case the leader steps down.
         if self.keeps(Rule::BeginWithNoop) && self.add(cx, Kind::Noop, Bytes::new()).is_err() {
             self.follow(cx, self.term, None);
             return;
@@ -220,8 +221,8 @@ impl Raft {
         self.flush(cx);
     }
 
-    /// Looks whether a majority still answers. A leader without one may have been replaced, and
-    /// keeps its clients waiting for nothing (D §6.2).
+    /// Steps down unless a majority has responded since the last check. Such a leader may have been
+    /// replaced, and would keep its clients waiting in vain (D §6.2).
     pub(crate) fn count_followers(&mut self, cx: &mut impl Cx) {
         let me = self.me;
         let Role::Leader(leader) = &self.role else { return };
@@ -241,9 +242,9 @@ impl Raft {
         cx.arm(self.config.lonely, Timer::Quorum(self.term));
     }
 
-    /// Says that it leads, to all that have not been sent entries, and to those that have not
-    /// answered since they were counted: an answer to entries waits for the disk, one to a beat
-    /// does not. What was sent and never answered is sent again.
+    /// Sends heartbeats to followers that were not sent entries, and to those that have not
+    /// responded since the last quorum check: unlike an append response, a heartbeat response does
+    /// not wait for the disk. Also resends unacknowledged entries.
     pub(crate) fn beat(&mut self, cx: &mut impl Cx) {
         cx.arm(self.config.beat, Timer::Beat(self.term));
         let Role::Leader(leader) = &mut self.role else { return };
@@ -264,14 +265,14 @@ impl Raft {
         for (node, beat) in beats {
             self.tell_early(cx, node, (self.term, beat));
         }
-        // What could not be done when something was committed is done now.
+        // Retry any membership step that failed when the commit index advanced.
         self.go_on_with_members(cx);
         self.flush(cx);
         self.repeat_parts(cx);
     }
 
-    /// Tells every follower how much is committed as soon as it has that, and not with the next
-    /// beat: clients of theirs wait for it.
+    /// Sends the commit index to each follower as soon as it has those entries, instead of with the
+    /// next heartbeat. Use this when the followers' clients are waiting for the commit.
     pub fn tell_commit(&mut self, cx: &mut impl Cx) {
         let Role::Leader(leader) = &mut self.role else { return };
         leader.urgent = self.commit;
@@ -287,7 +288,7 @@ impl Raft {
         self.tell_early(cx, to, (self.term, Body::Beat { commit, round: leader.reads.round() }));
     }
 
-    /// A connection to this member has broken: what was on its way may be lost.
+    /// Probes a follower after its connection broke, since in-flight messages may be lost.
     pub(crate) fn probe(&mut self, peer: NodeId) {
         let Role::Leader(leader) = &mut self.role else { return };
         if let Some(follower) = leader.followers.get_mut(&peer)
@@ -298,10 +299,10 @@ impl Raft {
     }
 }
 
-/// Entries.
+/// Log replication.
 impl Raft {
-    /// Appends an entry of this term. It is sent before it is durable here: the leader's own disk
-    /// keeps nobody waiting (D §10.2.1).
+    /// Appends an entry in the current term. It can be sent before it is durable locally, so the
+    /// leader's disk does not delay replication (D §10.2.1).
     pub(crate) fn add(
         &mut self,
         cx: &mut impl Cx,
@@ -321,7 +322,7 @@ impl Raft {
         let id = EntryId { term: self.term, index: self.log.last().index.next() };
         let (size, entry) = (data.len(), Entry { id, kind, data });
         match self.log.append(cx.disk(), entry.clone()) {
-            // Not before: what a full disk refuses leaves its index to another one.
+            // Claim only on success: if the disk is full, another entry will reuse the index.
             Ok(()) => entry.claim(cx),
             Err(DiskError::Full) => {
                 self.is_full = true;
@@ -342,7 +343,7 @@ impl Raft {
         Ok(id)
     }
 
-    /// Sends every follower what it lacks and may be sent.
+    /// Sends each follower its missing entries, subject to flow control.
     pub fn flush(&mut self, cx: &mut impl Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
@@ -369,13 +370,13 @@ impl Raft {
             }
             let prev = follower.next.before();
             let Some(term) = self.log.term_at(prev) else {
-                // The entries that it needs are gone (R §7).
+                // The entries that the follower needs have been compacted (R §7).
                 let last = self.snapshots.current().last;
                 follower.land();
                 follower.pace = Pace::Snapshot { last, want: 0, is_answered: true, tries: 0 };
                 return self.send_part(cx, to);
             };
-            // A probe asks for the place only: most that are sent along would be sent in vain.
+            // Keep probes small, because most of them are rejected.
             let bytes = if is_probe && follower.matched == Index::ZERO {
                 0
             } else {
@@ -401,7 +402,7 @@ impl Raft {
         }
     }
 
-    /// A follower has taken entries in, or could not.
+    /// Handles a follower's response to an append request.
     pub(crate) fn on_append_reply(
         &mut self,
         cx: &mut impl Cx,
@@ -421,7 +422,7 @@ impl Raft {
                     self.tell_one(cx, from);
                 }
             }
-            // It is asked again after some beats: at once would be in vain, again and again.
+            // Retry after a few heartbeats; an immediate retry would fail in a tight loop.
             Appended::Full(index) => {
                 cx.mark("raft: a follower has no space");
                 let has_all = index >= self.log.last().index;
@@ -440,7 +441,7 @@ impl Raft {
         self.send_entries(cx, from);
     }
 
-    /// How much more a majority could store, as far as this leader knows.
+    /// Returns the free disk space that a majority has, as far as the leader knows.
     #[must_use]
     pub fn room(&self) -> Room {
         let Role::Leader(leader) = &self.role else { return Room::Enough };
@@ -449,22 +450,22 @@ impl Raft {
         }
         let room = |node: NodeId| match leader.followers.get(&node) {
             None => Room::Enough,
-            // Who is silent stores nothing.
+            // Treat an unresponsive follower as having no space.
             Some(follower) if follower.missed > 1 => Room::None,
             Some(follower) => follower.room,
         };
         self.electorate().reached(room).unwrap_or(Room::Enough)
     }
 
-    /// A follower has not what should be before entries: it has an entry of another term there, the
-    /// first of which is `first`, or none.
+    /// Handles a follower's rejection of the entries after `prev`. `has` holds the conflicting term
+    /// and its first index, or term 0 if the follower's log is too short.
     fn refused(&mut self, cx: &mut impl Cx, from: NodeId, prev: Index, has: (Term, Index)) {
         let keeps = |rule: Rule| rule.holds(self.config.without);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
         let is_asked = match follower.pace {
             Pace::Probe { .. } => prev == follower.next.before(),
-            // What it has acknowledged it has.
+            // A rejection of entries that were already acknowledged is stale.
             Pace::Stream => prev > follower.matched,
             Pace::Snapshot { .. } => false,
         };
@@ -475,14 +476,14 @@ impl Raft {
         let by_term = keeps(Rule::BackUpByTerm);
         let next = if by_term { next_guess(&self.log, prev, has) } else { prev };
         if prev <= follower.matched {
-            // Its disk was less durable than it said. It gets again what it has lost.
+            // The follower has lost entries that it acknowledged, so resend them.
             cx.mark("raft: a follower lacks what it has acknowledged");
             follower.matched = next.before();
         }
         follower.probe(next);
     }
 
-    /// The disk has written so far: the leader's own copies count, too.
+    /// Counts the leader's own entries toward the majority once they are durable.
     pub(crate) fn count_own(&mut self, cx: &mut impl Cx, durable: Position) {
         let Role::Leader(leader) = &mut self.role else { return };
         while let Some(&(position, index)) = leader.writing.front()
@@ -494,8 +495,8 @@ impl Raft {
         self.maybe_commit(cx);
     }
 
-    /// What a majority has is committed, if it is of this term: entries of earlier ones are
-    /// committed by those that follow them (R §5.4.2, Figure 8).
+    /// Commits the last entry stored on a majority, if it is from the current term. Entries from
+    /// earlier terms are committed only indirectly (R §5.4.2, Figure 8).
     fn maybe_commit(&mut self, cx: &mut impl Cx) {
         let (me, is_strict) = (self.me, self.keeps(Rule::OwnTermCommits));
         let Role::Leader(leader) = &self.role else { return };
@@ -528,21 +529,21 @@ impl Raft {
     }
 }
 
-/// How far a follower may commit that gets no entries: what it is known to have. The rest of its
-/// log may be left over from another leader.
+/// Returns the commit index for a heartbeat, capped at the follower's match index. The rest of the
+/// follower's log may be left over from another leader.
 pub(crate) fn commit_told(follower: &Follower, commit: Index, config: &Config) -> Index {
     if Rule::BeatMatched.holds(config.without) { follower.matched.min(commit) } else { commit }
 }
 
-/// Where the logs may agree, after a follower has refused entries behind `prev`: it has an entry of
-/// `term` there, the first of which is `first`. At most one question is asked for each term in
-/// which the two differ (R §5.3, end).
+/// Returns the next index to probe after a follower has rejected the entries after `prev`. Its
+/// conflicting entry belongs to `term`, which starts at `first`. This takes at most one probe per
+/// conflicting term (end of R §5.3).
 fn next_guess(log: &crate::log::Log, prev: Index, (term, first): (Term, Index)) -> Index {
     if term == Term(0) {
         return first;
     }
     let ours = log.last_upto_term(term, prev);
     let is_shared = ours.term == term || ours.index < first;
-    // Never the same question again: below the base there is a snapshot.
+    // Never repeat the same probe; below the log's base, a snapshot is sent instead.
     if is_shared { ours.index.next().min(prev) } else { first }
 }

@@ -1,11 +1,11 @@
-//! Raft: a group of members that agree on a log, entry by entry, although some of them stop,
-//! restart, or cannot hear each other (Ongaro and Ousterhout, extended version of 2014: "R" below;
-//! Ongaro's dissertation: "D").
+//! The Raft consensus algorithm: a group of members agrees on a log despite crashes, restarts and
+//! network partitions. "R" refers to the extended 2014 paper by Ongaro and Ousterhout, and "D" to
+//! Ongaro's dissertation.
 //!
-//! A [`Raft`] is one member. It decides; it never waits, reads a clock or opens a file. Its host,
-//! whoever runs it, hands each [`Input`] to [`Raft::step`] and lends it the verbs of a [`Cx`].
+//! A [`Raft`] is one member. It never blocks, reads a clock or opens a file. Its host passes each
+//! [`Input`] to [`Raft::step`], along with a [`Cx`] through which the member requests effects.
 //!
-//! # Where the paper's words are
+//! # Terms from the paper
 //!
 //! | in the paper | here |
 //! |---|---|
@@ -15,73 +15,73 @@
 //! | RequestVote, PreVote | [`Body::Vote`], [`Body::PreVote`]: `election.rs` |
 //! | `currentTerm`, `votedFor` | the value `vote` on the disk: `Raft::save` in `raft.rs` |
 //! | `commitIndex` | [`Raft::commit`]: `Raft::maybe_commit` in `leader.rs` advances a leader's |
-//! | the same of a follower | `Raft::commit_upto` in `raft.rs`: as far as the leader says |
-//! | InstallSnapshot | [`Body::Snapshot`]: sent by `catch_up.rs`, parts kept by `follower.rs` |
-//! | a snapshot is installed | `Raft::use_snapshot` in `keeping.rs` |
+//! | a follower's `commitIndex` | `Raft::commit_upto` in `raft.rs`, from the leader's messages |
+//! | InstallSnapshot | [`Body::Snapshot`]: sent by `catch_up.rs`, received by `follower.rs` |
+//! | installing a snapshot | `Raft::use_snapshot` in `keeping.rs` |
 //! | ReadIndex | [`Raft::read`] in `reads.rs` |
 //! | configuration, joint consensus | [`Members`], [`Raft::change_members`] in `change.rs` |
 //! | leadership transfer, TimeoutNow | [`Raft::transfer`] in `change.rs` |
 //!
-//! `Raft::on_message` in `raft.rs` hands every message to a method for it. Conditions with
-//! `keeps(Rule::…)` are there to be left out in tests: read `keeps(…)` as true.
+//! `Raft::on_message` in `raft.rs` dispatches each message to its handler. The `keeps(Rule::…)`
+//! conditions let tests disable a rule; when reading the code, assume that they are true.
 //!
 //! # The life of an entry
 //!
 //! 1. [`Raft::propose`] appends it to the leader's log; [`Raft::flush`] sends it to all followers
 //!    (`leader.rs`).
-//! 2. A follower whose log agrees up to there takes it in, and says so when it is durable
-//!    (`Raft::on_append` in `follower.rs`).
-//! 3. What a majority has is committed, if it is of the leader's own term (`Raft::maybe_commit` in
-//!    `leader.rs`).
-//! 4. The host applies what [`Raft::commit`] covers, in order.
+//! 2. A follower whose log matches up to that point appends it, and acknowledges it once it is
+//!    durable (`Raft::on_append` in `follower.rs`).
+//! 3. The entry is committed once a majority has it, provided that it is from the leader's current
+//!    term (`Raft::maybe_commit` in `leader.rs`).
+//! 4. The host applies the entries up to [`Raft::commit`], in order.
 //!
 //! # The life of a leader
 //!
-//! A follower that hears no leader for an election time-out asks whether it would be elected
-//! (`Raft::election_timer` in `election.rs`), then stands in a new term (`Raft::stand`). Each
-//! member votes once in a term (`Raft::on_vote`). A leader that no majority answers steps down by
-//! itself (`Raft::count_followers` in `leader.rs`).
+//! A follower that receives nothing from a leader for an election timeout starts a pre-vote
+//! (`Raft::election_timer` in `election.rs`), then becomes a candidate in a new term
+//! (`Raft::stand`). Each member votes once per term (`Raft::on_vote`). A leader that loses contact
+//! with a majority steps down (`Raft::count_followers` in `leader.rs`).
 //!
-//! # Members
+//! # Membership
 //!
-//! They are entries, too, and count from the moment at which they are in the log, committed or not:
-//! `Raft::electorate` in `raft.rs` says whose votes and copies do.
+//! Membership changes are log entries, and take effect as soon as they are appended, even before
+//! they are committed. `Raft::electorate` in `raft.rs` returns the members that form quorums.
 //!
 //! # Snapshots
 //!
-//! [`Raft::keep_snapshot`] keeps the state that entries have led to, all at once;
-//! [`Raft::begin_snapshot`] does in pieces, between other work. A member that lacks entries
-//! which have gone is sent the snapshot, part by part. In both cases `Raft::use_snapshot` in
-//! `keeping.rs` makes it the current one as soon as it is durable, and lets the entries go that it
-//! covers, but for the last ones, from which others may still catch up. If the snapshot is ahead of
-//! the host's state, [`Raft::take_replaced`] tells the host to load it.
+//! [`Raft::keep_snapshot`] saves the applied state all at once; [`Raft::begin_snapshot`] saves it
+//! incrementally. A member that needs compacted entries is sent the snapshot in parts. In both
+//! cases, `Raft::use_snapshot` in `keeping.rs` installs the snapshot once it is durable and
+//! discards the entries that it covers, except for the most recent ones, from which followers can
+//! still catch up. If the snapshot is ahead of the host's state, [`Raft::take_replaced`] signals
+//! the host to load it.
 //!
-//! # A lost disk
+//! # Recovery from a lost disk
 //!
-//! Whoever has forgotten its promises must not come back as if it had made none:
-//! [`Raft::recover`] in `recovery.rs` lets it learn everything again before it counts.
+//! A member that has lost its disk has forgotten its votes and acknowledgments, so it must not
+//! simply rejoin. [`Raft::recover`] in `recovery.rs` makes it catch up before it votes again.
 //!
-//! # What must be durable before what leaves
+//! # Durability requirements
 //!
-//! `Raft::tell` only marks a message: what it rests on may be written later in the same step, by
-//! `Raft::save`, and the host holds the message back until all of that is durable.
+//! `Raft::tell` only queues a message. The state that it depends on may be written later in the
+//! same step, by `Raft::save`, and the host holds the message until all those writes are durable.
 //!
-//! | what leaves | needs | who sees to it |
+//! | action | must be durable first | enforced by |
 //! |---|---|---|
-//! | a vote, a request for votes | term and vote, in one value | `Raft::tell` |
-//! | "my log is yours up to here" | these entries, and every removal before them | `Raft::tell` |
-//! | entries, beats, parts of snapshots | the term | `Raft::tell_early` |
-//! | nothing, but a candidate counts its own vote | term and vote | `Raft::count_own_vote` |
-//! | nothing, but the leader counts its own copy | its own entries | `Raft::count_own` |
-//! | nothing, but entries go | the snapshot that covers them | `Raft::use_snapshot` |
+//! | sending a vote or a vote request | term and vote, in one value | `Raft::tell` |
+//! | acknowledging entries | those entries, and any earlier truncation | `Raft::tell` |
+//! | sending entries, heartbeats or snapshot parts | the term | `Raft::tell_early` |
+//! | a candidate counts its own vote | term and vote | `Raft::count_own_vote` |
+//! | the leader counts its own copy | its own entries | `Raft::count_own` |
+//! | discarding entries | the snapshot that covers them | `Raft::use_snapshot` |
 //!
-//! # What this does not do
+//! # Limitations
 //!
-//! - It does not apply commands, answer clients or remember what they have asked before: that is
-//!   for the host.
-//! - Damaged entries are not repaired from other members: the node stops and says what is lost.
-//! - No reads by lease: each needs an answer of a majority, which many share.
-//! - Liars are not expected: who says that it has an entry has it.
+//! - The host is responsible for applying commands, responding to clients and deduplicating their
+//!   requests.
+//! - Corrupt entries are not repaired from other members. The node halts and reports the loss.
+//! - There are no lease reads. Reads are confirmed by a majority, in batches.
+//! - Byzantine faults are not tolerated: members trust each other's acknowledgments.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! The log of a member: what it knows of its entries without asking the disk.
+//! A member's log, with in-memory metadata and a cache of recent entries.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -11,22 +11,22 @@ use crate::entry::{Entry, EntryId, Index, Kind, Term};
 use crate::members::Members;
 use crate::snapshot::Meta;
 
-/// The log on the disk.
+/// The name of the log on disk.
 const FILE: &str = "raft";
-/// So many bytes of the newest entries are kept in memory: those that followers are sent, and
-/// those that are about to be applied. What is older is read from the disk.
+/// Size limit for the cache of recent entries, which are about to be replicated or applied. Older
+/// entries are read from disk.
 const RECENT_BYTES_MAX: usize = 4 << 20;
-/// So finely it is known where in the log how many bytes are.
+/// Granularity at which the size of the log is tracked.
 const STRETCH_BYTES: u64 = 1 << 20;
 
-/// The entries of a member.
+/// A member's log entries.
 ///
-/// - Indexes are consecutive from `base.index + 1` to `last.index`; terms never fall.
-/// - `base` is the last entry that is gone. A snapshot covers it.
-/// - `terms` has the first entry of each term that there is, `base` not counted.
+/// - Indexes are consecutive from `base.index + 1` to `last.index`; terms never decrease.
+/// - `base` is the last compacted entry, and is covered by a snapshot.
+/// - `terms` holds the first entry of each term after `base`.
 /// - `recent` ends with the last entry.
-/// - `sizes` has the first entry of each stretch of about [`STRETCH_BYTES`], and its bytes.
-/// - `members` begins with those in force at `base`, and has those of each entry that changes them.
+/// - `sizes` holds the first index and the size of each run of about [`STRETCH_BYTES`].
+/// - `members` holds the membership at `base`, followed by each later change.
 #[derive(Clone, Debug)]
 pub(crate) struct Log {
     base: EntryId,
@@ -36,22 +36,23 @@ pub(crate) struct Log {
     recent_bytes: usize,
     sizes: VecDeque<(Index, u64)>,
     members: Vec<(Index, Members)>,
-    /// The disk was too full for [`Log::replace`], and still has the entries from before. There are
-    /// none here then, and a later life finds that those do not fit the snapshot.
+    /// Whether the disk was too full for [`Log::replace`] and still holds the old entries. The
+    /// in-memory log is then empty, and a restart detects that they do not match the snapshot.
     is_unreplaced: bool,
 }
 
 impl Log {
-    /// The log as the disk has it, behind a snapshot that is durable.
+    /// Loads the log from disk, given the current durable snapshot.
     pub(crate) fn open(mut disk: Files<'_>, snapshot: &Meta) -> Result<Self, DiskError> {
         let Bounds { first, next } = disk.bounds(FILE)?;
         let mut log = Self::behind(snapshot);
         if Index(first) > snapshot.last.index.next() {
             let (from, upto) = (snapshot.last.index.0, first);
-            let what = format!("the log begins at {upto}, and the snapshot ends at {from}");
+            let what =
+                format!("the log starts at index {upto}, but the snapshot ends at index {from}");
             return Err(DiskError::Corrupt(what));
         }
-        // The first record that is left tells the term of the base, unless that is known.
+        // Unless the base's term is already known, take it from the first remaining record.
         let mut found = match Index(first) {
             Index(1) => Some(Self::behind(&Meta::default())),
             first if first == snapshot.last.index.next() => Some(log.clone()),
@@ -74,14 +75,14 @@ impl Log {
             })?;
         }
         if let Some(wrong) = error {
-            return Err(DiskError::Corrupt(format!("an entry of the log: {wrong}")));
+            return Err(DiskError::Corrupt(format!("invalid log entry: {wrong}")));
         }
-        // A log that does not reach the snapshot, or has another entry at its end, was left behind
-        // by a snapshot of the leader (R §7).
+        // A log that does not contain the snapshot's last entry was superseded by a snapshot from
+        // the leader (R §7).
         let fits = |found: &Self| found.term_at(snapshot.last.index) == Some(snapshot.last.term);
         match found.filter(fits) {
             Some(mut found) => {
-                // What the snapshot covers says nothing new of the members.
+                // The snapshot's membership supersedes the changes that it covers.
                 found.members.retain(|(at, _)| *at > snapshot.last.index);
                 found.members.insert(0, (snapshot.last.index, snapshot.members.clone()));
                 log = found;
@@ -91,7 +92,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Nothing but what a snapshot covers.
+    /// Returns an empty log that starts after `snapshot`.
     pub(crate) fn behind(snapshot: &Meta) -> Self {
         Self {
             base: snapshot.last,
@@ -105,8 +106,8 @@ impl Log {
         }
     }
 
-    /// Makes the disk forget everything up to the base, and all that stood behind it. A full disk
-    /// does so before the next entry.
+    /// Discards the entire on-disk log and restarts it after the base. If the disk is full, this is
+    /// deferred until the next append.
     pub(crate) fn replace(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         let outcome = self.clear(disk);
         self.is_unreplaced = outcome == Err(DiskError::Full);
@@ -121,17 +122,17 @@ impl Log {
         disk.compact(FILE, self.base.index.0).map(drop)
     }
 
-    /// The last entry, here or in the snapshot.
+    /// Returns the last entry, which is the base if the log is empty.
     pub(crate) const fn last(&self) -> EntryId {
         self.last
     }
 
-    /// The last entry that is gone.
+    /// Returns the last compacted entry.
     pub(crate) const fn base(&self) -> EntryId {
         self.base
     }
 
-    /// The term of the entry at `index`; `None` if there is none, or none any more.
+    /// Returns the term of the entry at `index`, or `None` if it is missing or compacted.
     pub(crate) fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.base.index {
             return Some(self.base.term);
@@ -146,13 +147,13 @@ impl Log {
         Some(self.terms[run - 1].term)
     }
 
-    /// The first entry of the term that `index` belongs to.
+    /// Returns the first index of the term that contains `index`.
     pub(crate) fn first_of_term_at(&self, index: Index) -> Index {
         let run = self.terms.partition_point(|first| first.index <= index);
         run.checked_sub(1).map_or(self.base.index, |run| self.terms[run].index)
     }
 
-    /// The last entry before `index` whose term is not above `term`; at least the base.
+    /// Returns the last entry before `index` whose term is at most `term`, or else the base.
     pub(crate) fn last_upto_term(&self, term: Term, index: Index) -> EntryId {
         let runs = self.terms.partition_point(|first| first.index < index && first.term <= term);
         let Some(run) = runs.checked_sub(1) else { return self.base };
@@ -160,25 +161,25 @@ impl Log {
         EntryId { term: self.terms[run].term, index: next.min(index).before() }
     }
 
-    /// The members from the last entry on: what counts is what stands in the log, committed or
-    /// not (R §6).
+    /// Returns the latest membership in the log, whether or not it is committed (R §6).
     pub(crate) fn members(&self) -> &Members {
-        &self.members.last().expect("those at the base, at least").1
+        &self.members.last().expect("the membership at the base is always present").1
     }
 
-    /// The members at `index`, which is not before the base.
+    /// Returns the membership at `index`, which must not precede the base.
     pub(crate) fn members_at(&self, index: Index) -> &Members {
         let upto = self.members.partition_point(|(at, _)| *at <= index);
         &self.members[upto.max(1) - 1].1
     }
 
-    /// Whether `node` has a vote among the members at `index`, or had one since.
+    /// Returns whether `node` is a voter at `index` or in any later membership.
     pub(crate) fn has_vote_since(&self, index: Index, node: NodeId) -> bool {
         let upto = self.members.partition_point(|(at, _)| *at <= index);
         self.members[upto.max(1) - 1..].iter().any(|(_, members)| members.is_voter(node))
     }
 
-    /// The last entry that may go, if about so many entries and bytes are to stay behind it.
+    /// Returns the last index to compact so that about `entries` entries and at most `most_bytes`
+    /// bytes remain.
     pub(crate) fn upto_but(&self, entries: u64, most_bytes: u64) -> Index {
         let mut bytes = 0;
         let fits = |(_, size): &&(Index, u64)| {
@@ -191,26 +192,29 @@ impl Log {
         by_count.max(first.unwrap_or(self.last.index))
     }
 
-    /// Where the members changed last.
+    /// Returns the index of the last membership change.
     pub(crate) fn members_since(&self) -> Index {
-        self.members.last().expect("those at the base, at least").0
+        self.members.last().expect("the membership at the base is always present").0
     }
 
-    /// Appends an entry behind the last one.
+    /// Appends an entry to the end of the log.
     pub(crate) fn append(&mut self, mut disk: Files<'_>, entry: Entry) -> Result<(), DiskError> {
-        debug_assert_eq!(entry.id.index, self.last.index.next(), "no gaps");
+        debug_assert_eq!(entry.id.index, self.last.index.next(), "log indexes must be consecutive");
         if self.is_unreplaced {
             self.clear(&mut disk)?;
             self.is_unreplaced = false;
         }
         let Entry { id, kind, data } = &entry;
         let index = disk.append(FILE, id.term.0, kind.number(), data)?;
-        assert!(index == id.index.0, "the disk and the member count alike: {index} {id:?}");
+        assert!(
+            index == id.index.0,
+            "the disk and the log must agree on the index: {index} {id:?}"
+        );
         let taken = self.take_in(entry, true);
-        taken.map_err(|wrong| DiskError::Corrupt(format!("an entry of ours: {wrong}")))
+        taken.map_err(|wrong| DiskError::Corrupt(format!("invalid new log entry: {wrong}")))
     }
 
-    /// An entry is behind the last one.
+    /// Updates the in-memory state for an entry added to the end of the log.
     fn take_in(&mut self, entry: Entry, is_fresh: bool) -> Result<(), squall_node::WireError> {
         if entry.kind == Kind::Members {
             let members = Members::decode(&mut Reader::new(&entry.data))?;
@@ -235,7 +239,7 @@ impl Log {
         Ok(())
     }
 
-    /// Lets go of the copies in memory up to this entry.
+    /// Evicts the cached entries up to `upto`.
     pub(crate) fn release(&mut self, upto: Index) {
         while self.recent.front().is_some_and(|entry| entry.id.index <= upto) {
             self.release_oldest();
@@ -246,7 +250,7 @@ impl Log {
         self.recent_bytes -= self.recent.pop_front().map_or(0, |old| size_of(&old));
     }
 
-    /// Removes the entries from `index` on, which is behind the base.
+    /// Removes the entries from `index` on. `index` must be after the base.
     pub(crate) fn truncate_from(
         &mut self,
         mut disk: Files<'_>,
@@ -259,7 +263,7 @@ impl Log {
             self.terms.pop_back();
         }
         while self.recent.back().is_some_and(|entry| entry.id.index >= index) {
-            let gone = self.recent.pop_back().expect("there is one");
+            let gone = self.recent.pop_back().expect("the cache was just checked to be non-empty");
             self.recent_bytes -= size_of(&gone);
         }
         self.members.retain(|(at, _)| *at < index);
@@ -267,12 +271,12 @@ impl Log {
         Ok(())
     }
 
-    /// Forgets the entries up to `index`, which a durable snapshot covers.
+    /// Discards the entries up to `index`, which a durable snapshot must cover.
     pub(crate) fn compact(&mut self, mut disk: Files<'_>, index: Index) -> Result<(), DiskError> {
         let Some(term) = self.term_at(index).filter(|_| index > self.base.index) else {
             return Ok(());
         };
-        // The new base stays on the disk: its record says which term it had.
+        // Keep the new base on disk, because its record stores its term.
         disk.compact(FILE, index.before().0)?;
         self.base = EntryId { term, index };
         while self.terms.get(1).is_some_and(|next| next.index <= index.next()) {
@@ -293,7 +297,8 @@ impl Log {
         Ok(())
     }
 
-    /// Entries from `from` up to `upto`: about so many bytes, one at least if there is one.
+    /// Reads the entries in `from..=upto`, limited to about `bytes` bytes. Returns at least one
+    /// entry unless the range is empty.
     pub(crate) fn read(
         &self,
         mut disk: Files<'_>,
@@ -301,7 +306,7 @@ impl Log {
         upto: Index,
         bytes: usize,
     ) -> Result<Vec<Entry>, DiskError> {
-        debug_assert!(from > self.base.index, "what is gone is in the snapshot");
+        debug_assert!(from > self.base.index, "compacted entries cannot be read from the log");
         let mut budget = bytes;
         let mut fits = |entry: &Entry| {
             let size = size_of(entry);
@@ -315,7 +320,10 @@ impl Log {
         }
         if let Some(first) = self.recent.front().filter(|first| first.id.index <= from) {
             let place = |index: Index| usize::try_from(index.0 - first.id.index.0);
-            let (from, upto) = (place(from).expect("in memory"), place(upto).expect("in memory"));
+            let (from, upto) = (
+                place(from).expect("a cache offset fits in usize"),
+                place(upto).expect("a cache offset fits in usize"),
+            );
             let fitting = self.recent.range(from..=upto).take_while(|entry| fits(entry)).count();
             return Ok(self.recent.range(from..from + fitting).cloned().collect());
         }
@@ -325,7 +333,7 @@ impl Log {
             Err(error) => wrong = Some(error),
         })?;
         match wrong {
-            Some(error) => Err(DiskError::Corrupt(format!("an entry of the log: {error}"))),
+            Some(error) => Err(DiskError::Corrupt(format!("invalid log entry: {error}"))),
             None => {
                 let fitting = entries.iter().take_while(|entry| fits(entry)).count();
                 entries.truncate(fitting);
@@ -340,7 +348,7 @@ fn entry_of(record: Record<'_>) -> Result<Entry, squall_node::WireError> {
     Ok(Entry { id, kind: Kind::of(record.kind)?, data: Bytes::from(record.payload) })
 }
 
-/// What an entry takes in memory and in a message, about.
+/// Returns the approximate size of an entry in memory or in a message.
 fn size_of(entry: &Entry) -> usize {
     entry.data.len() + 32
 }

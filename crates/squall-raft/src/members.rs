@@ -1,58 +1,58 @@
-//! Who takes part (R §6, D §4).
+//! Group membership (R §6, D §4).
 
 use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_u32};
 use squall_node::{ActorId as NodeId, Need, WireError};
 
-/// The members of a group, each list by ascending id.
+/// The members of a group. Each list is sorted by ID.
 ///
-/// While the voters are being replaced (*joint consensus*, D §4.3) `outgoing` holds the old ones,
-/// and whatever needs a majority needs one of each.
+/// During *joint consensus* (D §4.3), `outgoing` holds the old voters, and a quorum requires a
+/// majority of both the old and the new voters.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Members {
-    /// Who votes, and whose copies count.
+    /// The members that count toward elections and commits.
     pub voters: Vec<NodeId>,
-    /// Who voted before, while the change is under way; else empty.
+    /// The previous voters during joint consensus; otherwise empty.
     pub outgoing: Vec<NodeId>,
-    /// Who gets the log without a vote (D §4.2.1).
+    /// The members that receive the log but do not vote (D §4.2.1).
     pub learners: Vec<NodeId>,
 }
 
 impl Members {
-    /// These voters and nobody else.
+    /// Returns a membership with these voters and no learners.
     #[must_use]
     pub fn voting(voters: &[NodeId]) -> Self {
         Self { voters: sorted(voters.to_vec()), ..Self::default() }
     }
 
-    /// The same, each once and by ascending id.
+    /// Returns a copy with each list sorted and deduplicated.
     pub(crate) fn sorted(&self) -> Self {
         let Self { voters, outgoing, learners } = self.clone();
         let [voters, outgoing, learners] = [voters, outgoing, learners].map(sorted);
         Self { voters, outgoing, learners }
     }
 
-    /// Whether this node has a vote.
+    /// Returns whether `node` is a current or outgoing voter.
     #[must_use]
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
 
-    /// Everybody who gets the log, by ascending id.
+    /// Returns all voters and learners, sorted by ID.
     #[must_use]
     pub fn everybody(&self) -> Vec<NodeId> {
         let Self { voters, outgoing, learners } = self;
         sorted(voters.iter().chain(outgoing).chain(learners).copied().collect())
     }
 
-    /// Whether two configurations are in force.
+    /// Returns whether this is a joint configuration.
     #[must_use]
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Whose agreement an election needs.
+    /// Returns the quorum needed to win an election.
     #[must_use]
     pub fn need(&self) -> Need {
         if self.is_joint() {
@@ -62,12 +62,12 @@ impl Members {
         }
     }
 
-    /// The greatest value that a majority has reached; of two configurations, in both.
+    /// Returns the largest value reached by a majority, or by both majorities in joint consensus.
     pub(crate) fn reached<T: Ord + Copy>(&self, of: impl Fn(NodeId) -> T) -> Option<T> {
         let by_majority = |voters: &[NodeId]| {
-            // With 3 voters the second lowest has two at or above it; with 4, too, three.
+            // A majority is at or above this rank: the second lowest of 3 or of 4 voters.
             let place = (voters.len().max(1) - 1) / 2;
-            // This is asked for each answer: few groups have more voters than need no allocation.
+            // This runs for every response, so avoid allocating for groups of typical size.
             let mut few = [None; 9];
             if voters.len() <= few.len() {
                 few.iter_mut().zip(voters).for_each(|(value, &voter)| *value = Some(of(voter)));
@@ -86,8 +86,8 @@ impl Members {
         }
     }
 
-    /// What leads from these members to `target`: itself if at most one voter comes or goes,
-    /// else the two together (D §4.3).
+    /// Returns the next configuration on the way to `target`: `target` itself if at most one voter
+    /// changes, or else a joint configuration (D §4.3).
     pub(crate) fn towards(&self, target: Self) -> Self {
         let lacks = |some: &[NodeId], all: &[NodeId]| {
             some.iter().filter(|node| !all.contains(node)).count()
@@ -96,7 +96,7 @@ impl Members {
         if changes <= 1 { target } else { Self { outgoing: self.voters.clone(), ..target } }
     }
 
-    /// Appends them as bytes.
+    /// Appends the binary encoding to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         for list in [&self.voters, &self.outgoing, &self.learners] {
             put_u32(out, u32::try_from(list.len()).expect("fewer than 2^32 nodes"));
@@ -104,10 +104,10 @@ impl Members {
         }
     }
 
-    /// Reads what [`Members::encode`] has written.
+    /// Decodes the output of [`Members::encode`].
     ///
     /// # Errors
-    /// If these are no members.
+    /// Fails if the input is not a valid membership encoding.
     pub fn decode(reader: &mut Reader<'_>) -> Result<Self, WireError> {
         let mut list = || {
             let count = reader.u32()?;

@@ -1,7 +1,7 @@
-//! What members say to each other, and how it travels.
+//! The messages between members, and their wire format.
 //!
-//! Every message begins with the term of whoever says it (R §5.1). The rest stands below, in the
-//! order in which an election, an entry and a snapshot need it.
+//! Every message starts with the sender's term (R §5.1). The bodies are listed in the order in
+//! which elections, replication and snapshots use them.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -12,137 +12,137 @@ use squall_node::{Bytes, Form, Wire, WireError};
 
 use crate::entry::{Entry, EntryId, Index, Kind, Term};
 
-/// A message of one member to another.
+/// A message from one member to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// The sender's term. An answer to a [`Body::PreVote`] repeats the term of the question.
+    /// The sender's term. A response to a [`Body::PreVote`] echoes the term of the request.
     pub term: Term,
-    /// What it says.
+    /// The message's content.
     pub body: Body,
 }
 
-/// What a message says.
+/// The content of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Would you vote for me in the next term? Changes nothing at its receiver (D §9.6).
+    /// Asks whether the receiver would grant its vote in the next term. Changes no state (D §9.6).
     PreVote {
-        /// The last entry of the one who asks.
+        /// The sender's last entry.
         last: EntryId,
     },
-    /// I would, or not.
+    /// The response to a pre-vote request.
     PreVoteReply {
-        /// Whether.
+        /// Whether the request was granted.
         granted: bool,
     },
-    /// Vote for me in this term (R §5.2).
+    /// Requests a vote in this term (`RequestVote`, R §5.2).
     Vote {
-        /// The last entry of the candidate.
+        /// The candidate's last entry.
         last: EntryId,
-        /// The leader wants it so (D §3.10), and need not be thought alive.
+        /// Whether this is a leadership transfer, which may depose a live leader (D §3.10).
         is_transfer: bool,
     },
-    /// I do, durably, or not.
+    /// The response to a vote request, sent once the vote is durable.
     VoteReply {
-        /// Whether.
+        /// Whether the request was granted.
         granted: bool,
     },
-    /// These entries follow that one (R §5.3).
+    /// Replicates entries to a follower (`AppendEntries`, R §5.3).
     Append(Append),
-    /// They are in my log, durably, or do not fit.
+    /// The response to an append request, sent once the accepted entries are durable.
     AppendReply {
-        /// Which of the two.
+        /// Whether the entries were accepted.
         outcome: Appended,
-        /// The round of the message that is answered.
+        /// The round of the request.
         round: u64,
     },
-    /// I still lead. Comes when no entries do.
+    /// A heartbeat, sent when the leader has no entries to send.
     Beat {
-        /// How far the receiver may apply: never beyond what it is known to have.
+        /// The commit index, capped at the last entry that the receiver is known to have.
         commit: Index,
         /// See [`Append::round`].
         round: u64,
     },
-    /// I follow.
+    /// The response to a heartbeat.
     BeatReply {
-        /// The round of the beat.
+        /// The round of the heartbeat.
         round: u64,
     },
-    /// A part of a snapshot, for a member that lacks entries that are gone (R §7).
+    /// A snapshot part, for a member that needs compacted entries (`InstallSnapshot`, R §7).
     Snapshot(Part),
-    /// Go on with this part.
+    /// Requests the next snapshot part.
     SnapshotReply {
         /// The last entry that the snapshot covers.
         last: EntryId,
-        /// The number of the part that is missing.
+        /// The number of the next part needed.
         want: u32,
     },
-    /// Stand for election now: the leader hands over to you (D §3.10).
+    /// Makes the target of a leadership transfer start an election immediately (D §3.10).
     TimeoutNow,
-    /// Your term is over: mine is newer.
+    /// Notifies the receiver that its term is stale.
     Outdated,
-    /// I have lost my disk. Which is your term?
+    /// Requests the receiver's term, because the sender has lost its disk.
     Recover {
-        /// A number for this question.
+        /// A random number that identifies this request.
         nonce: u64,
     },
-    /// The one of this message, durably.
+    /// The response to a recovery request. The term in this message is durable.
     RecoverReply {
-        /// The number of the question.
+        /// The nonce of the request.
         nonce: u64,
     },
-    /// I have lost mine as well, and know none.
+    /// The response to a recovery request from a member that has also lost its disk.
     RecoverToo {
-        /// The number of the question.
+        /// The nonce of the request.
         nonce: u64,
     },
 }
 
-/// Entries, and where they belong.
+/// A batch of entries and its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
-    /// The entry before the first of these.
+    /// The entry that immediately precedes `entries`.
     pub prev: EntryId,
-    /// How far the leader has committed.
+    /// The leader's commit index.
     pub commit: Index,
-    /// The leader's count of questions whether it still leads (D §6.4). An answer that repeats
-    /// it proves that it did after that question was asked.
+    /// The leader's current confirmation round (D §6.4). A response that echoes it proves that the
+    /// follower still recognized this leader after the round began.
     pub round: u64,
-    /// The entries, without gaps. None: only the place is asked for.
+    /// Consecutive entries. If empty, the message only checks whether `prev` matches.
     pub entries: Vec<Entry>,
 }
 
-/// What became of entries.
+/// The outcome of an append request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Appended {
-    /// My log is yours up to here, and durable.
+    /// The follower's log matches the leader's and is durable up to this index.
     Upto(Index),
-    /// The same, and there is no space for more.
+    /// The follower's log matches up to this index, but its disk has no space for more.
     Full(Index),
-    /// I lack the entry before them, or have another one in its place.
+    /// The follower lacks the preceding entry, or has a different entry at that index.
     Conflict {
-        /// The place where it should be.
+        /// The index of the preceding entry.
         prev: Index,
-        /// The term of the entry that I have there; 0 if there is none.
+        /// The term of the follower's entry at that index, or 0 if it has none.
         term: Term,
-        /// The first entry of that term in my log; if there is none, the end of my log.
+        /// The follower's first index in that term, or the end of its log if it has no entry.
         first: Index,
     },
 }
 
-/// A part of a snapshot.
+/// One chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
-    /// Which part, from 0. The first says who the members are.
+    /// The part number, starting at 0. Part 0 holds the membership.
     pub number: u32,
-    /// Whether it is the last one.
+    /// Whether this is the last part.
     pub is_last: bool,
-    /// The bytes.
+    /// The part's payload.
     pub data: Bytes,
 }
 
-/// What a person reads of a message: `append, term 3, 2 entries`.
+/// Formats a human-readable summary, such as `append, term 3, 2 entries`.
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, term {}", self.name(), self.term.0)?;
@@ -167,7 +167,7 @@ impl fmt::Display for Message {
             Body::Snapshot(Part { last, number, .. }) => {
                 write!(f, ", part {number} up to entry {}", last.index.0)
             }
-            Body::SnapshotReply { want, .. } => write!(f, ", wants part {want}"),
+            Body::SnapshotReply { want, .. } => write!(f, ", requests part {want}"),
             Body::BeatReply { .. }
             | Body::TimeoutNow
             | Body::Outdated
@@ -247,7 +247,7 @@ impl Wire for Message {
         }
         let mut from = Reader::new(body);
         let from = &mut from;
-        // Too short a body of somebody else's word is still somebody else's word.
+        // Defer this error, so that an unknown name is reported as such even if the body is short.
         let term = from.u64().map(Term);
         let body = match name {
             "pre-vote" => Body::PreVote { last: id(from)? },
@@ -294,14 +294,16 @@ impl Append {
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
         let (prev, commit, round) = (id(from)?, Index(from.u64()?), from.u64()?);
-        // All share what has come: one copy, however many they are.
+        // Copy the payload once and let all entries share it.
         let shared = Bytes::from(from.rest());
         let mut entries: Vec<Entry> = Vec::new();
         let mut before = prev;
         while !from.rest().is_empty() {
             let term = Term(from.u64()?);
             if term < before.term || before.index.0 == u64::MAX {
-                return Err(WireError::Malformed("terms fall, or there is no next index".into()));
+                return Err(WireError::Malformed(
+                    "entry terms decrease, or the index overflows".into(),
+                ));
             }
             before = EntryId { term, index: before.index.next() };
             let (kind, length) = (Kind::of(from.u8()?)?, from.bytes()?.len());
@@ -352,6 +354,6 @@ fn flag(from: &mut Reader<'_>) -> Result<bool, WireError> {
     match from.u8()? {
         0 => Ok(false),
         1 => Ok(true),
-        n => Err(WireError::Malformed(alloc::format!("neither yes nor no: {n}"))),
+        n => Err(WireError::Malformed(alloc::format!("invalid boolean: {n}"))),
     }
 }

@@ -1,4 +1,4 @@
-//! One member of a group: what it knows, and the one way in.
+//! One member of a group: its state and its entry point, [`Raft::step`].
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -22,38 +22,38 @@ use crate::recovery::Recovery;
 use crate::rules::Rule;
 use crate::snapshot::{Meta, Snapshots};
 
-/// The cell that holds term and vote, in one: both or neither (R §5.1, Figure 2).
+/// The cell that stores the term and vote together, so they change atomically (R §5.1, Figure 2).
 const VOTE: &str = "vote";
 
-/// Something that happens to a member.
+/// An event for a member to handle.
 #[derive(Debug)]
 pub enum Input {
-    /// Another member speaks.
+    /// A message from another member.
     Message {
-        /// Who.
+        /// The sender.
         from: NodeId,
-        /// What.
+        /// The message received.
         message: Message,
     },
-    /// A timer is due.
+    /// A timer has fired.
     Timer(Timer),
-    /// Everything written up to here is durable.
+    /// All writes up to this position are durable.
     Synced(Position),
-    /// A member seems to be gone.
+    /// Another member appears to be unreachable.
     PeerGone {
-        /// Which one.
+        /// The suspected member.
         peer: NodeId,
-        /// Why it is thought so.
+        /// The reason for the suspicion.
         hint: PeerHint,
     },
 }
 
-/// One member of a group that agrees on a log.
+/// One member of a Raft group.
 ///
-/// - `term` never falls, and `vote` belongs to it.
-/// - The snapshot's end ≤ `commit` ≤ the log's end. `commit` never falls.
-/// - What is committed is never removed from the log.
-/// - `leader` leads in `term`, if it is known.
+/// - `term` never decreases, and `vote` was cast in `term`.
+/// - The snapshot's last index ≤ `commit` ≤ the log's last index. `commit` never decreases.
+/// - Committed entries are never truncated.
+/// - `leader`, if known, is the leader of `term`.
 #[derive(Clone)]
 pub struct Raft {
     pub(crate) me: NodeId,
@@ -65,98 +65,103 @@ pub struct Raft {
     pub(crate) snapshots: Snapshots,
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
-    /// When the leader was heard last.
+    /// When the last message from the leader arrived.
     pub(crate) heard: Instant,
-    /// Since when nothing has kept this member from standing for election.
+    /// When the election timeout was last reset.
     pub(crate) quiet: Instant,
-    /// It stands when that has lasted for so long.
+    /// The current randomized election timeout.
     pub(crate) patience: Duration,
-    /// Where term and vote were written last; `None`: they have changed in this step.
+    /// The disk position of the last write of term and vote, or `None` if they have changed since.
     saved: Option<Position>,
-    /// Reads that a majority has confirmed, with the entry that they must wait for.
+    /// Reads confirmed by a majority, each with the index that must be applied first.
     pub(crate) confirmed: Vec<(u64, Index)>,
-    /// The snapshot goes further than what was applied, and the state is to follow.
+    /// Whether the snapshot is ahead of the applied state, so that the host must load it.
     pub(crate) is_replaced: bool,
-    /// Its disk was lost, and it has not learnt everything again.
+    /// The progress of recovery from a lost disk, if one is under way.
     pub(crate) recovery: Option<Recovery>,
-    /// The disk had no space for something, and none has been made since.
+    /// Whether a write failed for lack of space, and no space has been freed since.
     pub(crate) is_full: bool,
 }
 
-/// What a member is at the moment (R §5.1, Figure 4; D §9.6).
+/// A member's current role (R §5.1, Figure 4; D §9.6).
 #[derive(Clone, Debug)]
 pub(crate) enum Role {
-    /// It takes what the leader of the term sends.
+    /// Accepts entries from the leader of the term.
     Follower,
-    /// It asks whether it would be elected.
+    /// Collects pre-votes to learn whether it could win an election.
     PreCandidate(Quorum),
-    /// It asks for votes.
+    /// Collects votes.
     Candidate(Quorum),
-    /// It leads.
+    /// Accepts proposals and replicates them.
     Leader(Box<Leader>),
 }
 
-/// Where a proposal stands. It is committed if this very entry is applied; another entry at its
-/// index means that it never will be.
+/// The log position of a proposal. The proposal is committed if the entry with this ID is applied,
+/// and never will be if a different entry is applied at its index.
 pub type Placed = EntryId;
 
-/// Why a member did not do what it was asked. In every case nothing has happened.
+/// The reason that a request was rejected. A rejected request has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Denied {
-    /// Only the leader can; this may be it.
+    /// This member is not the leader. Holds the likely leader, if known.
     NotLeader(Option<NodeId>),
-    /// The leader is handing over.
+    /// A leadership transfer is in progress.
     Transferring,
-    /// The members are changing already, or the leader has committed nothing in its term.
+    /// A membership change is in progress, or the leader has not yet committed an entry in its
+    /// term.
     ChangePending,
-    /// Too much waits to be committed.
+    /// The uncommitted entries exceed the size limit.
     Busy,
-    /// The disk has no space, or has failed.
+    /// The disk is full or has failed.
     Full,
-    /// The new members could not go on from here.
+    /// The requested membership or transfer target is invalid, for the given reason.
     Unfit(&'static str),
 }
 
-/// What a member shows of itself.
+/// A summary of a member's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// `follower`, `pre-candidate`, `candidate`, `leader`, or `recovering` while a member that has
-    /// lost its disk does not count.
+    /// `follower`, `pre-candidate`, `candidate`, `leader`, or `recovering` while the member is
+    /// catching up after losing its disk.
     pub role: &'static str,
-    /// Its term.
+    /// The current term.
     pub term: Term,
-    /// Who leads, as far as it knows.
+    /// The current leader, if known.
     pub leader: Option<NodeId>,
-    /// Its last entry.
+    /// The last entry in the log.
     pub last: EntryId,
     /// The last entry that is known to be committed.
     pub commit: Index,
-    /// The last entry that its snapshot covers.
+    /// The last entry that the current snapshot covers.
     pub snapshot: EntryId,
 }
 
 impl Raft {
-    /// The member as its disk has it, all of which must be durable. `members` are those that the
-    /// group begins with; they count until the log says otherwise.
+    /// Restores a member from its disk, whose contents must all be durable. `members` is the
+    /// initial membership, which applies until the log changes it.
     ///
     /// # Errors
-    /// If the disk cannot be read, or is damaged: then the member must not take part.
+    /// Fails if the disk is unreadable or corrupt. The member must not participate in that case.
     pub fn open(
         cx: &mut impl Cx,
         me: NodeId,
         config: Config,
         members: &Members,
     ) -> Result<Self, DiskError> {
-        assert!(config.beat.times(5) <= config.election, "five beats in an election time-out");
+        assert!(
+            config.beat.times(5) <= config.election,
+            "the election timeout must be at least five heartbeat intervals"
+        );
         let (term, vote) = match cx.disk().get(VOTE)? {
-            Some(cell) => decode_vote(&cell)
-                .map_err(|error| DiskError::Corrupt(format!("the cell of the vote: {error}")))?,
+            Some(cell) => decode_vote(&cell).map_err(|error| {
+                DiskError::Corrupt(format!("invalid stored term and vote: {error}"))
+            })?,
             None => (Term(0), None),
         };
         let snapshots = Snapshots::open(&mut cx.disk(), members)?;
         let log = Log::open(cx.disk(), snapshots.current())?;
-        // A loss of power may have kept an entry of a new term, and not the cell that was written
-        // in the same step. Then nobody was told of either.
+        // A power loss may have preserved an entry from a new term but not the cell written in the
+        // same step. In that case, no message that depends on either was sent.
         let (term, vote) =
             if log.last().term > term { (log.last().term, None) } else { (term, vote) };
         let (now, recovery) = (cx.now(), Recovery::open(cx)?);
@@ -186,30 +191,28 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Takes in what happens.
+    /// Handles one input.
     pub fn step(&mut self, cx: &mut impl Cx, input: Input) {
         match input {
-            // Another member speaks.
             Input::Message { from, message } => self.on_message(cx, from, message),
-            // The leader may have been silent for an election time-out, or an election has failed.
+            // The leader may have timed out, or an election may have failed.
             Input::Timer(Timer::Election) => self.election_timer(cx),
-            // The leader's own clock. That of an earlier term means nothing any more.
+            // The leader's timers are ignored if they were set in an earlier term.
             Input::Timer(Timer::Beat(term)) if self.leads(term) => self.beat(cx),
             Input::Timer(Timer::Quorum(term)) if self.leads(term) => self.count_followers(cx),
             Input::Timer(Timer::Transfer(term)) if self.leads(term) => self.keep_office(cx),
             Input::Timer(_) => {}
-            // The disk has caught up: the own vote counts, and a leader's own copies; a snapshot
-            // may be current.
+            // Durable writes let the member count its own vote or entries, or install a snapshot.
             Input::Synced(durable) => self.synced(cx, durable),
-            // A connection has broken. Messages may be lost: the leader asks where to go on.
+            // A broken connection may have lost messages, so the leader probes the follower.
             Input::PeerGone { peer, hint: _ } => self.probe(peer),
         }
         self.end_recovery(cx);
         self.save(cx);
     }
 
-    /// A member speaks. Whoever has an old term learns of the new one before anything else is done
-    /// (R §5.1), but for votes that would take a working leader away.
+    /// Dispatches a message. A newer term is adopted first (R §5.1), unless the message is a vote
+    /// request that would disrupt a healthy leader.
     fn on_message(&mut self, cx: &mut impl Cx, from: NodeId, Message { term, body }: Message) {
         match body {
             Body::Recover { nonce } => return self.on_recover(cx, from, nonce),
@@ -217,7 +220,7 @@ impl Raft {
                 return self.on_recover_reply(cx, from, nonce, Some(term));
             }
             Body::RecoverToo { nonce } => return self.on_recover_reply(cx, from, nonce, None),
-            // Whatever it said now might break a promise that it has forgotten.
+            // Any response now could contradict a vote or acknowledgment that was lost.
             _ if self.recovery.as_ref().is_some_and(Recovery::is_asking) => return,
             _ => {}
         }
@@ -251,15 +254,15 @@ impl Raft {
             Body::Vote { last, .. } => self.on_vote(cx, from, last),
             Body::VoteReply { granted } => self.count_vote(cx, from, granted),
             Body::TimeoutNow => self.on_timeout_now(cx),
-            // The leader speaks to its followers.
+            // Requests from the leader.
             Body::Append(append) => self.on_append(cx, from, append),
             Body::Beat { commit, round } => self.on_beat(cx, from, commit, round),
             Body::Snapshot(part) => self.on_snapshot(cx, from, &part),
-            // And they answer.
+            // Responses from followers.
             Body::AppendReply { outcome, round } => self.on_append_reply(cx, from, outcome, round),
             Body::BeatReply { round } => self.follower_answers(cx, from, round),
             Body::SnapshotReply { last, want } => self.on_snapshot_reply(cx, from, last, want),
-            // Its term is ours by now.
+            // Nothing more to do: the message's term has already been adopted.
             Body::Outdated
             | Body::Recover { .. }
             | Body::RecoverReply { .. }
@@ -267,7 +270,7 @@ impl Raft {
         }
     }
 
-    /// Becomes, or stays, a follower: of `leader` if it is known.
+    /// Becomes or remains a follower, of `leader` if known.
     pub(crate) fn follow(&mut self, cx: &mut impl Cx, term: Term, leader: Option<NodeId>) {
         if term > self.term {
             self.enter(term);
@@ -277,24 +280,24 @@ impl Raft {
         if !matches!(before, Role::Follower) {
             cx.note("follower", &|view| view.set("term", term.0));
         }
-        // A leader has no election timer. Without one it would wait for ever.
+        // A leader has no election timer running, so start one.
         if matches!(before, Role::Leader(_)) {
             self.wait_for_leader(cx);
         }
     }
 
-    /// A new term begins here, in which this member has not voted.
+    /// Enters a new term and clears the vote.
     pub(crate) const fn enter(&mut self, term: Term) {
         (self.term, self.vote, self.saved) = (term, None, None);
     }
 
-    /// What is committed goes as far as this.
+    /// Advances the commit index to `index`, capped at the end of the log.
     pub(crate) fn commit_upto(&mut self, index: Index) {
         self.commit = self.commit.max(index.min(self.log.last().index));
     }
 
-    /// Term and vote are written once a step, together. Nothing that the step has said leaves
-    /// before they are durable.
+    /// Persists the term and vote together, at most once per step. The step's messages are held
+    /// until this write is durable.
     fn save(&mut self, cx: &mut impl Cx) {
         if self.saved.is_some() {
             return;
@@ -307,7 +310,7 @@ impl Raft {
         }
         match cx.disk().put(VOTE, &cell) {
             Ok(position) => self.saved = Some(position),
-            Err(error) => cx.halt(format!("term and vote cannot be kept: {error}")),
+            Err(error) => cx.halt(format!("cannot persist the term and vote: {error}")),
         }
     }
 
@@ -317,8 +320,8 @@ impl Raft {
         }
     }
 
-    /// Says something that leaves when all is durable that was written before it or is written in
-    /// this step, by [`Raft::save`] too.
+    /// Sends a message once all writes so far and all writes of this step are durable, including
+    /// that of [`Raft::save`].
     pub(crate) fn tell(&self, cx: &mut impl Cx, to: NodeId, body: Body) {
         let message = Message { term: self.term, body };
         if self.keeps(Rule::DurableFirst) {
@@ -328,12 +331,12 @@ impl Raft {
         }
     }
 
-    /// Whether term and vote are durable.
+    /// Returns whether the term and vote are durable.
     pub(crate) fn is_saved(&self, cx: &impl Cx) -> bool {
         self.saved.is_some_and(|saved| saved <= cx.durable())
     }
 
-    /// Says something that rests on nothing but the term.
+    /// Sends a message that requires only the term to be durable.
     pub(crate) fn tell_early(&self, cx: &mut impl Cx, to: NodeId, (term, body): (Term, Body)) {
         let message = Message { term, body };
         if self.is_saved(cx) {
@@ -344,18 +347,17 @@ impl Raft {
         }
     }
 
-    /// The disk did not do what it should. That it is full is no reason to stop: what could not be
-    /// forgotten is forgotten later.
+    /// Handles a disk error. A full disk is not fatal, because cleanup can be retried later.
     pub(crate) fn failed(&mut self, cx: &mut impl Cx, what: &str, error: &DiskError) {
         if *error == DiskError::Full {
             self.is_full = true;
             return;
         }
-        // Whoever writes halts by itself; who cannot read what it has promised to keep must, too.
+        // A failed write already halts the node; failing to read acknowledged data must do so too.
         cx.halt(format!("{what}: {error}"));
     }
 
-    /// Whether this rule holds here: always, but in tests that show what it is for.
+    /// Returns whether `rule` is enabled. Only tests disable rules.
     pub(crate) fn keeps(&self, rule: Rule) -> bool {
         rule.holds(self.config.without)
     }
@@ -371,57 +373,57 @@ impl Raft {
     }
 }
 
-/// What the host of the state machine asks.
+/// The interface for the host of the state machine.
 impl Raft {
-    /// Appends a command, if this is the leader. [`Raft::flush`] sends it on.
+    /// Appends a command to the leader's log. Call [`Raft::flush`] to replicate it.
     ///
     /// # Errors
-    /// Nothing was appended; see [`Denied`].
+    /// Returns [`Denied`] if the command was not appended.
     pub fn propose(&mut self, cx: &mut impl Cx, command: &[u8]) -> Result<Placed, Denied> {
         self.add(cx, Kind::Command, Bytes::from(command))
     }
 
-    /// Whether this member leads, as far as it knows.
+    /// Returns whether this member believes that it is the leader.
     #[must_use]
     pub const fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Whether it leads, but takes no proposals, as somebody else is about to.
+    /// Returns whether this member is transferring leadership, and so rejects proposals.
     #[must_use]
     pub fn is_handing_over(&self) -> bool {
         matches!(&self.role, Role::Leader(leader) if leader.heir.is_some())
     }
 
-    /// Whether it has lost its disk, and does not count yet.
+    /// Returns whether this member is still recovering from a lost disk.
     #[must_use]
     pub const fn is_recovering(&self) -> bool {
         self.recovery.is_some()
     }
 
-    /// Who leads, as far as this member knows.
+    /// Returns the current leader, if known.
     #[must_use]
     pub const fn leader(&self) -> Option<NodeId> {
         self.leader
     }
 
-    /// When another member was last heard that leads.
+    /// Returns when this member last received a message from a leader.
     #[must_use]
     pub const fn heard(&self) -> Instant {
         self.heard
     }
 
-    /// The last entry that is known to be committed. All up to it may be applied.
+    /// Returns the commit index. All entries up to it may be applied.
     #[must_use]
     pub const fn commit(&self) -> Index {
         self.commit
     }
 
-    /// Committed entries from `from` on, to be applied: about so many bytes, one at least if there
-    /// is one.
+    /// Returns the committed entries starting at `from`, limited to about `bytes` bytes. Returns at
+    /// least one entry if any is available.
     ///
     /// # Errors
-    /// If the disk fails, or is damaged.
+    /// Fails if the disk is unreadable or corrupt.
     pub fn entries(
         &self,
         cx: &mut impl Cx,
@@ -431,8 +433,8 @@ impl Raft {
         self.log.read(cx.disk(), from, self.commit, bytes)
     }
 
-    /// The host has applied the entries up to this one. A member that is alone then needs them on
-    /// its disk only, and their memory is used again while it is in the cache.
+    /// Records that the host has applied the entries up to `upto`. A sole member evicts them from
+    /// memory, so that the memory is reused while it is still in the CPU cache.
     pub fn applied(&mut self, upto: Index) {
         let Members { voters, outgoing, learners } = self.members();
         if voters.len() + outgoing.len() + learners.len() == 1 {
@@ -440,40 +442,39 @@ impl Raft {
         }
     }
 
-    /// Reads that may be answered once the entry beside them is applied.
+    /// Takes the confirmed reads. Each may be served once its index has been applied.
     pub fn take_confirmed(&mut self) -> Vec<(u64, Index)> {
         core::mem::take(&mut self.confirmed)
     }
 
-    /// Whether the state must be read from the snapshot again: it goes further than what was
-    /// applied here. Says so once.
+    /// Returns whether the host must reload its state from a newer snapshot, and clears the flag.
     pub fn take_replaced(&mut self) -> bool {
         core::mem::take(&mut self.is_replaced)
     }
 
-    /// What the current snapshot covers; nothing, if there is none.
+    /// Returns the current snapshot's metadata. Its last index is 0 if there is no snapshot.
     #[must_use]
     pub const fn snapshot(&self) -> &Meta {
         self.snapshots.current()
     }
 
-    /// The bytes of the current snapshot, piece by piece from 0; `None` behind the last one.
+    /// Returns chunk `n` of the current snapshot, counting from 0, or `None` past the last chunk.
     ///
     /// # Errors
-    /// If the disk fails, or is damaged.
+    /// Fails if the disk is unreadable or corrupt.
     pub fn snapshot_piece(&self, cx: &mut impl Cx, n: u32) -> Result<Option<Bytes>, DiskError> {
-        // The first part says what is covered.
+        // Skip the first part, which holds the metadata.
         let part = self.snapshots.part(cx.disk(), n.saturating_add(1))?;
         Ok(part.map(|part| part.data))
     }
 
-    /// Whether the disk has no space. The next snapshot makes some: nothing that it covers stays.
+    /// Returns whether the disk is full. If so, the next snapshot discards every entry it covers.
     #[must_use]
     pub const fn is_full(&self) -> bool {
         self.is_full
     }
 
-    /// What it shows of itself.
+    /// Returns a summary of this member's state.
     #[must_use]
     pub fn status(&self) -> Status {
         let role = match self.role {
@@ -487,21 +488,21 @@ impl Raft {
         Status { role, term: self.term, leader: self.leader, last, commit: self.commit, snapshot }
     }
 
-    /// The members from the last entry on.
+    /// Returns the latest membership in the log, committed or not.
     #[must_use]
     pub fn members(&self) -> &Members {
         self.log.members()
     }
 
-    /// The same, and which entry has named them, unless a change of them is under way.
+    /// Returns the membership and the index of its entry, or `None` while a change is in progress.
     #[must_use]
     pub fn settled_members(&self) -> Option<(Index, &Members)> {
         let (since, members) = (self.log.members_since(), self.log.members());
         (since <= self.commit && !members.is_joint()).then_some((since, members))
     }
 
-    /// Whose votes and copies count: those of the members that the log names last, committed or
-    /// not (R §6). Learners have none, and of two configurations each must agree (D §4).
+    /// Returns the membership that forms quorums: the latest in the log, committed or not (R §6).
+    /// Learners do not count, and a joint configuration needs both majorities (D §4).
     pub(crate) fn electorate(&self) -> Cow<'_, Members> {
         if !self.keeps(Rule::MembersAtOnce) {
             return Cow::Borrowed(self.log.members_at(self.commit));
@@ -529,7 +530,7 @@ fn decode_vote(cell: &[u8]) -> Result<(Term, Option<NodeId>), WireError> {
 }
 
 impl Body {
-    /// Whether somebody waits for an answer.
+    /// Returns whether this message is a request, whose sender expects a response.
     const fn is_question(&self) -> bool {
         matches!(
             self,

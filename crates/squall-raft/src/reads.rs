@@ -1,4 +1,4 @@
-//! Reads without entries: a leader that knows that it still leads (D §6.4).
+//! ReadIndex: linearizable reads that append nothing to the log (D §6.4).
 
 use alloc::vec::Vec;
 
@@ -11,33 +11,33 @@ use crate::message::Body;
 use crate::raft::{Denied, Raft, Role};
 use crate::rules::Rule;
 
-/// The reads of a leader.
+/// A leader's pending reads.
 ///
-/// A *round* is a question to all followers whether this still is their leader. It proves nothing
-/// for reads that came after it was asked: they share the next one.
+/// A *round* is an exchange of heartbeats that confirms leadership. It covers only the reads that
+/// arrived before it began; later reads share the next round.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reads {
     round: u64,
-    /// Those that the current round is for, and how far they must see.
+    /// The reads in the current round; `index` is their read index.
     asked: Vec<u64>,
     index: Index,
-    /// Those that came since.
+    /// The reads waiting for the next round.
     waiting: Vec<u64>,
 }
 
 impl Reads {
-    /// The last round that was begun. Everything that the leader says carries it.
+    /// Returns the latest round, which every append and heartbeat carries.
     pub(crate) const fn round(&self) -> u64 {
         self.round
     }
 }
 
 impl Raft {
-    /// Wants to read what is committed by now. [`Raft::take_confirmed`] says when it may, with the
-    /// same `token`; never, if this member ceases to lead before.
+    /// Starts a linearizable read. [`Raft::take_confirmed`] returns `token` once the read is
+    /// confirmed, or never if this member loses leadership first.
     ///
     /// # Errors
-    /// If this is not the leader.
+    /// Fails if this member is not the leader.
     pub fn read(&mut self, cx: &mut impl Cx, token: u64) -> Result<(), Denied> {
         let is_trusting = !self.keeps(Rule::ConfirmReads);
         let Role::Leader(leader) = &mut self.role else {
@@ -52,8 +52,8 @@ impl Raft {
         Ok(())
     }
 
-    /// Whether this leader knows that a follower has an entry that is committed. Then the follower
-    /// may read what the state is after it, as soon as it has been told: [`Raft::learn_commit`].
+    /// Returns whether this leader knows that `index` is committed and replicated on `node`. If so,
+    /// that follower can serve reads at `index` after calling [`Raft::learn_commit`].
     #[must_use]
     pub fn has(&self, node: NodeId, index: Index) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
@@ -61,15 +61,15 @@ impl Raft {
         index <= self.commit && leader.followers.get(&node).is_some_and(is_there)
     }
 
-    /// A leader has told the host that this entry is committed, and that this member has it. Both
-    /// stay true whoever leads.
+    /// Advances the commit index after a leader has confirmed, through the host, that `index` is
+    /// committed and replicated here. Both facts survive a leader change.
     pub fn learn_commit(&mut self, index: Index) {
         if index <= self.log.last().index {
             self.commit_upto(index);
         }
     }
 
-    /// Begins a round if reads wait for one, and none is under way.
+    /// Starts a round if reads are waiting and no round is in progress.
     pub(crate) fn ask_for_reads(&mut self, cx: &mut impl Cx) {
         let (term, commit) = (self.term, self.commit);
         let may_read =
@@ -80,7 +80,7 @@ impl Raft {
             return;
         }
         if !may_read(leader.first) {
-            // What earlier terms have committed is not known yet (R §8).
+            // The commit index may not yet cover entries committed in earlier terms (R §8).
             cx.mark("raft: a read waits for the first entry of its leader's term");
             return;
         }
@@ -96,7 +96,7 @@ impl Raft {
         self.confirm(cx);
     }
 
-    /// A follower has answered: this was its leader when the round was asked.
+    /// Records that a follower has acknowledged this leader in `round`.
     pub(crate) fn follower_answers(&mut self, cx: &mut impl Cx, from: NodeId, round: u64) {
         let is_strict = self.keeps(Rule::CountRounds);
         let Role::Leader(leader) = &mut self.role else { return };

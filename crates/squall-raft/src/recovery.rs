@@ -1,13 +1,14 @@
-//! A member that has lost its disk, and with it all that it had promised (after the recovery of
-//! Viewstamped Replication: Liskov and Cowling 2012, §4.3).
+//! Recovery of a member that has lost its disk, including its votes and acknowledgments. This is
+//! based on Viewstamped Replication's recovery protocol (Liskov and Cowling 2012, §4.3).
 //!
-//! It may have voted in any term that another member knows, and acknowledged any entry of those. So
-//! it asks all others for their terms, and begins in a later one. A leader that is elected then,
-//! without its vote, has every entry that it ever acknowledged: once it has an entry of such a
-//! leader that is committed, it has these again, and counts like the others.
+//! The member may have voted in any term known to another member, and acknowledged any entry from
+//! those terms. It therefore asks all others for their terms, and starts in a later one. A leader
+//! elected from then on, without its vote, has every entry that it ever acknowledged. Once the
+//! member has a committed entry from such a leader, it has regained those entries and participates
+//! normally.
 //!
-//! Several can do so at once, if the others are a majority: then every vote that was won and every
-//! entry that was committed had one of them in its majority.
+//! Several members can recover at once if the rest form a majority, because the quorum of every
+//! past election and commit then includes at least one intact member.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -21,29 +22,29 @@ use crate::message::Body;
 use crate::raft::Raft;
 use crate::rules::Rule;
 
-/// The cell that says that it is not over; empty when it is.
+/// The cell that marks a recovery in progress. It is emptied when recovery ends.
 const CELL: &str = "recovery";
 
-/// How far it is.
+/// The progress of a recovery.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Recovery {
-    /// The term in which it has begun anew; 0 while it asks the others for theirs.
+    /// The term in which the member restarted, or 0 while it is collecting the others' terms.
     begun: Term,
-    /// Answers to an earlier life have another one.
+    /// Distinguishes current responses from those sent to an earlier incarnation.
     nonce: u64,
-    /// The terms of the others; `None` for those who have lost their disks, too.
+    /// The other members' terms, with `None` for those that have also lost their disks.
     heard: BTreeMap<NodeId, Option<Term>>,
 }
 
 impl Recovery {
-    /// What the disk says.
+    /// Loads the recovery state from disk, if a recovery is in progress.
     pub(crate) fn open(cx: &mut impl Cx) -> Result<Option<Self>, DiskError> {
         let Some(cell) = cx.disk().get(CELL)?.filter(|cell| !cell.is_empty()) else {
             return Ok(None);
         };
-        let begun = Reader::new(&cell)
-            .u64()
-            .map_err(|error| DiskError::Corrupt(format!("the cell of the recovery: {error}")))?;
+        let begun = Reader::new(&cell).u64().map_err(|error| {
+            DiskError::Corrupt(format!("invalid stored recovery state: {error}"))
+        })?;
         Ok(Some(Self { begun: Term(begun), ..Self::asking(cx) }))
     }
 
@@ -51,16 +52,16 @@ impl Recovery {
         Self { nonce: cx.random().next_u64(), ..Self::default() }
     }
 
-    /// Whether it knows nothing yet that it could say.
+    /// Returns whether the member is still collecting the others' terms.
     pub(crate) fn is_asking(&self) -> bool {
         self.begun == Term(0)
     }
 }
 
 impl Raft {
-    /// Takes the place of a member whose disk is lost, under its name. Until it has learnt
-    /// everything again it neither votes nor stands; for that all other members must be there once.
-    /// Does nothing if there is something on the disk.
+    /// Starts recovery as the replacement for a member with the same ID that lost its disk. The
+    /// member neither votes nor campaigns until it has caught up, which requires a response from
+    /// every other member. Does nothing unless the disk is empty.
     pub fn recover(&mut self, cx: &mut impl Cx) {
         let is_blank = self.term == Term(0) && self.log.last() == EntryId::default();
         if !is_blank || self.recovery.is_some() || !self.keeps(Rule::RecoverFirst) {
@@ -71,7 +72,7 @@ impl Raft {
         self.ask_terms(cx);
     }
 
-    /// Asks all others for their terms.
+    /// Asks all other members for their terms.
     pub(crate) fn ask_terms(&self, cx: &mut impl Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| it.is_asking()) else { return };
         for node in self.log.members().everybody().into_iter().filter(|&node| node != self.me) {
@@ -79,8 +80,8 @@ impl Raft {
         }
     }
 
-    /// A member has lost its disk. What is said of the term is durable. Who is in the same
-    /// situation says so, or nothing until it counts again.
+    /// Responds to a recovery request with this member's durable term. A member that is itself
+    /// recovering sends `RecoverToo` while it collects terms, and then nothing until it is done.
     pub(crate) fn on_recover(&self, cx: &mut impl Cx, from: NodeId, nonce: u64) {
         match &self.recovery {
             None => self.tell(cx, from, Body::RecoverReply { nonce }),
@@ -115,12 +116,12 @@ impl Raft {
             recovery.begun = latest.next();
         }
         self.enter(latest.next());
-        // Nobody else gets its vote in this term.
+        // Prevent a vote for any other member in this term.
         self.vote_for(self.me);
         self.keep_recovery(cx);
     }
 
-    /// Looks whether it has all that it may ever have acknowledged.
+    /// Ends recovery once the member has every entry that it may have acknowledged.
     pub(crate) fn end_recovery(&mut self, cx: &mut impl Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| !it.is_asking()) else { return };
         if self.log.term_at(self.commit).is_some_and(|term| term >= recovery.begun) {
@@ -134,7 +135,7 @@ impl Raft {
         let mut cell = alloc::vec::Vec::new();
         self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.begun.0));
         if let Err(error) = cx.disk().put(CELL, &cell) {
-            cx.halt(format!("it cannot be kept that a disk was lost: {error}"));
+            cx.halt(format!("cannot persist the recovery state: {error}"));
         }
     }
 }

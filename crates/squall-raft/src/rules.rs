@@ -1,19 +1,18 @@
-//! The rules that make Raft safe and keep it going, each of which can be left out to see what it is
-//! for.
+//! The rules that make Raft safe and live. Each can be disabled to show why it is needed.
 //!
-//! Only a build with the feature `switches` can: tests have it, and nobody's data does.
+//! Disabling a rule requires the `switches` feature, which is meant for tests, never for real data.
 
-/// What is written down of a rule.
+/// The description of a rule.
 #[derive(Clone, Copy, Debug)]
 pub struct Known {
     /// The rule.
     pub rule: Rule,
-    /// Its name, for commands and scripts.
+    /// The rule's name in commands and scripts.
     pub name: &'static str,
-    /// Where it comes from: R is the extended Raft paper, D the dissertation, raft-dev the list on
-    /// which Ongaro mended it, VR is Viewstamped Replication Revisited.
+    /// The rule's source: R is the extended Raft paper, D the dissertation, raft-dev the mailing
+    /// list on which Ongaro published a fix, and VR is Viewstamped Replication Revisited.
     pub section: &'static str,
-    /// What happens without it.
+    /// The consequence of disabling the rule.
     pub without: &'static str,
 }
 
@@ -25,7 +24,7 @@ macro_rules! rules {
             $(#[doc = $text] $rule,)*
         }
 
-        /// Every rule that can be left out.
+        /// All rules that can be disabled.
         pub const RULES: &[Known] = &[$(Known {
             rule: Rule::$rule,
             name: $name,
@@ -38,158 +37,158 @@ macro_rules! rules {
 rules! {
     KeepVote "keep-vote" "R §5.2"
         "A vote survives a restart.",
-        without "a member votes twice: two leaders in a term";
+        without "a member votes twice, so a term has two leaders";
     KeepTerm "keep-term" "R Figure 2"
         "The term survives a restart.",
-        without "a term begins again: two leaders in it";
+        without "a term is reused, so it has two leaders";
     DurableFirst "durable-first" "D §3.8"
-        "What rests on the disk is said when it is durable.",
-        without "what was acknowledged is gone";
+        "A message is sent only once the writes that it depends on are durable.",
+        without "acknowledged entries are lost";
     OwnTermCommits "own-term-commits" "R §5.4.2"
-        "Entries of earlier terms are committed by those that follow them.",
+        "Entries from earlier terms are committed only through an entry from the current term.",
         without "a committed entry is replaced";
     VoteForComplete "vote-for-complete" "R §5.4.1"
-        "Who lacks entries gets no vote.",
-        without "a leader lacks what was committed";
+        "A member votes only for a candidate whose log is at least as up to date as its own.",
+        without "a leader is missing committed entries";
     VoteOnce "vote-once" "R §5.2"
-        "One vote a term.",
-        without "two leaders in a term";
+        "A member votes at most once per term.",
+        without "a term has two leaders";
     PreVote "pre-vote" "D §9.6"
-        "Who wants to stand asks first whether it would be elected.",
-        without "whoever returns raises the term, and the leader goes";
+        "A member runs a pre-vote before it starts an election.",
+        without "a rejoining member raises the term and deposes the leader";
     KeepLeader "keep-leader" "D §4.2.3"
-        "Nobody replaces a leader that works.",
-        without "whoever returns takes the leader away";
+        "Vote requests are rejected while the leader is healthy.",
+        without "a rejoining member deposes a healthy leader";
     HeirMayStand "heir-may-stand" "D §3.10"
-        "Whom the leader asks to stand is voted for although the leader works.",
-        without "nobody takes over";
+        "The target of a leadership transfer can get votes even though the leader is healthy.",
+        without "a leadership transfer never completes";
     DrawPatience "draw-patience" "R §5.2"
-        "Members wait for different times before they stand.",
-        without "members stand together, for ever";
+        "Election timeouts are randomized.",
+        without "split votes repeat forever";
     RefuseQuietly "refuse-quietly" "R §5.2"
-        "A candidate that is refused keeps nobody else from standing.",
-        without "a member that cannot win keeps the others waiting";
+        "Rejecting a candidate does not reset the election timer.",
+        without "a candidate that cannot win keeps the others from starting an election";
     InstallFirst "install-first" "R §7"
-        "Who is being sent a snapshot does not stand.",
-        without "an election begins that cannot be won";
+        "A member does not start an election while it is receiving a snapshot.",
+        without "a member starts an election that it cannot win";
     CountFollowers "count-followers" "D §6.2"
-        "A leader that no majority answers steps down.",
+        "A leader that loses contact with a majority steps down.",
         without "a deposed leader keeps its clients waiting";
     FollowNewerTerm "follow-newer-term" "R §5.1"
-        "Whoever hears of a newer term follows.",
+        "A member that sees a newer term becomes a follower.",
         without "a member is locked out";
     TellOutdated "tell-outdated" "R §5.1"
-        "Who speaks in an old term is told the new one.",
-        without "a deposed leader goes on";
+        "A request with a stale term is answered with the current term.",
+        without "a deposed leader keeps acting as leader";
     DropOldAnswers "drop-old-answers" "R §5.1"
-        "Answers of earlier terms count for nothing.",
-        without "an old vote makes a second leader";
+        "Responses from earlier terms are ignored.",
+        without "a stale vote elects a second leader";
     BeginWithNoop "begin-with-noop" "R §8"
-        "A leader's first entry is empty, and commits what came before it.",
-        without "what earlier terms have left waits for the next command";
+        "A new leader appends a no-op entry, which commits all earlier entries.",
+        without "entries from earlier terms stay uncommitted until the next command";
     MatchPrevious "match-previous" "R §5.3"
-        "Entries are taken in behind the one that the leader has there, not just behind any.",
-        without "two logs differ before equal entries";
+        "A follower appends entries only if the preceding entry matches the leader's.",
+        without "two logs share an entry but differ before it";
     RemoveConflictsOnly "remove-conflicts-only" "R §5.3"
-        "An entry is removed only if another one stands in its place.",
-        without "a late message removes what was acknowledged since";
+        "A follower removes an entry only if it conflicts with the leader's.",
+        without "a delayed message removes entries that were acknowledged in the meantime";
     BackUpByTerm "back-up-by-term" "R §5.3"
-        "A refusal tells where its term begins, and the leader goes back so far at once.",
-        without "a question for each entry that differs";
+        "A rejection reports where the conflicting term starts, so the leader can skip that term.",
+        without "the leader needs one round trip per conflicting entry";
     CreditProven "credit-proven" "R §5.3"
-        "An answer proves what its message held, and no more.",
-        without "an entry counts as kept that was lost";
+        "A response acknowledges only the entries in its request.",
+        without "a lost entry is counted as replicated";
     DropLateRefusals "drop-late-refusals" "R §5.5"
-        "A refusal of what is known to be there counts for nothing.",
-        without "the leader goes back without need";
+        "A rejection of entries that were already acknowledged is ignored.",
+        without "the leader backtracks unnecessarily";
     RepeatLost "repeat-lost" "R §5.3"
-        "Entries that nobody answers are sent again.",
+        "Unacknowledged entries are resent.",
         without "a follower that missed a message stays behind";
     AskWhenBroken "ask-when-broken" "R §5.3"
-        "A leader whose connection has broken asks at once where to go on.",
-        without "a follower waits for some beats";
+        "A leader probes a follower as soon as their connection breaks.",
+        without "a follower waits several heartbeats for its entries";
     CountOwnDurable "count-own-durable" "D §10.2.1"
-        "A member counts its own vote, and its own copy, when it is durable.",
-        without "what was acknowledged is gone";
+        "A member counts its own vote and its own entries only once they are durable.",
+        without "acknowledged entries are lost";
     CommitMatched "commit-matched" "R §5.3"
-        "A follower commits no further than its log is known to be the leader's.",
-        without "a left-over entry is applied";
+        "A follower commits only the entries that are known to match the leader's log.",
+        without "a stale entry from an earlier leader is applied";
     BeatMatched "beat-matched" "R §5.3"
-        "A leader that sends no entries tells a follower to commit what that is known to have.",
-        without "a left-over entry is applied";
+        "A heartbeat's commit index is capped at the follower's match index.",
+        without "a stale entry from an earlier leader is applied";
     CommitAnew "commit-anew" "R Figure 2"
-        "After a restart nothing is committed but what the snapshot covers.",
-        without "an entry is applied that nobody committed";
+        "After a restart, only the entries covered by the snapshot count as committed.",
+        without "an uncommitted entry is applied";
     ConfirmReads "confirm-reads" "D §6.4"
-        "A leader asks whether it leads before it lets somebody read.",
-        without "a deposed leader answers with old values";
+        "A leader confirms its leadership before it serves a read.",
+        without "a deposed leader serves stale reads";
     ReadAfterFirst "read-after-first" "D §6.4"
-        "Nobody reads before the leader has committed an entry of its term.",
-        without "a new leader answers with old values";
+        "Reads wait until the leader has committed an entry in its term.",
+        without "a new leader serves stale reads";
     CountRounds "count-rounds" "D §6.4"
-        "An answer proves nothing for reads that came after its question.",
-        without "an old answer lets a deposed leader read";
+        "A response confirms only the reads that arrived before its request was sent.",
+        without "a stale response lets a deposed leader serve a read";
     SnapshotForward "snapshot-forward" "R §7"
-        "An older snapshot replaces nothing.",
-        without "a state goes back";
+        "A snapshot that is older than the current state is ignored.",
+        without "the state machine rolls back";
     KeepSuffix "keep-suffix" "R §7"
-        "What follows a snapshot in the log stays.",
-        without "what was acknowledged is gone";
+        "Installing a snapshot keeps the log entries that follow it.",
+        without "acknowledged entries are lost";
     SnapshotFirst "snapshot-first" "D §5.1"
-        "Entries go when the snapshot that covers them is durable.",
-        without "neither the entries nor the snapshot is there";
+        "Entries are discarded only once the snapshot that covers them is durable.",
+        without "both the entries and the snapshot are lost";
     MembersAtOnce "members-at-once" "R §6"
-        "Members count from the entry on that names them, committed or not.",
-        without "two majorities that do not meet";
+        "A membership change takes effect when it is appended, not when it is committed.",
+        without "two disjoint majorities can form";
     OneChange "one-change" "D §4.1"
-        "Members change again when the last change is committed.",
-        without "two majorities that do not meet";
+        "A membership change starts only after the previous one is committed.",
+        without "two disjoint majorities can form";
     ChangeAfterFirst "change-after-first" "raft-dev, 2015"
-        "Members change after the leader has committed an entry of its term.",
-        without "two majorities that do not meet";
+        "A leader changes the membership only after it has committed an entry in its term.",
+        without "two disjoint majorities can form";
     BothAgree "both-agree" "D §4.3"
-        "While voters are replaced, the old and the new ones must each agree.",
-        without "two majorities that do not meet";
+        "Joint consensus requires a majority of both the old and the new voters.",
+        without "two disjoint majorities can form";
     LeaveJoint "leave-joint" "D §4.3"
-        "Once both know of both, the old voters go.",
-        without "a group needs two majorities for ever";
+        "The old voters are dropped once the joint configuration is committed.",
+        without "a group needs two majorities forever";
     LearnersListen "learners-listen" "D §4.2.1"
-        "Who only learns does not count.",
-        without "what was acknowledged is gone";
+        "Learners do not count toward a majority.",
+        without "acknowledged entries are lost";
     VotersAreComplete "voters-are-complete" "D §4.2.1"
-        "A new voter has nearly all entries.",
-        without "a group waits until the new one has caught up";
+        "A member becomes a voter only once it has nearly caught up.",
+        without "a group stalls until the new voter has caught up";
     RemovedLeaderGoes "removed-leader-goes" "D §4.2.2"
-        "A leader that is no member any more hands over.",
-        without "a group is led by somebody who left it";
+        "A leader that has been removed from the group transfers leadership.",
+        without "a removed member keeps leading the group";
     StandUntilRemoved "stand-until-removed" "D §4.2.2"
-        "Who is to leave may stand until it is known that this is committed.",
-        without "nobody can be elected: those who stay lack the entry that says so";
+        "A removed voter may start elections until its removal is known to be committed.",
+        without "no leader can be elected, because the remaining members lack the removal entry";
     HeirHasAll "heir-has-all" "D §3.10"
-        "Whoever takes over has every entry.",
-        without "nobody votes for the heir";
+        "Leadership is transferred only to a member that has every entry.",
+        without "the transfer target gets no votes";
     WaitForHeir "wait-for-heir" "D §3.10"
-        "Who hands over takes no proposals.",
-        without "the heir never catches up";
+        "A leader rejects proposals during a leadership transfer.",
+        without "the transfer target never catches up";
     RecoverFirst "recover-first" "VR §4.3"
-        "Who has lost its disk does not count before it has learnt everything again.",
-        without "what was acknowledged is gone";
+        "A member that has lost its disk does not vote until it has caught up.",
+        without "acknowledged entries are lost";
     Sessions "sessions" "D §6.3"
-        "A request that is repeated has its effect once.",
-        without "a repeated request has its effect twice";
+        "A retried request takes effect only once.",
+        without "a retried request takes effect twice";
     SnapshotSessions "snapshot-sessions" "D §6.3"
-        "A snapshot has the sessions, too.",
-        without "the same, after a snapshot";
+        "A snapshot includes the client sessions.",
+        without "a request retried after a snapshot takes effect twice";
 }
 
 impl Rule {
-    /// The rule of this name.
+    /// Returns the rule with this name.
     #[must_use]
     pub fn find(name: &str) -> Option<Self> {
         RULES.iter().find(|known| known.name == name).map(|known| known.rule)
     }
 
-    /// Whether it holds where `without` is left out.
+    /// Returns whether this rule is enabled when `without` is disabled.
     #[inline]
     #[must_use]
     pub fn holds(self, without: Option<Self>) -> bool {

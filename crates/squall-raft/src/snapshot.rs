@@ -1,8 +1,8 @@
-//! Snapshots (R §7): the state that entries have led to, so that the entries may go.
+//! Snapshot storage (R §7). A snapshot captures the applied state, so the log can be compacted.
 //!
-//! They are kept in a log of their own, part by part: the first record says what the snapshot
-//! covers, the last one that it is whole. One that is not whole never was; one that is becomes
-//! current when it is durable, and only then anything that it covers may go.
+//! Snapshots are stored in parts, in a separate log. The first record holds the metadata, and the
+//! last marks the snapshot as complete. Incomplete snapshots are ignored. A complete one becomes
+//! current once it is durable, and only then can the entries that it covers be discarded.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -14,34 +14,34 @@ use crate::entry::{EntryId, Index};
 use crate::members::Members;
 use crate::message::{Part, id, put_id};
 
-/// The log of snapshots on the disk.
+/// The name of the snapshot log on disk.
 const FILE: &str = "snapshot";
-/// Parts are not longer than this, but for the first.
+/// Maximum size of every part except the first.
 const PART_BYTES_MAX: usize = 256 << 10;
 
 const FIRST: u8 = 0;
 const MORE: u8 = 1;
 const LAST: u8 = 2;
 
-/// Hands out the bytes of a snapshot, in pieces of any size, to what it is given.
+/// A function that passes a snapshot's bytes to its callback, in chunks of any size.
 pub type Fill<'f> = &'f mut dyn FnMut(&mut dyn FnMut(&[u8]));
 
-/// What a snapshot covers.
+/// A snapshot's metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Meta {
-    /// The last entry whose effect is in it.
+    /// The last entry that the snapshot covers.
     pub last: EntryId,
-    /// The members at that entry.
+    /// The membership as of `last`.
     pub members: Members,
 }
 
-/// The snapshots of a member.
+/// A member's snapshots.
 ///
-/// - `current` is durable and whole; before there is one, it covers nothing and has no records.
-/// - `fresh` is whole, and will be current once `Position` is durable.
-/// - `incoming` is what has come of one from the leader; its records are the last ones.
-/// - `draft` is what was written of one of the member's own; its records are the last ones, so
-///   there is none beside `incoming`.
+/// - `current` is complete and durable. Initially it covers nothing and has no records.
+/// - `fresh` is complete, and becomes current once its `Position` is durable.
+/// - `incoming` is a partly received snapshot from the leader. Its records are last in the file.
+/// - `draft` is a partly written local snapshot. Its records are also last in the file, so it
+///   cannot coexist with `incoming`.
 #[derive(Clone, Debug)]
 pub(crate) struct Snapshots {
     current: Stored,
@@ -54,14 +54,14 @@ pub(crate) struct Snapshots {
 #[derive(Clone, Debug)]
 struct Begun {
     stored: Stored,
-    /// What has not made a whole part yet, and how long a part is.
+    /// Buffered bytes that do not yet fill a part of `part_bytes` bytes.
     part: Vec<u8>,
     part_bytes: usize,
-    /// Where its last record was written.
+    /// The disk position of the last record written.
     written: Position,
 }
 
-/// A snapshot on the disk: its records from `first` up to, but not including, `end`.
+/// A snapshot on disk, stored in records `first..end`.
 #[derive(Clone, Debug)]
 struct Stored {
     meta: Meta,
@@ -69,17 +69,17 @@ struct Stored {
     end: u64,
 }
 
-/// What became of a part.
+/// The outcome of receiving a snapshot part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Received {
-    /// This one is wanted next.
+    /// The part with this number is needed next.
     Want(u32),
-    /// It was the last one.
+    /// The snapshot is complete.
     Whole,
 }
 
 impl Snapshots {
-    /// What the disk has. `members` are those of the beginning, if there is no snapshot.
+    /// Loads the latest snapshot. `members` is the initial membership, used if there is none.
     pub(crate) fn open(disk: &mut Files<'_>, members: &Members) -> Result<Self, DiskError> {
         let Bounds { first, next } = disk.bounds(FILE)?;
         let none = Meta { last: EntryId::default(), members: members.clone() };
@@ -101,33 +101,33 @@ impl Snapshots {
             })?;
         }
         if let Some(error) = wrong {
-            return Err(DiskError::Corrupt(format!("the first part of a snapshot: {error}")));
+            return Err(DiskError::Corrupt(format!("invalid snapshot header: {error}")));
         }
-        // What is not whole is of no use: nobody knows whether the leader still has the rest. If
-        // there is no space to say so, it lies there until the next one is whole.
+        // Discard an incomplete snapshot, since the leader may no longer have the rest. If the disk
+        // is too full to truncate, it remains until the next snapshot is complete.
         if current.end < next {
             unless_full(disk.truncate_from(FILE, current.end))?;
         }
         Ok(Self { current, fresh: None, incoming: None, draft: None })
     }
 
-    /// What the current one covers.
+    /// Returns the current snapshot's metadata.
     pub(crate) const fn current(&self) -> &Meta {
         &self.current.meta
     }
 
-    /// Whether one is being written or received.
+    /// Returns whether a snapshot is being written or received.
     pub(crate) const fn is_busy(&self) -> bool {
         self.fresh.is_some() || self.incoming.is_some() || self.draft.is_some()
     }
 
-    /// Whether one of the leader is on its way, or about to be installed.
+    /// Returns whether a snapshot that extends past `last` is being received or installed.
     pub(crate) fn is_ahead(&self, last: EntryId) -> bool {
         let fresh = self.fresh.as_ref().map(|(stored, _)| stored);
         fresh.into_iter().chain(&self.incoming).any(|stored| stored.meta.last.index > last.index)
     }
 
-    /// Begins to write a snapshot, in parts of so many bytes, [`PART_BYTES_MAX`] at most.
+    /// Begins writing a snapshot in parts of `part_bytes` bytes, capped at [`PART_BYTES_MAX`].
     pub(crate) fn begin(
         &mut self,
         mut disk: Files<'_>,
@@ -141,12 +141,12 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Where the last bytes of the snapshot were written that is being written; `None` if none is.
+    /// Returns the disk position of the draft's last write, or `None` if there is no draft.
     pub(crate) fn drafted(&self) -> Option<Position> {
         self.draft.as_ref().map(|draft| draft.written)
     }
 
-    /// Writes more of it. After an error there is nothing left of it.
+    /// Appends bytes to the draft. On error, the draft is discarded.
     pub(crate) fn extend(
         &mut self,
         disk: &mut Files<'_>,
@@ -167,7 +167,7 @@ impl Snapshots {
         Ok(())
     }
 
-    /// It is whole, and will be current once it is durable.
+    /// Completes the draft, which becomes current once it is durable.
     pub(crate) fn end(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         if let Some(draft) = &mut self.draft {
             let written = draft.append(disk, LAST);
@@ -177,7 +177,7 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Half a snapshot is none.
+    /// Discards the partly written snapshot, if any.
     fn drop_draft(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         match self.draft.take() {
             Some(draft) => unless_full(disk.truncate_from(FILE, draft.stored.first)),
@@ -185,7 +185,7 @@ impl Snapshots {
         }
     }
 
-    /// Takes in a part that the leader has sent, if it is the next one. Others may come, too.
+    /// Stores a part from the leader if it is the next one expected, and ignores it otherwise.
     pub(crate) fn receive(
         &mut self,
         mut disk: Files<'_>,
@@ -211,13 +211,13 @@ impl Snapshots {
         if kind == FIRST && meta.is_none() {
             return Ok(Received::Want(0));
         }
-        // It goes further than this member's state, and so than what it was writing.
+        // The leader's snapshot is ahead of this member's state, so it supersedes the draft.
         self.drop_draft(&mut disk)?;
         let index = disk.append(FILE, part.last.term.0, kind, &part.data)?;
         if let Some(meta) = meta {
             self.incoming = Some(Stored { meta, first: index, end: index });
         }
-        let incoming = self.incoming.as_mut().expect("begun by its first part");
+        let incoming = self.incoming.as_mut().expect("the first part starts the incoming snapshot");
         incoming.end = index + 1;
         if kind != LAST {
             return Ok(Received::Want(part.number + 1));
@@ -226,7 +226,7 @@ impl Snapshots {
         Ok(Received::Whole)
     }
 
-    /// Forgets what has come of a snapshot if its entries have come, too: another leader had them.
+    /// Discards a partly received snapshot if its entries have since arrived from another leader.
     pub(crate) fn forget_incoming(
         &mut self,
         disk: &mut Files<'_>,
@@ -243,8 +243,8 @@ impl Snapshots {
         }
     }
 
-    /// Writes up to here are durable: what is whole may have become current. Then the one before
-    /// it goes, and this says so.
+    /// Makes a complete snapshot current once it is durable, and deletes the previous one. Returns
+    /// whether the current snapshot changed.
     pub(crate) fn settle(
         &mut self,
         disk: &mut Files<'_>,
@@ -259,7 +259,7 @@ impl Snapshots {
         Ok(true)
     }
 
-    /// A part of the current snapshot, to be sent.
+    /// Reads one part of the current snapshot.
     pub(crate) fn part(&self, mut disk: Files<'_>, number: u32) -> Result<Option<Part>, DiskError> {
         let Stored { meta, first, end } = &self.current;
         let index = first + u64::from(number);
@@ -276,7 +276,7 @@ impl Snapshots {
 }
 
 impl Begun {
-    /// Writes the part as a record of this kind.
+    /// Writes the buffered part as a record of the given kind.
     fn append(&mut self, disk: &mut Files<'_>, kind: u8) -> Result<(), DiskError> {
         let index = disk.append(FILE, self.stored.meta.last.term.0, kind, &self.part)?;
         self.part.clear();
@@ -285,7 +285,7 @@ impl Begun {
     }
 }
 
-/// What cannot be forgotten for want of space does no harm.
+/// Ignores a full disk during cleanup, because leftover records are harmless.
 fn unless_full(outcome: Result<Position, DiskError>) -> Result<(), DiskError> {
     match outcome {
         Ok(_) | Err(DiskError::Full) => Ok(()),

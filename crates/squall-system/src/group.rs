@@ -1,4 +1,4 @@
-//! The way from the routes to the members.
+//! The interface through which routes access the replicated state.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -11,7 +11,7 @@ use squall_web::Error;
 use crate::System;
 use crate::state::Word;
 
-/// The members that keep a state together, for the routes of one of them.
+/// A handle to the replicated state, used by one member's routes.
 pub struct Group<S> {
     member: MemberHandle<Word>,
     system: PhantomData<fn() -> S>,
@@ -22,20 +22,20 @@ impl<S: System> Group<S> {
         Self { member, system: PhantomData }
     }
 
-    /// Changes the state. When the answer is there, the change is on the disks of most members.
+    /// Applies a command to the state. Returns once the change is durable on a majority.
     ///
     /// # Errors
-    /// What [`System::apply`] has refused, or why the group cannot answer. As a response, an error
-    /// says whether something may have happened.
+    /// Fails if [`System::apply`] rejects the command or the group is unavailable. The HTTP
+    /// response for the error states whether the command may have taken effect.
     pub async fn change(&self, command: S::Command) -> Result<S::Answer, Error> {
         let text = serde_json::to_vec(&command).map_err(wrong)?;
         self.ask(Word::Change(text)).await
     }
 
-    /// The state as it is now: with every change that was answered before.
+    /// Returns the current state, which includes every change acknowledged before the call.
     ///
     /// # Errors
-    /// Why the group cannot answer.
+    /// Fails if the group is unavailable.
     pub async fn look(&self) -> Result<S, Error> {
         self.ask(Word::Look).await
     }
@@ -43,12 +43,12 @@ impl<S: System> Group<S> {
     async fn ask<T: DeserializeOwned>(&self, word: Word) -> Result<T, Error> {
         match self.member.request(word).await? {
             Word::Answer(text) => Ok(serde_json::from_slice(&text).map_err(wrong)?),
-            other => Err(wrong(format!("no answer but {other:?}")).into()),
+            other => Err(wrong(format!("expected a response, but received {other:?}")).into()),
         }
     }
 }
 
-/// Nobody knows what has happened.
+/// Returns an indefinite error: the request may or may not have taken effect.
 fn wrong(why: impl fmt::Display) -> Refusal {
     Refusal { code: code::CRASH, text: why.to_string() }
 }

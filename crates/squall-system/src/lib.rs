@@ -1,4 +1,4 @@
-//! A replicated system in a few lines: a state that commands change, and the routes of its clients.
+//! Build a replicated system in a few lines, from a state machine and its HTTP routes.
 //!
 //! ```
 //! use serde::{Deserialize, Serialize};
@@ -28,9 +28,9 @@
 //! }
 //! ```
 //!
-//! Whatever a client was told stays true although members stop, restart, or cannot hear each other:
-//! `squall_replica` says how. States here are small, since each copy is made whole; one with
-//! millions of entries implements `squall_replica::State` itself, as `systems/queue` does.
+//! Acknowledged changes survive crashes, restarts and network partitions; see `squall_replica` for
+//! details. The state should be small, because it is always copied in full. A state with millions
+//! of entries should implement `squall_replica::State` directly, as `systems/queue` does.
 
 mod state;
 
@@ -50,43 +50,44 @@ pub use squall_web::{Error, Json};
 pub use self::group::Group;
 pub use self::server::{serve, serve_web};
 
-/// Refuses a command, with this text for the client: 409.
+/// Rejects a command with HTTP status 409 and the given message.
 ///
 /// # Errors
-/// Always.
+/// Always returns an error.
 pub fn refuse<T>(text: &str) -> Result<T, Refusal> {
     Err(Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() })
 }
 
-/// A system: its state, and how clients reach it.
+/// A replicated system: its state and its HTTP routes.
 ///
-/// The same commands in the same order must lead to the same state on every member. So it has no
-/// clock, no chance and no hash table, whose order is an accident.
+/// The system must be deterministic: the same commands in the same order must produce the same
+/// state on every member. It must not use clocks, randomness or hash table iteration order.
 pub trait System: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// What people type after `squall run`.
+    /// The system's name, as given to `squall run`.
     const NAME: &'static str;
-    /// The usual HTTP port of the first member. The others have the next ones.
+    /// The default HTTP port of the first member. The other members use the following ports.
     const PORT: u16;
-    /// What changes the state.
+    /// A command that changes the state.
     type Command: Serialize + DeserializeOwned;
-    /// What it answers.
+    /// The result of a command.
     type Answer: Serialize + DeserializeOwned;
 
-    /// Takes a command.
+    /// Applies a command to the state.
     ///
     /// # Errors
-    /// For the client: [`refuse`]. The command has changed nothing, whatever was done here before.
+    /// Use [`refuse`] to return an error to the client. Any changes made by the command are then
+    /// discarded.
     fn apply(&mut self, at: Applied, command: &Self::Command) -> Result<Self::Answer, Refusal>;
 
-    /// What clients can ask for over HTTP, at any member.
+    /// Returns the HTTP routes that every member serves.
     fn routes(group: Group<Self>) -> Router;
 
-    /// An estimate of the state's memory, for `--max-memory`. The default leaves it unlimited.
+    /// Estimates the state's memory use, for `--max-memory`. By default, no limit is enforced.
     fn memory_bytes(&self) -> usize {
         0
     }
 
-    /// Whether a command may shrink the state. Other commands are refused at the memory limit.
+    /// Returns whether a command may shrink the state. Others are rejected at the memory limit.
     fn may_free_space(_command: &Self::Command) -> bool {
         true
     }

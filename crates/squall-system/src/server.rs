@@ -1,4 +1,4 @@
-//! A member on sockets and files, with a web server for its clients.
+//! Runs a cluster member with a web server for its clients.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -13,12 +13,12 @@ use squall_web::{Entry, Limits};
 use crate::state::Clients;
 use crate::{Group, System};
 
-/// Runs a member of this system until `stop` is set. Its clients are served at the address that
-/// `options` have for them. `ready` gets the way to the member, once it has its files and addresses
-/// and before it hears anybody.
+/// Runs a member of system `S` until `stop` is set, serving clients at `options.clients`. `ready`
+/// receives the member's handle after its files and sockets are open, but before it handles any
+/// input.
 ///
 /// # Errors
-/// [`ServeError`]: it could not start, or had to stop.
+/// [`ServeError`] if the member fails to start or has to stop.
 pub fn serve<S: System>(
     options: Options,
     entry: Entry,
@@ -32,10 +32,10 @@ pub fn serve<S: System>(
     serve_web(member, address, routes, entry, stop, ready)
 }
 
-/// Runs a member with a web server beside it.
+/// Runs a member together with a web server.
 ///
 /// # Errors
-/// As those of [`serve`].
+/// See [`serve`].
 pub fn serve_web<N: Node, D: Door<Message = N::Message>>(
     member: Member<N, D>,
     address: SocketAddr,
@@ -49,7 +49,7 @@ pub fn serve_web<N: Node, D: Door<Message = N::Message>>(
     let web = squall_web::start_api(listener, routes, Limits::default(), entry)?;
     ready(member.handle());
     let ended = member.run(stop);
-    // Whoever still waits has been told that the member has ended.
+    // Any pending requests have already failed, because the member has stopped.
     drop(web);
     ended
 }

@@ -1,4 +1,4 @@
-//! A [`System`] as a state of `squall_replica`. Everything travels as JSON.
+//! Adapts a [`System`] to a `squall_replica` state machine. All data is encoded as JSON.
 
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -13,14 +13,14 @@ use squall_replica::{Applied, Ask, Service, Source, State};
 
 use crate::System;
 
-/// What routes say to a member, and hear.
+/// A message between the routes and the member.
 #[derive(Clone, Debug)]
 pub(crate) enum Word {
-    /// A command.
+    /// A command, encoded as JSON.
     Change(Vec<u8>),
-    /// A question: the whole state.
+    /// A request to read the whole state.
     Look,
-    /// What was asked for.
+    /// A response, encoded as JSON.
     Answer(Vec<u8>),
 }
 
@@ -61,7 +61,7 @@ impl Wire for Word {
     }
 }
 
-/// A command, as the log has it.
+/// A command as stored in the log.
 #[derive(Debug)]
 pub(crate) struct Entry<C>(C);
 
@@ -75,7 +75,8 @@ impl<C: Serialize + DeserializeOwned> Wire for Entry<C> {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, &self.0).expect("what was read from JSON can be written");
+        serde_json::to_writer(out, &self.0)
+            .expect("a value parsed from JSON can be serialized again");
     }
 
     fn decode(_: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
@@ -87,7 +88,7 @@ fn malformed(error: serde_json::Error) -> WireError {
     WireError::Malformed(error.to_string())
 }
 
-/// The state of a system. Copies share it until it changes.
+/// A system's state, shared copy-on-write.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Kept<S>(Arc<S>);
 
@@ -97,12 +98,12 @@ impl<S: System> State for Kept<S> {
     type Query = ();
     type View = Arc<S>;
 
-    /// A command that is refused, or at which the system panics, has changed nothing: all members
-    /// apply it again whenever they start, and must get on.
+    /// Applies a command to a copy, so that an error or panic leaves the state unchanged. Every
+    /// member replays the command at startup and must be able to get past it.
     fn apply(&mut self, at: Applied, Entry(command): &Self::Command) -> Result<Word, Refusal> {
         let mut next = S::clone(&self.0);
         let done = panic::catch_unwind(AssertUnwindSafe(|| next.apply(at, command)));
-        let text = format!("{} has panicked at this command", S::NAME);
+        let text = format!("{} panicked while applying this command", S::NAME);
         let answer = Word::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
         self.0 = Arc::new(next);
         Ok(answer)
@@ -136,10 +137,10 @@ impl<S: System> State for Kept<S> {
 }
 
 fn written(state: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(state).expect("a state has only texts as keys")
+    serde_json::to_vec(state).expect("all map keys in a state are strings")
 }
 
-/// The words of the routes.
+/// The service that handles requests from the routes.
 pub(crate) struct Clients<S>(PhantomData<S>);
 
 impl<S: System> Service for Clients<S> {
@@ -157,7 +158,9 @@ impl<S: System> Service for Clients<S> {
                 .map(|command| Ask::Change(Entry(command)))
                 .map_err(|error| refused(error.to_string())),
             Word::Look => Ok(Ask::Read(())),
-            Word::Answer(_) => Err(refused("an answer, but nothing was asked".to_owned())),
+            Word::Answer(_) => {
+                Err(refused("expected a request, but received a response".to_owned()))
+            }
         }
     }
 

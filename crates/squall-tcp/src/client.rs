@@ -1,4 +1,4 @@
-//! What one client has asked, and how much more it may ask before it has read the answers.
+//! A client's pipelined requests, and the flow control that limits them.
 
 use std::collections::VecDeque;
 
@@ -6,46 +6,46 @@ use squall_node::ActorId;
 
 use crate::connection::Connection;
 
-/// A client may have so many requests open at most.
+/// Maximum number of outstanding requests per client.
 const WINDOW_MAX: usize = 10_000;
-/// And so many before it is known how long its answers are.
+/// Initial window, used until the size of the client's responses is known.
 const WINDOW_START: usize = 4;
-/// The answers to all open requests have about so many bytes at most.
+/// Approximate limit on the total size of the responses to a client's outstanding requests.
 const WINDOW_BYTES: usize = 16 << 20;
-/// While so many bytes wait for it to read them, nothing more is taken from a client.
+/// Amount of unsent output at which the member stops reading a client's requests.
 const UNHEARD_BYTES_MAX: usize = 1 << 20;
 
-/// A client.
+/// The state of a client connection.
 ///
-/// - `open` has its requests in their order; an answer that has come waits for those before it.
-/// - `asking` is how many bytes those have that are not answered.
-/// - `window` is how many may be open: it grows with each answer, as far as their length permits.
+/// - `open` holds its requests in order; a finished response waits for the earlier ones.
+/// - `asking` is the total size of its unanswered requests.
+/// - `window` limits the outstanding requests. It grows with each response, if their size permits.
 #[derive(Debug)]
 pub(crate) struct Client<C> {
-    /// What the door knows of it.
+    /// The door's per-connection state.
     pub(crate) state: C,
     pub(crate) actor: ActorId,
     pub(crate) stage: Stage,
-    /// It has asked for more than it may at the moment, and is to be read again when it may.
+    /// Whether reading is paused by flow control and must be resumed later.
     pub(crate) is_held: bool,
-    /// What it asks next is long, and has to wait until others were answered.
+    /// Whether the next request is large and must wait for other requests to complete.
     pub(crate) is_late: bool,
-    /// The end of what it says is there, perhaps behind other bytes.
+    /// Whether the client has closed its sending side, though unread bytes may remain.
     pub(crate) ends: bool,
-    /// The node knows that nothing more will come.
+    /// Whether the node has been notified that the client will send no more requests.
     pub(crate) is_gone: bool,
-    /// The last request for which the node was told not to block.
+    /// The last request for which the node was instructed not to block.
     pub(crate) hurried: u64,
-    /// The id of its last request.
+    /// The ID of the latest request.
     asked: u64,
     open: VecDeque<Open>,
     asking: usize,
-    /// Bytes of answers in `open`.
+    /// Total size of the responses in `open`.
     ready: usize,
     window: usize,
 }
 
-/// A request: its id, how many bytes it has, and the answer once that is known.
+/// An outstanding request: its ID, its size and, once available, its response.
 #[derive(Debug)]
 struct Open {
     id: u64,
@@ -53,22 +53,22 @@ struct Open {
     answer: Option<Vec<u8>>,
 }
 
-/// How far a conversation is.
+/// The lifecycle stage of a client connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// It asks, and is answered.
+    /// The client is sending requests and receiving responses.
     Talks,
-    /// It says nothing more. What it has asked is answered.
+    /// The client has closed its sending side. Outstanding requests are still answered.
     HasEnded,
-    /// Nothing more is taken from it. What it has asked is answered.
+    /// No more requests are accepted. Outstanding requests are still answered.
     Leaves,
-    /// Everything is said. What it still sends is thrown away until it closes, so that it reads the
-    /// last answer.
+    /// All responses have been sent. Further input is discarded until the client closes the
+    /// connection, so that it can still read the last response.
     Drains,
 }
 
 impl<C: Default> Client<C> {
-    /// A client who asked `asked` requests under this name before.
+    /// Creates a client whose name has already been used for `asked` requests.
     pub(crate) fn new(actor: ActorId, asked: u64) -> Self {
         Self {
             state: C::default(),
@@ -89,27 +89,27 @@ impl<C: Default> Client<C> {
 }
 
 impl<C> Client<C> {
-    /// The id of its last request.
+    /// Returns the ID of the latest request.
     pub(crate) const fn asked(&self) -> u64 {
         self.asked
     }
 
-    /// Whether its next request may be taken.
+    /// Returns whether flow control allows another request.
     pub(crate) fn may_ask(&self, connection: &Connection) -> bool {
         self.open.len() < self.window && self.unheard(connection) < UNHEARD_BYTES_MAX
     }
 
-    /// Whether its requests are held because it does not read the replies.
+    /// Returns whether the client's requests are paused because it is not reading its responses.
     pub(crate) fn is_backed_up(&self, connection: &Connection) -> bool {
         connection.waiting() > 0 && self.unheard(connection) >= UNHEARD_BYTES_MAX
     }
 
-    /// Bytes that wait for it to read them.
+    /// Returns the number of response bytes that have not been sent yet.
     pub(crate) fn unheard(&self, connection: &Connection) -> usize {
         connection.waiting() + self.ready
     }
 
-    /// It asks something in so many bytes: the id of the request.
+    /// Registers a request of `size` bytes and returns its ID.
     pub(crate) fn ask(&mut self, size: usize) -> u64 {
         self.asked += 1;
         self.asking += size;
@@ -117,23 +117,23 @@ impl<C> Client<C> {
         self.asked
     }
 
-    /// How many bytes its requests have that are not answered.
+    /// Returns the total size of the unanswered requests.
     pub(crate) const fn asking(&self) -> usize {
         self.asking
     }
 
-    /// Says what needs no node, after the answers to all that was asked before.
+    /// Queues a response that did not come from the node, after those of all earlier requests.
     pub(crate) fn say(&mut self, bytes: Vec<u8>) {
         self.ready += bytes.len();
         self.open.push_back(Open { id: 0, size: 0, answer: Some(bytes) });
     }
 
-    /// Whether this request waits for its answer.
+    /// Returns whether request `id` is still awaiting its response.
     pub(crate) fn awaits(&self, id: u64) -> bool {
         self.open.iter().any(|open| open.id == id && open.answer.is_none())
     }
 
-    /// The answer to a request has come.
+    /// Stores the response to request `id` and adjusts the window.
     pub(crate) fn answer(&mut self, id: u64, bytes: Vec<u8>) {
         let fits = (WINDOW_BYTES / bytes.len().max(1)).clamp(1, WINDOW_MAX);
         self.window = (self.window + 1).min(fits);
@@ -144,7 +144,7 @@ impl<C> Client<C> {
         }
     }
 
-    /// Something else is asked in the place of a request that was answered: its id.
+    /// Replaces request `id` with a follow-up request in the same position, and returns the new ID.
     pub(crate) fn ask_instead(&mut self, id: u64) -> u64 {
         self.asked += 1;
         if let Some(open) = self.open.iter_mut().find(|open| open.id == id) {
@@ -153,14 +153,14 @@ impl<C> Client<C> {
         self.asked
     }
 
-    /// Nothing that is open will be answered.
+    /// Drops all outstanding requests without responding, and starts closing the connection.
     pub(crate) fn forget(&mut self) {
         self.open.clear();
         (self.asking, self.ready) = (0, 0);
         self.stage = Stage::Leaves;
     }
 
-    /// Says what is next, as far as it is known.
+    /// Moves finished responses to the connection's output buffer, in request order.
     pub(crate) fn tell(&mut self, connection: &mut Connection) {
         while let Some(Open { answer: Some(bytes), .. }) = self.open.front() {
             connection.output().extend_from_slice(bytes);
@@ -169,7 +169,7 @@ impl<C> Client<C> {
         }
     }
 
-    /// Whether it has heard the answers to all that was taken from it.
+    /// Returns whether the responses to all accepted requests have been sent.
     pub(crate) fn has_heard_all(&self, connection: &Connection) -> bool {
         self.open.is_empty() && connection.waiting() == 0
     }

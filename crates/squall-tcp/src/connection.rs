@@ -1,54 +1,54 @@
-//! A socket with what was read and not yet understood, and what was said and has not left.
+//! A non-blocking socket with input and output buffers and optional TLS.
 
 use std::io::{self, ErrorKind, Read, Write};
 
 use mio::net::TcpStream;
 use rustls::Connection as Tls;
 
-/// So much is encrypted before it leaves.
+/// Maximum number of bytes encrypted at a time.
 const ENCRYPTED_BYTES: usize = 64 << 10;
-/// So much is read from one connection; then the others come.
+/// Maximum number of bytes read from one connection before the others get their turn.
 const TURN_BYTES_MAX: usize = 128 << 10;
-/// And so much at once.
+/// Maximum number of bytes per read call.
 pub(crate) const READ_BYTES: usize = 64 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) stream: TcpStream,
-    /// `None`: nothing is encrypted.
+    /// The TLS session, or `None` for a plaintext connection.
     tls: Option<Box<Tls>>,
     input: Vec<u8>,
-    /// How much of `input` has been understood.
+    /// Number of bytes of `input` that have been consumed.
     used: usize,
     output: Vec<u8>,
-    /// How much of `output` has left.
+    /// Number of bytes of `output` that have been written.
     written: usize,
 }
 
-/// What there is to read.
+/// The state of a socket after reading from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Filled {
-    /// Nothing more at the moment.
+    /// No more data is available for now.
     Drained,
-    /// There may be more.
+    /// More data may be available.
     More,
-    /// The other end has closed.
+    /// The peer has closed the connection.
     Closed,
 }
 
 impl Connection {
     pub(crate) fn new(stream: TcpStream) -> Self {
-        // Without it small answers wait for each other. That it cannot be set is no harm.
+        // Nagle's algorithm would delay small responses. Failing to disable it is harmless.
         stream.set_nodelay(true).ok();
         Self { stream, tls: None, input: Vec::new(), used: 0, output: Vec::new(), written: 0 }
     }
 
-    /// The same with encryption.
+    /// Creates a connection that is encrypted if `tls` is given.
     pub(crate) fn secured(stream: TcpStream, tls: Option<Tls>) -> Self {
         Self { tls: tls.map(Box::new), ..Self::new(stream) }
     }
 
-    /// Reads what has come, by way of `buffer`.
+    /// Reads the available input, using `buffer` as scratch space.
     pub(crate) fn fill(&mut self, buffer: &mut [u8]) -> io::Result<Filled> {
         self.input.drain(..std::mem::take(&mut self.used));
         let enough = self.input.len() + TURN_BYTES_MAX;
@@ -60,7 +60,7 @@ impl Connection {
             self.input.extend_from_slice(&buffer[..*read.as_ref().unwrap_or(&0)]);
             match read {
                 Ok(0) => return Ok(Filled::Closed),
-                // The socket had no more: if something comes, that is told.
+                // A short read has drained the socket; new data will trigger another event.
                 Ok(count) if count < buffer.len() => return Ok(Filled::Drained),
                 Ok(_) if self.input.len() >= enough => return Ok(Filled::More),
                 Ok(_) => {}
@@ -82,11 +82,11 @@ impl Connection {
                 Err(error) => return Err(error),
             }
             if let Err(error) = tls.process_new_packets() {
-                // The other end learns why. It is closed in any case.
+                // Try to send the TLS alert; the connection is closed either way.
                 tls.write_tls(&mut self.stream).ok();
                 return Err(io::Error::new(ErrorKind::InvalidData, error));
             }
-            // An error says that there is no more.
+            // An error means that no more plaintext is available.
             while let Ok(count @ 1..) = tls.reader().read(buffer) {
                 self.input.extend_from_slice(&buffer[..count]);
             }
@@ -94,33 +94,33 @@ impl Connection {
                 break Filled::More;
             }
         };
-        // What came may ask for an answer, and what was said can leave once both know each other.
+        // The handshake may need a reply, and buffered output can be sent once it completes.
         self.flush()?;
         Ok(filled)
     }
 
-    /// What was read and not yet understood.
+    /// Returns the input that has not been consumed yet.
     pub(crate) fn unread(&self) -> &[u8] {
         &self.input[self.used..]
     }
 
-    /// So much of it has been understood.
+    /// Marks `used` bytes of input as consumed.
     pub(crate) const fn take(&mut self, used: usize) {
         self.used += used;
     }
 
-    /// Where to put what is said.
+    /// Returns the output buffer.
     pub(crate) const fn output(&mut self) -> &mut Vec<u8> {
         &mut self.output
     }
 
-    /// Bytes that have not left.
+    /// Returns the number of bytes waiting to be sent.
     pub(crate) fn waiting(&self) -> usize {
         let encrypted = self.tls.as_ref().is_some_and(|tls| tls.wants_write());
         self.output.len() - self.written + usize::from(encrypted)
     }
 
-    /// Writes what can leave now.
+    /// Writes as much output as possible without blocking.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         if self.tls.is_some() {
             return self.encrypt();
@@ -152,7 +152,7 @@ impl Connection {
                 }
             }
             let rest = &self.output[self.written..];
-            // Before both know each other, nothing can leave.
+            // Application data cannot be sent until the handshake completes.
             if rest.is_empty() || tls.is_handshaking() {
                 break;
             }

@@ -1,23 +1,24 @@
-//! Whose files these are, to which group they belong, and which files the others have.
+//! The identity of a data directory: its member, its group and the other members' directories.
 //!
-//! A member that comes back without its files has forgotten what it has promised. Together with one
-//! that is late it could form a majority that knows nothing of what clients were told. So nobody
-//! takes part before it is certain that it is who it was:
+//! A member that restarts without its data has forgotten its votes and acknowledgments. Together
+//! with a lagging member, it could form a majority that lacks acknowledged writes. So a member
+//! participates only after its data directory has been verified:
 //!
-//! - Each directory gets a number when it is new.
-//! - A group begins when all its members have said theirs to the first one, once. It draws a number
-//!   for the group, and everybody keeps that and the list of directories.
-//! - Whoever has no group yet joins one only if its directory is on that list. Else its files are
-//!   lost, and it has to know: it takes the place of the former ones, and recovers.
-//! - Some members may come later than the others. The first member puts their directories on its
-//!   list, one for each name; others believe whoever knows the number of the group.
-//! - Where nobody has a group there is nothing to recover: whoever wants to is told.
-//! - Members of different groups do not listen to each other, and neither harms the other.
+//! - Each new directory gets a random ID.
+//! - A group is founded once every founding member has sent its directory ID to the first member.
+//!   That member generates a group ID, which all members store along with the directory IDs.
+//! - A member without a group joins one only if its directory is on that list. Otherwise it has
+//!   lost its data, and must be started in recovery mode to replace its old directory.
+//! - Members may join after the founding. The first member adds their directories to its list, one
+//!   per name; the others accept any such member that knows the group ID.
+//! - If no member has a group, there is nothing to recover, and an attempt to recover fails.
+//! - Members of different groups reject each other, and neither group is affected.
 //!
-//! A copy of a member's own files is as bad as none, if the member went on after it was made. So
-//! each life draws a number, and everybody remembers the last one of each other member that it has
-//! heard. Whoever does not know a life of its own has an old copy. Nobody can tell if all who have
-//! heard the later lives are away, or if it was made in the last life.
+//! A stale copy of a member's data is as dangerous as no data. So each incarnation also gets a
+//! random ID, and every member records the latest one that it has seen from each peer. A member
+//! that does not recognize one of its own incarnation IDs has a stale copy. This goes undetected if
+//! all members that saw the later incarnations are down, or if the copy was made during the latest
+//! incarnation.
 
 use std::collections::BTreeSet;
 
@@ -29,34 +30,34 @@ use crate::frame::Hello;
 use crate::options::{Options, ServeError};
 use crate::system::wall_ns;
 
-/// The member and its cluster, as text: `n1 of n1,n2,n3`, or `n1 of n1,n2,n3 and n4` with members
-/// that come later.
+/// The cell that names the member and its cluster: `n1 of n1,n2,n3`, or `n1 of n1,n2,n3 and n4` if
+/// n4 is not a founding member.
 const IDENTITY: &str = "member";
-/// The system whose files these are.
+/// The cell that names the system that owns the directory.
 const SYSTEM: &str = "system";
-/// That of directories which do not say it: once there was no other one.
+/// The system assumed for directories that predate the `system` cell.
 const FIRST_SYSTEM: &str = "raft-kv";
-/// The number of the directory, and whether it takes the place of another one.
+/// The cell with the directory ID, and whether the directory replaces a lost one.
 const DISK: &str = "disk";
-/// The number of the group, those of the directories of all members, and those that were replaced.
+/// The cell with the group ID, the members' directory IDs and the IDs of replaced directories.
 const GROUP: &str = "group";
-/// The last lives of the directory, and the latest one of each member that was heard.
+/// The cell with this directory's recent incarnation IDs and the latest one seen from each member.
 const LIVES: &str = "lives";
-/// So many lives are remembered.
+/// Maximum number of incarnation IDs stored; the oldest are dropped.
 const LIVES_MAX: usize = 32;
-/// So many replaced directories are remembered.
+/// Maximum number of replaced directory IDs stored; the oldest are dropped.
 const REPLACED_MAX: usize = 64;
 const DOMAIN_DISK: u64 = 0x6469_736b_5f69_6400;
 const DOMAIN_GROUP: u64 = 0x6772_6f75_705f_6964;
 const DOMAIN_LIFE: u64 = 0x6c69_6665_5f69_6400;
 
-/// Takes the directory for this process.
+/// Locks the data directory for this process.
 pub(crate) fn take(options: &Options) -> Result<DirectoryLock, ServeError> {
     DirectoryLock::take(&options.data).map_err(|error| match error {
         LockError::Taken(holder) => ServeError::Taken(options.data.clone(), holder),
         LockError::Foreign(file) => ServeError::Foreign(format!(
-            "{}: {file} is there, which is none of ours: --data must be a folder of its own. (A \
-             copy of our files without their LOCK needs an empty one.)",
+            "{}: found {file}, which is not a squall file; --data must be a dedicated directory. \
+             (If this is a copy of a member's data without its LOCK file, create an empty one.)",
             options.data.display()
         )),
         LockError::Io(error) => {
@@ -65,51 +66,49 @@ pub(crate) fn take(options: &Options) -> Result<DirectoryLock, ServeError> {
     })
 }
 
-/// What becomes of somebody who has said hello.
+/// The decision on a peer that has sent a hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// It is heard.
+    /// The peer is accepted.
     Heard,
-    /// One of us belongs to no group yet.
+    /// The decision is deferred, because one side does not belong to a group yet.
     Waits,
-    /// This member has not the files that it should have, and must stop: this is to be done.
+    /// This member has the wrong data and must stop. The text explains how to fix it.
     Mistaken(String),
-    /// It is not heard, for this reason.
+    /// The peer is rejected for the given reason.
     Refused(String),
 }
 
-/// The directory of a member, and what it knows of the others.
+/// The identity of a member's data directory, and its records of the other members' directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Directory {
     names: Vec<String>,
-    /// So many of them begin the group, the first ones.
+    /// Number of founding members, which come first in `names`.
     founders: usize,
     me: usize,
     pub(crate) number: u64,
-    /// It takes the place of one that was lost.
+    /// Whether this directory replaces a lost one.
     pub(crate) recovers: bool,
-    /// 0 until there is one.
+    /// The group ID, or 0 until this member belongs to a group.
     pub(crate) group: u64,
-    /// The directories of all members: those of the group, or, before there is one, of those who
-    /// have said hello. 0: not known.
+    /// Each member's directory ID, or 0 if unknown. Before the group is founded, these come from
+    /// the hellos received so far.
     pub(crate) disks: Vec<u64>,
-    /// Directories that others have taken the place of.
+    /// The IDs of directories that have been replaced.
     replaced: Vec<u64>,
-    /// Members that have said that they belong to no group yet.
+    /// Members that have reported that they do not belong to a group yet.
     newcomers: BTreeSet<usize>,
-    /// The last lives of this directory; this one is at the end.
+    /// This directory's recent incarnation IDs, ending with the current one.
     lives: Vec<u64>,
-    /// The latest life of each member's directory that was heard here: 0 for none, and its
-    /// incarnation.
+    /// The ID (0 for none) and number of the latest incarnation seen from each member.
     pub(crate) heard: Vec<(u64, u32)>,
-    /// How many lives there were before this one.
+    /// Number of incarnations before the current one.
     pub(crate) incarnation: u32,
 }
 
 impl Directory {
-    /// The directory of the member of these options, and what is in it. If it is new it is given to
-    /// that member. `system`: the system that it must be of; `None`: any. `founders`: so many
-    /// members begin the group.
+    /// Opens the member's data directory, and initializes it if it is new. If `system` is given,
+    /// the directory must belong to that system. `founders` is the number of founding members.
     pub(crate) fn open(
         options: &Options,
         system: Option<&str>,
@@ -177,7 +176,7 @@ impl Directory {
         Ok((store, directory))
     }
 
-    /// Writes everything down. It is durable with the next sync.
+    /// Writes the directory and group IDs. They become durable with the next sync.
     pub(crate) fn keep(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut disk = self.number.to_le_bytes().to_vec();
         disk.push(u8::from(self.recovers));
@@ -191,14 +190,14 @@ impl Directory {
         store.put(GROUP, &group)
     }
 
-    /// Remembers in which life somebody is heard, and says whether that is new.
+    /// Records a peer's current incarnation, and returns whether it has changed.
     pub(crate) fn hear(&mut self, hello: &Hello) -> bool {
         let Some(&life) = hello.lives.last() else { return false };
         let heard = (life, hello.incarnation);
         std::mem::replace(&mut self.heard[hello.from as usize], heard) != heard
     }
 
-    /// Writes down the lives. They are durable with the next sync.
+    /// Writes the incarnation IDs. They become durable with the next sync.
     pub(crate) fn keep_lives(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut lives = Vec::new();
         for &(life, incarnation) in &self.heard {
@@ -209,27 +208,27 @@ impl Directory {
         store.put(LIVES, &lives)
     }
 
-    /// If this member wants to recover, and nobody has anything to tell: what is to be done.
+    /// Returns an error message if this member is recovering but no other founder has a group.
     fn has_nothing_to_recover(&self) -> Option<String> {
         let is_alone = (0..self.founders).all(|at| at == self.me || self.newcomers.contains(&at));
         (self.recovers && is_alone).then(|| {
             format!(
-                "{} has nothing to recover, as no member belongs to a group yet: start it \
-                 without --recover. (If the files of all members are lost, so is what was in \
-                 them.)",
+                "{} has nothing to recover, because no member belongs to a group yet; start it \
+                 without --recover. (If every member has lost its files, the data cannot be \
+                 recovered.)",
                 self.names[self.me]
             )
         })
     }
 
-    /// Begins the group, if that is the task of this member and everybody is there.
+    /// Founds the group if this is the first member and all founders have connected.
     fn maybe_found(&mut self) {
         if self.me == 0 && !self.recovers && !self.disks[..self.founders].contains(&0) {
             self.group = draw(DOMAIN_GROUP);
         }
     }
 
-    /// Whom a group that has not begun waits for.
+    /// Returns a message that lists the missing founders, if the group is still waiting for any.
     pub(crate) fn missing(&self) -> Option<String> {
         if self.group != 0 {
             return None;
@@ -239,15 +238,15 @@ impl Directory {
         let missing: Vec<_> = missing.map(|(name, _)| name.as_str()).collect();
         (!missing.is_empty()).then(|| {
             format!(
-                "waiting for {}: a new group begins when all its members have been there once",
+                "waiting for {}: a new group starts once all its members have connected",
                 missing.join(" and ")
             )
         })
     }
 
-    /// What this member says to another one.
+    /// Returns the hello to send to member `to`.
     pub(crate) fn hello(&self, cluster: u64, to: usize) -> Hello {
-        let place = |at: usize| u32::try_from(at).expect("few members");
+        let place = |at: usize| u32::try_from(at).expect("the member count fits in u32");
         Hello {
             cluster,
             from: place(self.me),
@@ -263,18 +262,18 @@ impl Directory {
         }
     }
 
-    /// Judges somebody who says hello, and learns from it. What has changed must be kept before it
-    /// is relied on.
+    /// Decides whether to accept a peer, and updates the records from its hello. Changes must be
+    /// persisted before they are relied on.
     pub(crate) fn greet(&mut self, hello: &Hello) -> Standing {
         let (from, me) = (hello.from as usize, self.me);
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
         let is_known = hello.disk == self.disks[from];
-        // 0: a seat that nobody has taken, as far as the other one knows.
+        // 0 means that the peer has no directory on record for this member.
         let their_disk_of_us = hello.disks.get(me).copied().unwrap_or(0);
         if hello.to as usize != me {
             return Standing::Refused(format!(
-                "{their_name} looks for somebody else here: the addresses in its --members are \
-                 mixed up"
+                "{their_name} expected a different member at this address; check the addresses in \
+                 its --members"
             ));
         }
         if self.group == 0 || hello.group == 0 {
@@ -282,28 +281,28 @@ impl Directory {
         }
         match (self.group, hello.group) {
             (ours, theirs) if theirs != ours => Standing::Refused(format!(
-                "{their_name} has the files of another group than {our_name}: look at their --data"
+                "{their_name} and {our_name} have data from different groups; check their --data"
             )),
             _ if hello.replaced.contains(&self.number) => Standing::Mistaken(format!(
-                "{our_name} has old files here: it has recovered in another folder since. Start it \
-                 with that one, or with an empty one and --recover {our_name}"
+                "{our_name} has outdated data: it has since recovered into another directory. \
+                 Start it with that directory, or with an empty one and --recover {our_name}"
             )),
             _ if their_disk_of_us == self.number
                 && is_forgotten(hello.heard.get(me), &self.lives, self.incarnation) =>
             {
                 Standing::Mistaken(format!(
-                    "{our_name} has an old copy of its files: {their_name} has heard a later life \
-                     of them, and what that has promised must not be forgotten. Start it with the \
-                     latest files, or with an empty folder and --recover {our_name}"
+                    "{our_name} has an old copy of its data: {their_name} has seen a newer \
+                     version, so acknowledged writes could be lost. Start it with its latest \
+                     data, or with an empty directory and --recover {our_name}"
                 ))
             }
             _ if is_known
                 && is_forgotten(self.heard.get(from), &hello.lives, hello.incarnation) =>
             {
-                Standing::Refused(format!("{their_name} has an old copy of its files"))
+                Standing::Refused(format!("{their_name} has an old copy of its data"))
             }
             _ if is_known => Standing::Heard,
-            // It knows the number of the group: somebody has let it in.
+            // The peer knows the group ID, so another member has already admitted it.
             _ if self.disks[from] == 0 => {
                 self.disks[from] = hello.disk;
                 Standing::Heard
@@ -313,12 +312,12 @@ impl Directory {
                 Standing::Heard
             }
             _ => Standing::Refused(format!(
-                "{their_name} has old files: it has recovered in another folder since"
+                "{their_name} has outdated data: it has since recovered into another directory"
             )),
         }
     }
 
-    /// One of us belongs to no group yet, or neither does.
+    /// Handles a hello when at least one side does not belong to a group yet.
     fn greet_newcomer(&mut self, hello: &Hello, their_disk_of_us: u64) -> Standing {
         let (from, me) = (hello.from as usize, self.me);
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
@@ -326,11 +325,12 @@ impl Directory {
         match (self.group, hello.group) {
             (0, 0) => {
                 self.newcomers.insert(from);
-                // Whoever recovers in a new group will be told, and come back with another one.
+                // A peer that tries to recover in a new group will stop and restart, so do not
+                // record its directory.
                 self.disks[from] = if hello.recovers { 0 } else { hello.disk };
                 self.maybe_found();
                 let why = self.has_nothing_to_recover();
-                // The next start need not say that it does not want to.
+                // Clear the flag, so that the next start does not try to recover again.
                 self.recovers &= why.is_none();
                 why.map_or(Standing::Waits, Standing::Mistaken)
             }
@@ -341,13 +341,13 @@ impl Directory {
                 self.replace(me, self.number);
                 Standing::Heard
             }
-            // The first member gives it.
+            // Wait for the first member to admit this one.
             (0, _) if their_disk_of_us == 0 => Standing::Waits,
             (0, _) => Standing::Mistaken(format!(
-                "{our_name} has lost its files: {their_name} knows it with other ones. What it has \
-                 promised must not be forgotten: start it with --recover {our_name}, and it learns \
-                 everything again. (If the group should be new, {their_name} has files of an old \
-                 one.)"
+                "{our_name} has lost its data: {their_name} has a different directory on record \
+                 for it. To avoid losing acknowledged writes, start it with --recover \
+                 {our_name}, which restores its data from the other members. (If this is meant \
+                 to be a new group, {their_name} still has data from an old one.)"
             )),
             (_, 0) if is_known || hello.recovers => Standing::Waits,
             (_, 0) if self.disks[from] == 0 => {
@@ -356,13 +356,13 @@ impl Directory {
                 }
                 Standing::Waits
             }
-            _ => {
-                Standing::Refused(format!("{their_name} has lost its files, and does not know it"))
-            }
+            _ => Standing::Refused(format!(
+                "{their_name} has lost its data, but was started without --recover"
+            )),
         }
     }
 
-    /// A member has this directory from now on.
+    /// Records a member's new directory and marks its old one as replaced.
     fn replace(&mut self, member: usize, disk: u64) {
         let former = std::mem::replace(&mut self.disks[member], disk);
         if former != disk {
@@ -374,8 +374,8 @@ impl Directory {
     }
 }
 
-/// Looks whether the files are those of this member, and says so in new ones. Gives how many
-/// members it knew: more of them may come than when it was last started.
+/// Checks that the directory belongs to this member, or claims it if it is new. Returns the number
+/// of members at the previous start, since more may have been added.
 fn check_member(
     store: &mut Store<FileDevice>,
     owner: Option<Vec<u8>>,
@@ -395,34 +395,33 @@ fn check_member(
         return Ok(count);
     }
     let (owner, path) = (String::from_utf8_lossy(&owner), options.data.display());
-    let text = format!("{path}: these are the files of {owner}, not of {member}");
+    let text = format!("{path}: this directory belongs to {owner}, not to {member}");
     Err(ServeError::Foreign(text))
 }
 
-/// What the directory of a member says of it.
+/// Returns the text stored in the [`IDENTITY`] cell.
 fn identity(names: &[String], founders: usize, me: usize) -> String {
     let (first, later) = names.split_at(founders);
     let later = if later.is_empty() { String::new() } else { format!(" and {}", later.join(",")) };
     format!("{} of {}{later}", names[me], first.join(","))
 }
 
-/// Whether these are the files of the same member when fewer were to come later: then how many
-/// members it knew.
+/// If `owner` names the same member in a shorter member list, returns the length of that list.
 fn grown(owner: &[u8], names: &[String], founders: usize, me: usize) -> Option<usize> {
     let known = founders.max(me + 1)..names.len();
     known.into_iter().find(|&count| owner == identity(&names[..count], founders, me).as_bytes())
 }
 
-/// Whether a directory that was heard in this life has forgotten it: its last lives are `lives`,
-/// and the latest one is this incarnation. Of a life that was long ago nobody can tell.
+/// Returns whether the incarnation `heard` is missing from a directory's recent `lives`, which
+/// reveals a stale copy. Incarnations long before the current `incarnation` cannot be checked.
 fn is_forgotten(heard: Option<&(u64, u32)>, lives: &[u64], incarnation: u32) -> bool {
     let Some(&(life, then)) = heard.filter(|(life, _)| *life != 0) else { return false };
-    // A life that has ended before it was counted may have taken a place.
+    // Leave a margin: an incarnation that crashed before it was counted still occupies a slot.
     let is_recent = (incarnation.saturating_sub(then) as usize) < LIVES_MAX / 2;
     !lives.is_empty() && is_recent && !lives.contains(&life)
 }
 
-/// Looks whether the files are those of this system, and says so in new ones.
+/// Checks that the directory belongs to this system, or claims it if it is new.
 fn check_system(
     store: &mut Store<FileDevice>,
     system: &str,
@@ -438,7 +437,7 @@ fn check_system(
         return Ok(());
     }
     Err(ServeError::Foreign(format!(
-        "{}: these are the files of {}, not of {system}: name another folder with --data",
+        "{}: this directory belongs to {}, not to {system}; choose another directory with --data",
         options.data.display(),
         String::from_utf8_lossy(known)
     )))

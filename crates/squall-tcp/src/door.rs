@@ -1,21 +1,21 @@
-//! How clients speak.
+//! Protocol adapters between clients and a node.
 
 use std::marker::PhantomData;
 
 use squall_node::{Refusal, View, Wire};
 
-/// The language of clients. It has no state but that of a connection.
+/// An adapter for a client protocol. All of its state is per connection.
 pub trait Door {
-    /// What the node hears and says.
+    /// The node's message type.
     type Message: Wire;
-    /// What is known of a connection.
+    /// The per-connection state.
     type Client: Default;
 
-    /// The next request of a client, from the bytes that have come and were not used yet. After
-    /// [`Step::More`] the same bytes come again, with more behind them.
+    /// Parses a client's next request from its unconsumed input. After [`Step::More`], it is called
+    /// again with the same bytes followed by new ones.
     fn decode(&self, client: &mut Self::Client, bytes: &[u8]) -> Step<Self::Message>;
 
-    /// Puts the node's answer into the client's language.
+    /// Encodes the node's response in the client's protocol.
     fn encode(
         &self,
         client: &Self::Client,
@@ -23,12 +23,12 @@ pub trait Door {
         out: &mut Vec<u8>,
     );
 
-    /// Learns the number of the request that [`Step::Ask`] has just made. Answers can come in
-    /// another order; [`Door::answer`] gets the number.
+    /// Receives the number assigned to the request just returned by [`Step::Ask`]. Responses may
+    /// arrive out of order, so [`Door::answer`] receives the same number.
     fn asked(&self, _client: &mut Self::Client, _number: u64) {}
 
-    /// Puts the node's answer to the request of this number into the client's language, as
-    /// [`Door::encode`]. Or asks for something else in its place, which is answered there.
+    /// Encodes the response to the request with this number, like [`Door::encode`]. Alternatively,
+    /// returns a follow-up request, whose response is sent instead.
     fn answer(
         &self,
         client: &mut Self::Client,
@@ -40,52 +40,53 @@ pub trait Door {
         None
     }
 
-    /// Whether the next request of a client is taken. That may change with each request and answer.
+    /// Returns whether to accept the client's next request. The result may change with each request
+    /// and response.
     fn takes(&self, _client: &Self::Client) -> Takes {
         Takes::Next
     }
 
-    /// Puts what the node has [announced](squall_node::Ctx::announce) into the language of a
-    /// client, as far as that one listens.
+    /// Encodes an [announcement](squall_node::Ctx::announce) from the node, if this client is
+    /// subscribed to it.
     fn announce(&self, _client: &Self::Client, _news: &Self::Message, _out: &mut Vec<u8>) {}
 
-    /// What somebody hears who is not let in, as there are too many.
+    /// Returns the error for a client that is rejected because the connection limit is reached.
     fn full(&self) -> Vec<u8>;
 
-    /// The error for a client that is disconnected because it keeps sending without reading.
+    /// Returns the error for a client that is disconnected for sending without reading.
     fn overflow(&self) -> Vec<u8> {
         Vec::new()
     }
 
-    /// Whether a client that has closed its sending side is still served while the door
-    /// [takes](Door::takes) its next request later. The node is then told
-    /// [`PeerHint::Refused`](squall_node::PeerHint::Refused), and must answer without blocking.
+    /// Returns whether to keep serving a client that has closed its sending side while the door
+    /// [defers](Door::takes) its next request. The node then receives
+    /// [`PeerHint::Refused`](squall_node::PeerHint::Refused), and must respond without blocking.
     fn serves_half_closed(&self) -> bool {
         false
     }
 
-    /// A client has closed its sending side. Returns whether the node must count it as present
-    /// until its requests are answered; otherwise the node hears at once that it has left.
+    /// Called when a client closes its sending side. Returns whether the node must treat it as
+    /// connected until its requests are answered; otherwise the node is notified immediately.
     fn half_close(&self, _client: &mut Self::Client) -> bool {
         false
     }
 
-    /// What people should know of the node, in one sentence. It is reported whenever it changes.
+    /// Returns a one-sentence summary of the node's state, which is logged whenever it changes.
     fn summary(&self, _node: &View) -> Option<String> {
         None
     }
 
-    /// Answers [`Step::Look`] with what the node shows of itself.
+    /// Encodes the response to [`Step::Look`] from the node's view.
     fn show(&self, client: &Self::Client, node: &View, out: &mut Vec<u8>);
 
-    /// Whether there is an address for clients at all.
+    /// Returns whether the member listens for client connections.
     fn is_open(&self) -> bool {
         true
     }
 }
 
-/// The door of a member whose only clients are other threads: see
-/// [`MemberHandle`](crate::MemberHandle). `Options::clients` says nothing then.
+/// The door of a member whose only clients are other threads; see
+/// [`MemberHandle`](crate::MemberHandle). `Options::clients` is ignored.
 #[derive(Clone, Copy, Debug)]
 pub struct Closed<M>(PhantomData<fn(M) -> M>);
 
@@ -116,44 +117,44 @@ impl<M: Wire> Door for Closed<M> {
     }
 }
 
-/// Whether the next request of a client is taken.
+/// Whether a door accepts a client's next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Takes {
-    /// Yes.
+    /// Accept the next request now.
     Next,
-    /// Not before the last one is answered.
+    /// Wait until the previous request has been answered.
     Later,
-    /// Never: the connection is over, and what is open is not answered.
+    /// Close the connection without answering the outstanding requests.
     Nothing,
 }
 
-/// What the bytes of a client are. `used` says how many of them.
+/// The result of parsing a client's input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step<M> {
-    /// Not enough for a request.
+    /// The input does not contain a complete request yet.
     More,
     /// A request for the node.
     Ask {
-        /// Bytes of it.
+        /// Number of input bytes consumed.
         used: usize,
-        /// What the node hears.
+        /// The message to deliver to the node.
         request: M,
     },
-    /// A request that needs no node.
+    /// A request that the door answers without the node.
     Say {
-        /// Bytes of it.
+        /// Number of input bytes consumed.
         used: usize,
-        /// The answer.
+        /// The encoded response.
         bytes: Vec<u8>,
     },
-    /// Somebody wants to know how the node is.
+    /// A request for the node's status.
     Look {
-        /// Bytes of it.
+        /// Number of input bytes consumed.
         used: usize,
     },
-    /// The connection is over, after this was said.
+    /// Send a final response and close the connection.
     Close {
-        /// The last words.
+        /// The bytes to send before closing.
         bytes: Vec<u8>,
     },
 }

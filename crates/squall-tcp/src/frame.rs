@@ -1,7 +1,8 @@
-//! What members send each other: frames of `squall-wire` with `crc32c u32 · bytes`, little endian.
+//! The wire format between members: `squall-wire` frames holding `crc32c u32 · bytes`, little
+//! endian.
 //!
-//! The first frame of a connection is a hello, all others are messages. Reading is total: any bytes
-//! give a frame, or say that there is more to come, or what is wrong.
+//! The first frame on a connection is a hello, and the rest are messages. Decoding never panics:
+//! any input yields a frame, a request for more bytes, or an error.
 
 use std::borrow::Cow;
 
@@ -11,50 +12,50 @@ use squall_node::{Form, Outgoing, WireError};
 use squall_wire::{read_frame, write_frame};
 
 const MAGIC: u64 = u64::from_le_bytes(*b"squalltc");
-/// What the answer to a hello that is not accepted begins with.
+/// The prefix of a frame that rejects a hello.
 const REFUSAL_MAGIC: u64 = u64::from_le_bytes(*b"squallno");
-/// Maximum length of the reason in it.
+/// Maximum length of the reason in a rejection; the rest is cut off.
 const REASON_BYTES_MAX: usize = 1 << 10;
-/// Both ends must have the same.
+/// The protocol version, which must match on both ends.
 pub(crate) const VERSION: u32 = 2;
-/// More numbers of directories than this are in no hello.
+/// Maximum number of IDs read from each list in a hello.
 const DISKS_MAX: usize = 1_000;
 
 const HAS_ID: u8 = 1;
 const IS_ANSWER: u8 = 2;
 const IS_JSON: u8 = 4;
 
-/// Who speaks on a connection.
+/// The first frame on a connection, which identifies the sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Hello {
-    /// A number for the names of all members: those of another cluster are not heard.
+    /// A hash of the founding members' names, used to reject members of other clusters.
     pub(crate) cluster: u64,
-    /// The number of the member.
+    /// The sender's index in the member list.
     pub(crate) from: u32,
-    /// Whom it means to speak to.
+    /// The index of the intended recipient.
     pub(crate) to: u32,
-    /// Which life it is in.
+    /// The sender's incarnation number.
     pub(crate) incarnation: u32,
-    /// A number that its directory was given when it was new.
+    /// The ID of the sender's data directory.
     pub(crate) disk: u64,
-    /// Whether that takes the place of one that was lost.
+    /// Whether the sender's directory replaces a lost one.
     pub(crate) recovers: bool,
-    /// The number of its group, 0 if it has none yet.
+    /// The sender's group ID, or 0 if it has none yet.
     pub(crate) group: u64,
-    /// The directories of all members, as it knows them; 0 where it does not.
+    /// Each member's directory ID as known to the sender, or 0 if unknown.
     pub(crate) disks: Vec<u64>,
-    /// Directories that others have taken the place of.
+    /// The IDs of directories that have been replaced.
     pub(crate) replaced: Vec<u64>,
-    /// Its last lives, the latest one at the end. Releases that count them only say nothing.
+    /// The sender's recent incarnation IDs, oldest first. Older releases omit them.
     pub(crate) lives: Vec<u64>,
-    /// The latest life of each member that it has heard: 0 for none, and its incarnation.
+    /// The ID (0 for none) and number of the latest incarnation seen from each member.
     pub(crate) heard: Vec<(u64, u32)>,
 }
 
-/// A message on a connection.
+/// A decoded message frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Carried<'b> {
-    /// When it was sent, by the sender's clock.
+    /// The send time, from the sender's hybrid logical clock.
     pub(crate) stamp: Hybrid,
     pub(crate) msg_id: Option<u64>,
     pub(crate) in_reply_to: Option<u64>,
@@ -63,7 +64,8 @@ pub(crate) struct Carried<'b> {
     pub(crate) body: &'b [u8],
 }
 
-/// The next frame of some bytes, and how many of them it takes; `None`: there is more to come.
+/// Returns the next frame's payload and the number of bytes consumed, or `None` if it is
+/// incomplete.
 pub(crate) fn next(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String> {
     let Some(frame) = read_frame(bytes).map_err(|error| error.to_string())? else {
         return Ok(None);
@@ -73,11 +75,12 @@ pub(crate) fn next(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String> {
         Some((crc, said)) if u32::from_le_bytes(*crc) == crc32c::crc32c(said) => {
             Ok(Some((said, used)))
         }
-        _ => Err("a frame whose checksum is wrong".to_owned()),
+        _ => Err("frame checksum mismatch".to_owned()),
     }
 }
 
-/// How many of some bytes, which are whole frames, to take: whole frames, about so many bytes.
+/// Returns the length of the shortest run of whole frames that reaches `about` bytes, or of all
+/// `frames` if they are shorter.
 pub(crate) fn portion(frames: &[u8], about: usize) -> usize {
     let mut end = 0;
     while end < about
@@ -88,8 +91,8 @@ pub(crate) fn portion(frames: &[u8], about: usize) -> usize {
     end
 }
 
-/// Appends a frame whose bytes are put there by `fill`. One that is too long is none: nobody would
-/// take it, and the bounds of what clients may say keep well below.
+/// Appends a frame whose payload is written by `fill`. An oversized frame is dropped, since no peer
+/// would accept it; the limits on client requests keep frames well below that size.
 fn put(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     let mut payload = vec![0; 4];
     fill(&mut payload);
@@ -111,10 +114,10 @@ impl Hello {
             out.push(u8::from(self.recovers));
             put_u64(out, self.group);
             for numbers in [&self.disks, &self.replaced] {
-                put_u32(out, u32::try_from(numbers.len()).expect("few members"));
+                put_u32(out, u32::try_from(numbers.len()).expect("the member count fits in u32"));
                 numbers.iter().for_each(|&number| put_u64(out, number));
             }
-            put_u32(out, u32::try_from(self.lives.len()).expect("few lives"));
+            put_u32(out, u32::try_from(self.lives.len()).expect("the incarnation list is bounded"));
             self.lives.iter().for_each(|&life| put_u64(out, life));
             for &(life, incarnation) in &self.heard {
                 put_u64(out, life);
@@ -128,9 +131,9 @@ impl Hello {
         match (reader.u64(), reader.u32()) {
             (Ok(MAGIC), Ok(VERSION)) => Self::read(&mut reader).map_err(|error| error.to_string()),
             (Ok(MAGIC), Ok(version)) => {
-                Err(format!("a member that speaks version {version}, not {VERSION}"))
+                Err(format!("the peer uses protocol version {version}, not {VERSION}"))
             }
-            _ => Err("somebody who is no member of a cluster".to_owned()),
+            _ => Err("the peer is not a cluster member".to_owned()),
         }
     }
 
@@ -161,8 +164,8 @@ impl Hello {
     }
 }
 
-/// Appends the reason why a hello is not accepted. Nothing else is said by the side that has
-/// accepted the connection.
+/// Appends the reason for rejecting a hello. This is the only frame that the accepting side of a
+/// connection ever sends.
 pub(crate) fn put_refusal(out: &mut Vec<u8>, reason: &str) {
     put(out, |out| {
         put_u64(out, REFUSAL_MAGIC);
@@ -170,7 +173,7 @@ pub(crate) fn put_refusal(out: &mut Vec<u8>, reason: &str) {
     });
 }
 
-/// Reads such a reason.
+/// Decodes a frame written by [`put_refusal`].
 pub(crate) fn refusal(frame: &[u8]) -> Option<String> {
     let (magic, reason) = frame.split_first_chunk()?;
     let reason = &reason[..reason.len().min(REASON_BYTES_MAX)];
@@ -178,7 +181,7 @@ pub(crate) fn refusal(frame: &[u8]) -> Option<String> {
     is_one.then(|| String::from_utf8_lossy(reason).chars().filter(|c| !c.is_control()).collect())
 }
 
-/// Appends a message that is sent now.
+/// Appends a message frame with the send time `stamp`.
 pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) {
     put(out, |out| {
         put_u64(out, stamp.wall_ns);
@@ -190,16 +193,16 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) 
         ];
         out.push(flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum());
         [message.msg_id, message.in_reply_to].iter().flatten().for_each(|&id| put_u64(out, id));
-        // No node has a longer word.
+        // No node uses message names longer than 255 bytes.
         let name = message.name.as_bytes();
         let length = name.len().min(usize::from(u8::MAX));
-        out.push(u8::try_from(length).expect("just bounded"));
+        out.push(u8::try_from(length).expect("the length was just capped"));
         out.extend_from_slice(&name[..length]);
         out.extend_from_slice(&message.body);
     });
 }
 
-/// Reads a message.
+/// Decodes a message frame.
 pub(crate) fn message(frame: &[u8]) -> Result<Carried<'_>, String> {
     let mut reader = Reader::new(frame);
     let mut stamp = Hybrid::default();
@@ -212,7 +215,7 @@ pub(crate) fn message(frame: &[u8]) -> Result<Carried<'_>, String> {
     };
     let (flags, msg_id, in_reply_to, length) = head().map_err(|error| error.to_string())?;
     let rest = reader.rest().split_at_checked(length);
-    let (name, body) = rest.ok_or("a message that ends in its name")?;
+    let (name, body) = rest.ok_or("the message name is truncated")?;
     let form = if flags & IS_JSON > 0 { Form::Json } else { Form::Binary };
     Ok(Carried { stamp, msg_id, in_reply_to, form, name: String::from_utf8_lossy(name), body })
 }
@@ -265,7 +268,7 @@ mod tests {
         assert_eq!(carried.stamp, stamp);
         assert_eq!((carried.msg_id, carried.in_reply_to), (Some(5), None));
         assert_eq!(used + last, bytes.len());
-        // A part of a frame is a part; a changed one is none.
+        // A truncated frame is incomplete, and a corrupted one is an error.
         for cut in 0..used {
             assert_eq!(next(&bytes[..cut]), Ok(None), "{cut}");
         }

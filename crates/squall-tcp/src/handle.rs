@@ -1,4 +1,4 @@
-//! The way to a member for other threads of its process.
+//! A handle through which other threads in the process control a member.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use crate::MemberHandle;
 use crate::requests::Desk;
 use crate::secure::Security;
 
-/// Maximum requests that wait for a member; beyond it, whoever asks waits.
+/// Maximum number of queued control requests; at the limit, callers block.
 const REQUESTS_MAX: usize = 64;
 
-/// Reaches a member while it runs. Whatever is asked is done at the beginning of its next turn.
+/// A handle to a running member. Requests are processed at the start of its next turn.
 #[derive(Clone, Debug)]
 pub struct Handle {
     requests: SyncSender<Request>,
@@ -22,12 +22,12 @@ pub struct Handle {
     desk: Arc<Desk>,
 }
 
-/// What a member shows of itself.
+/// A snapshot of a member's status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// The named values of its node.
     pub node: View,
-    /// How many messages it has sent to each member in this life, in the order of the members.
+    /// Number of messages sent to each member in this incarnation, in member order.
     pub sent: Vec<u64>,
 }
 
@@ -40,15 +40,15 @@ pub(crate) enum Request {
     LimitMemory(usize),
 }
 
-/// The member's end of its handles.
+/// The receiving end of a member's handles.
 #[derive(Debug)]
 pub(crate) struct Handles {
     pub(crate) first: Handle,
     pub(crate) requests: Receiver<Request>,
     pub(crate) is_followed: bool,
-    /// How many messages were sent to each member in this life.
+    /// Number of messages sent to each member in this incarnation.
     pub(crate) sent: Vec<u64>,
-    /// Members whose messages are lost; see [`Handle::deafen`].
+    /// Members whose messages are dropped; see [`Handle::deafen`].
     pub(crate) silenced: BTreeSet<ActorId>,
     /// See [`Handle::secure`].
     pub(crate) security: Option<Security>,
@@ -64,14 +64,14 @@ impl Handles {
 }
 
 impl Handle {
-    /// The way to its node. `M` is the node's message, or those words of clients in it that are
-    /// encoded in the same way.
+    /// Returns a handle for sending requests to the node. `M` is the node's message type, or a
+    /// client-facing subset with the same encoding.
     #[must_use]
     pub fn requests<M: Wire>(&self) -> MemberHandle<M> {
         MemberHandle::new(Arc::clone(&self.desk))
     }
 
-    /// How the member is. `None`: it has ended.
+    /// Returns the member's status, or `None` if it has stopped.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         let (answer, status) = mpsc::channel();
@@ -79,31 +79,30 @@ impl Handle {
         status.recv().ok()
     }
 
-    /// Somebody looks at the status again and again. So there are no remarks about what it shows:
-    /// who leads, and which members are reached.
+    /// Declares that the caller polls the status, so the member stops logging changes of leadership
+    /// and connectivity.
     pub fn follow(&self) {
-        // A member that has ended makes no remarks.
+        // Ignore failure: a stopped member logs nothing.
         self.ask(Request::Follow);
     }
 
-    /// From now on, messages of the members with these names are lost, and only those: their
-    /// connections stay, and they still hear this member. So a network loses messages in one
-    /// direction.
+    /// Drops all incoming messages from the named members, replacing any earlier list. Connections
+    /// stay open and outgoing messages are unaffected, which simulates a one-way partition.
     pub fn deafen(&self, to: Vec<String>) {
-        // A member that has ended hears nobody.
+        // Ignore failure: a stopped member receives nothing.
         self.ask(Request::Deafen(to));
     }
 
-    /// Members speak by TLS, each with a certificate. All must do the same, and before they run: it
-    /// counts for connections that begin later.
+    /// Enables mutual TLS between members. It applies only to new connections, so every member must
+    /// call this before it runs.
     pub fn secure(&self, security: Security) {
-        // A member that has ended connects to nobody.
+        // Ignore failure: a stopped member opens no connections.
         self.ask(Request::Secure(security));
     }
 
     /// Makes the node refuse writes once its data takes this many bytes.
     pub fn limit_memory(&self, bytes: usize) {
-        // A member that has ended takes no writes.
+        // Ignore failure: a stopped member accepts no writes.
         self.ask(Request::LimitMemory(bytes));
     }
 

@@ -1,41 +1,42 @@
-//! Runs a node as a member of a real cluster: the same value that runs in a World and on stdin and
-//! stdout, on sockets and files.
+//! Runs a node as a member of a real cluster, with sockets and files. The same node also runs in a
+//! World, or on stdin and stdout.
 //!
 //! # One turn
 //!
-//! One thread owns the node. It waits until something can be read, a timer is due or the disk is
-//! done; hands everything that has come to the node; asks for one sync of all that was written; and
-//! writes to each socket once. Another thread does nothing but sync. So what comes while a sync is
-//! under way shares the next one.
+//! One thread owns the node. It waits until a socket is readable, a timer fires or a sync
+//! completes. It then passes all input to the node, requests one sync for all writes, and writes to
+//! each socket once. A second thread performs the syncs, so all writes made during one sync share
+//! the next (group commit).
 //!
-//! Members are heard first, then clients, by turns and for a few ms, then the timers that were due
-//! before all that. So a member that is busy still hears that others are there.
+//! Messages from members are handled first, then clients, round-robin for a few milliseconds, and
+//! finally the timers that were already due at the start of the turn. A busy member therefore does
+//! not mistake its peers for dead.
 //!
 //! # Members
 //!
-//! Each member connects to each other one, and speaks on the connection that it has made itself. It
-//! begins with a hello: which group, who, with which files, in which life. A connection that breaks
-//! is made again; what was on its way is lost, as protocols expect of a network. `docs/formats.md`
-//! has the frames. Messages that are neither requests nor answers go first; requests and answers
-//! keep their order.
+//! Each member connects to every other, and sends only on the connections that it opened. It first
+//! sends a hello that identifies its group, name, data directory and incarnation. Broken
+//! connections are reopened, and messages in flight are lost, as protocols expect of a network. See
+//! `docs/formats.md` for the frames. One-way messages take priority; requests and responses keep
+//! their order.
 //!
 //! # Clients
 //!
-//! A [`Door`] turns the bytes of a client into messages of the node, and answers into bytes.
-//! Answers leave in the order of the requests, however the node gives them.
+//! A [`Door`] decodes a client's bytes into messages for the node, and encodes the responses.
+//! Responses are sent in request order, even if the node produces them out of order.
 //!
 //! # Other threads
 //!
-//! They reach a member that runs by its [`Handle`]: to see how it is, or to let it miss what others
-//! say. With a [`MemberHandle`] they ask its node, as clients do: a web server needs no socket for
-//! that.
+//! Other threads use a [`Handle`] to query a running member's status or make it drop messages. With
+//! a [`MemberHandle`] they send client requests to its node, so an in-process web server needs no
+//! socket to reach it.
 //!
-//! # What this does not do
+//! # Limitations
 //!
-//! - Without [`Handle::secure`], whoever reaches the addresses of members can speak as one. That is
-//!   meant for one machine, or for a network that others keep closed.
-//! - Addresses do not change while a member runs. Members that may come later are named from the
-//!   start, or when a member is started again.
+//! - Without [`Handle::secure`], anyone who can reach a member's address can impersonate a member.
+//!   This is suitable only for a single machine or a trusted network.
+//! - Addresses cannot change while a member runs. Members that join later must be listed from the
+//!   start, or added when a member restarts.
 
 mod options;
 

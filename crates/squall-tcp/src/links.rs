@@ -1,4 +1,4 @@
-//! Connections to the other members: made again and again, and only spoken on.
+//! Outgoing, send-only connections to the other members, with automatic reconnection.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,45 +12,46 @@ use crate::connection::{Connection, Filled};
 use crate::frame::{self, Hello};
 use crate::secure::Security;
 
-/// So many bytes wait for a member at most. Then what is said last is lost: protocols repeat it.
+/// Maximum bytes queued for a member. Further messages are dropped, and protocols retry them.
 const WAITING_BYTES_MAX: usize = 64 << 20;
-/// So many bytes of requests and answers wait beside them.
+/// Maximum bytes in the separate queue for requests and responses.
 const CALLS_BYTES_MAX: usize = 256 << 20;
-/// An answer that is longer is not lost then, but a short one takes its place that says so.
+/// Size up to which a message is queued even if that queue is full. A longer response is replaced
+/// by a short error.
 const SHORT_BYTES: usize = 1 << 10;
-/// So much of what clients want leaves at once, before it is looked again for anything else.
+/// Bytes of requests and responses written at a time, so that one-way messages can overtake them.
 const PORTION_BYTES: usize = 256 << 10;
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(1);
-/// Whoever does not take a connection for so long is tried again.
+/// Connect timeout, after which a new attempt starts.
 const TRYING_MAX: Duration = Duration::from_secs(1);
-/// A connection on which nothing arrives for so long is given up: without that the system would
-/// wait ever longer between its own tries.
+/// TCP user timeout: a connection is closed if sent data goes unacknowledged for this long.
+/// Otherwise the kernel's retransmission backoff would keep growing.
 const SILENCE_MS_MAX: u32 = 3_000;
-/// A member that does not accept this one closes the connection at once. After it has done so, a
-/// connection must last for this long before requests are sent on it.
+/// How long a connection must stay open after a failure before requests are sent on it. A member
+/// that rejects this one closes the connection immediately.
 const ACCEPTED_AFTER: Duration = Duration::from_millis(100);
-/// A member that is lost for this long is reported.
+/// How long a member must be unreachable before this is reported.
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
-/// The way to one other member.
+/// The outgoing connection to one other member.
 ///
-/// What members tell each other goes before what they ask for clients and answer: however much that
-/// is, a leader is heard. Either keeps its order.
+/// One-way protocol messages take priority over requests and responses, so that client traffic
+/// cannot delay a leader's heartbeats. Order is preserved within each class.
 #[derive(Debug)]
 pub(crate) struct Link {
-    /// `HOST:PORT`.
+    /// The peer's address, as `HOST:PORT`.
     address: String,
     token: Token,
     hello: Hello,
     state: State,
-    /// Frames with requests and answers, which have not left.
+    /// Queued frames of requests and responses.
     calls: Vec<u8>,
-    /// How many bytes of them have.
+    /// Number of bytes of `calls` already passed to the connection.
     called: usize,
     patience: Duration,
     up_since: Instant,
-    /// Since when there is no connection that has lasted, and whether that was reported.
+    /// The start of the current outage; `is_reported` records whether it has been reported.
     lost_since: Option<Instant>,
     is_reported: bool,
     /// Why the last connection failed.
@@ -58,22 +59,22 @@ pub(crate) struct Link {
     security: Option<Security>,
 }
 
-/// What people should know of the way to a member.
+/// A change in a member's reachability, to be logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum News {
-    /// It cannot be reached, for this reason.
+    /// The member is unreachable for the given reason.
     Lost(String),
-    /// It can be reached again, after this time.
+    /// The member is reachable again after an outage of this length.
     Back(Duration),
 }
 
 #[derive(Debug)]
 enum State {
-    /// Nobody is there; the next try comes then.
+    /// Disconnected, with the time of the next attempt.
     Down(Instant),
-    /// It is looked up where it is.
+    /// The host name is being resolved.
     Looking,
-    /// A try is under way.
+    /// A connection attempt is in progress.
     Trying(Connection, Instant),
     Up(Connection),
 }
@@ -96,18 +97,18 @@ impl Link {
         }
     }
 
-    /// Connections that begin from now on are encrypted.
+    /// Enables TLS for future connections.
     pub(crate) fn secure(&mut self, security: Security) {
         self.security = Some(security);
     }
 
-    /// Whether the other member hears what is said now, as far as can be known.
+    /// Returns whether the link is connected and the peer appears to have accepted it.
     pub(crate) fn is_up(&self, now: Instant) -> bool {
         let is_accepted = self.patience == RETRY_MIN || now.since(self.up_since) >= ACCEPTED_AFTER;
         matches!(self.state, State::Up(_)) && is_accepted
     }
 
-    /// What has changed for people. Each loss is told once, and its end.
+    /// Returns a change in reachability to log. Each outage is reported once, and so is its end.
     pub(crate) fn news(&mut self, now: Instant) -> Option<News> {
         let has_lasted = now.since(self.up_since) >= ACCEPTED_AFTER;
         if matches!(self.state, State::Up(_)) && has_lasted {
@@ -122,13 +123,13 @@ impl Link {
         self.is_reported = true;
         let reason = match &self.state {
             _ if !self.reason.is_empty() => &self.reason,
-            State::Looking => "its address is still being looked up",
-            _ => "it does not answer",
+            State::Looking => "its address is still being resolved",
+            _ => "it is not responding",
         };
         Some(News::Lost(reason.to_owned()))
     }
 
-    /// What is said first has changed. If that matters to the other end, it is said at once.
+    /// Updates the hello, and reconnects immediately if the change affects the peer.
     pub(crate) fn introduce(&mut self, hello: Hello, now: Instant) {
         let known_disk = |hello: &Hello| hello.disks.get(hello.to as usize).copied();
         if hello.group != self.hello.group || known_disk(&hello) != known_disk(&self.hello) {
@@ -138,7 +139,7 @@ impl Link {
         self.hello = hello;
     }
 
-    /// When it wants to try again.
+    /// Returns the time of the next connection attempt.
     pub(crate) fn next_try(&self) -> Option<Instant> {
         match self.state {
             State::Down(at) => Some(at),
@@ -147,7 +148,7 @@ impl Link {
         }
     }
 
-    /// Tries to connect, if it is time; says what must be looked up for that.
+    /// Starts a connection attempt if one is due. Returns the address if it must be resolved first.
     pub(crate) fn maybe_connect(&mut self, registry: &Registry, now: Instant) -> Option<&str> {
         if self.next_try().is_none_or(|at| at > now) {
             return None;
@@ -160,13 +161,13 @@ impl Link {
         None
     }
 
-    /// It has been looked up where it is, if it is known at all.
+    /// Continues connecting with the result of a name lookup, which is `None` if it failed.
     pub(crate) fn found(&mut self, registry: &Registry, now: Instant, at: Option<SocketAddr>) {
         match at {
             _ if !matches!(self.state, State::Looking) => {}
             Some(address) => self.connect(registry, now, address),
             None => {
-                "there is no such host".clone_into(&mut self.reason);
+                "host not found".clone_into(&mut self.reason);
                 self.rest(now);
             }
         }
@@ -183,7 +184,7 @@ impl Link {
         match connect() {
             Ok(connection) => {
                 if matches!(self.state, State::Trying(..)) {
-                    "it does not answer".clone_into(&mut self.reason);
+                    "it is not responding".clone_into(&mut self.reason);
                 }
                 self.state = State::Trying(connection, now);
             }
@@ -195,7 +196,7 @@ impl Link {
     }
 
     fn rest(&mut self, now: Instant) {
-        // Whoever closes at once what it has taken does not want to hear.
+        // Reset the backoff only if the connection lasted; an immediate close is a rejection.
         if matches!(self.state, State::Up(_)) && now.since(self.up_since) > RETRY_MAX {
             self.patience = RETRY_MIN;
         }
@@ -204,7 +205,7 @@ impl Link {
         self.patience = self.patience.times(2).min(RETRY_MAX);
     }
 
-    /// Something has happened to the connection. Says why it is gone, if it is.
+    /// Handles a readiness event on the socket. Returns the reason if the connection was lost.
     pub(crate) fn event(&mut self, now: Instant) -> Option<PeerHint> {
         if let State::Trying(connection, _) = &mut self.state {
             let error = connection.stream.take_error().ok().flatten();
@@ -224,7 +225,7 @@ impl Link {
             (self.state, self.up_since) = (State::Up(connection), now);
         }
         let State::Up(connection) = &mut self.state else { return None };
-        // What comes is the end, and perhaps why.
+        // The peer sends nothing on this connection, except possibly a rejection before closing it.
         let filled = connection.fill(&mut [0; 2 << 10]);
         let is_open = matches!(filled, Ok(Filled::Drained));
         let said = frame::next(connection.unread()).ok().flatten();
@@ -234,14 +235,14 @@ impl Link {
         }
         let closed = || match filled {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => error.to_string(),
-            _ => "it has closed the connection".to_owned(),
+            _ => "it closed the connection".to_owned(),
         };
-        self.reason = refusal.map_or_else(closed, |why| format!("it refuses this member: {why}"));
+        self.reason = refusal.map_or_else(closed, |why| format!("it rejected this member: {why}"));
         self.rest(now);
         Some(PeerHint::Disconnected)
     }
 
-    /// Says something, if anybody is there. Tells whether that is so.
+    /// Queues a message. Returns `false` if it was dropped because the link is down or full.
     pub(crate) fn say(&mut self, now: Instant, message: &Outgoing, stamp: Hybrid) -> bool {
         if message.msg_id.is_some() && !self.is_up(now) {
             return false;
@@ -260,7 +261,7 @@ impl Link {
             return true;
         }
         if message.in_reply_to.is_some() {
-            let text = "too much waits for this member: try again".to_owned();
+            let text = "too much data is queued for this member; try again".to_owned();
             let mut body = Vec::new();
             error_body(&Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }, &mut body);
             let (name, form, body) = ("error".into(), Form::Json, (&body[..]).into());
@@ -270,11 +271,11 @@ impl Link {
         message.in_reply_to.is_some()
     }
 
-    /// Writes what was said. Says whether the connection has broken.
+    /// Writes the queued messages. Returns `true` if the connection broke.
     pub(crate) fn flush(&mut self, now: Instant) -> bool {
         let has_broken = self.write().is_err();
         if has_broken {
-            "the connection has broken".clone_into(&mut self.reason);
+            "the connection was lost".clone_into(&mut self.reason);
             self.rest(now);
         }
         has_broken
@@ -300,7 +301,7 @@ impl Link {
 
 #[cfg(target_os = "linux")]
 fn limit_silence(stream: &TcpStream) {
-    // Where it cannot be set, the system decides.
+    // If the option cannot be set, the system default applies.
     rustix::net::sockopt::set_tcp_user_timeout(stream, SILENCE_MS_MAX).ok();
 }
 
@@ -344,12 +345,12 @@ mod tests {
         let mut link = link();
         link.state = State::Looking;
         assert_eq!(link.news(Instant(0)), None);
-        let reason = "its address is still being looked up".to_owned();
+        let reason = "its address is still being resolved".to_owned();
         assert_eq!(link.news(Instant(0) + LOST_AFTER), Some(News::Lost(reason)));
         assert_eq!(link.news(Instant(0) + LOST_AFTER.times(2)), None);
     }
 
-    /// A leader is heard however much it answers.
+    /// A backlog of responses must not delay a leader's heartbeats.
     #[test]
     fn what_members_tell_each_other_goes_before_answers() {
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();

@@ -1,12 +1,12 @@
-//! How much memory this process may use.
+//! Detection of the memory available to this process.
 
 use std::fs;
 use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
 
-/// The smallest of the machine's memory, the limits of the process's cgroups, and what is left of
-/// its `ulimit -v` and `ulimit -d`, in bytes. `None` if none of these is known.
+/// Returns the minimum, in bytes, of the machine's memory, the process's cgroup limits, and its
+/// remaining `ulimit -v` and `ulimit -d`. Returns `None` if none of these is known.
 #[must_use]
 pub fn available_memory() -> Option<u64> {
     let left = |resource, field| {
@@ -27,14 +27,14 @@ fn machine() -> Option<u64> {
     })
 }
 
-/// Reads a line such as `MemTotal:  1024 kB`, in bytes.
+/// Parses a line such as `MemTotal:  1024 kB` and returns the value in bytes.
 fn kibibytes(path: &str, field: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     let value = text.lines().find_map(|line| line.strip_prefix(field))?;
     value.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// The lowest limit of the cgroups (version 1 or 2) that `/proc/self/cgroup` lists, or of their
+/// Returns the lowest memory limit among the cgroups (v1 or v2) in `/proc/self/cgroup` and their
 /// ancestors.
 fn cgroup_limit(mount: &Path, groups: &str) -> Option<u64> {
     let of_line = |line: &str| {

@@ -1,5 +1,5 @@
-//! The thread that looks up the names of machines: that may take seconds, and changes when a
-//! container comes back with another address.
+//! The resolver thread. A host name lookup can take seconds, and its result can change when a
+//! container restarts.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::thread;
 
 use mio::Waker;
 
-/// Looks up one name after the other. The thread ends when this is dropped.
+/// Resolves host names one at a time. The thread exits when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Names {
     asked: Sender<(usize, String)>,
@@ -16,8 +16,8 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// `waker` wakes whoever waits for an answer.
-    #[allow(clippy::disallowed_methods, reason = "a lookup stands still, and nothing else may")]
+    /// Starts the thread, which signals `waker` after each lookup.
+    #[allow(clippy::disallowed_methods, reason = "lookups block, so they need their own thread")]
     pub(crate) fn new(waker: Arc<Waker>) -> Self {
         let (asked, todo) = channel::<(usize, String)>();
         let (done, found) = channel();
@@ -31,19 +31,19 @@ impl Names {
         Self { asked, found }
     }
 
-    /// Wants to know where this member is.
+    /// Requests a lookup of a member's address.
     pub(crate) fn ask(&self, member: usize, address: &str) {
-        // Without the thread nobody answers, and the next try asks again.
+        // Sending fails only if the thread has exited.
         self.asked.send((member, address.to_owned())).ok();
     }
 
-    /// What has been found.
+    /// Returns the next completed lookup, if any.
     pub(crate) fn found(&self) -> Option<(usize, Option<SocketAddr>)> {
         self.found.try_recv().ok()
     }
 }
 
-/// The address behind `HOST:PORT`, if there is one.
+/// Resolves `HOST:PORT` to its first socket address.
 pub(crate) fn look_up(address: &str) -> Option<SocketAddr> {
     address.to_socket_addrs().ok()?.next()
 }

@@ -1,4 +1,4 @@
-//! How a member runs, and why it does not.
+//! A member's options and errors.
 
 use std::fmt;
 use std::io;
@@ -10,73 +10,74 @@ use squall_node::DiskError;
 /// A member of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Its name.
+    /// The member's name.
     pub name: String,
-    /// Where other members reach it: `HOST:PORT`. Names of hosts are looked up again whenever it
-    /// is connected to.
+    /// The `HOST:PORT` that other members connect to. The host is resolved again for each
+    /// connection.
     pub address: String,
 }
 
-/// How a member runs.
+/// The settings for running a member.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// All members. Everybody has the same list in the same order.
+    /// All members. The list and its order must be the same on every member.
     pub members: Vec<Peer>,
-    /// Which of them this is.
+    /// This member's index in `members`.
     pub me: usize,
-    /// Where clients reach it.
+    /// The address on which to listen for clients.
     pub clients: SocketAddr,
-    /// The directory of its files.
+    /// The data directory.
     pub data: PathBuf,
-    /// The disk that this member had may be lost: if there are no files, it takes its place, and
-    /// the node must know that. Otherwise this says nothing.
+    /// Whether to recover from a lost disk. If the data directory is empty, it replaces the lost
+    /// one and the node must recover. Otherwise this option is ignored.
     pub recovers: bool,
-    /// Where to write down what happens: a trace for each life. `None`: nowhere.
+    /// The directory for traces, with one file per incarnation. `None` disables tracing.
     pub trace: Option<PathBuf>,
-    /// The sync of this number fails, the first being 1. For tests.
+    /// For tests: the number of a sync to fail, counting from 1.
     pub fail_sync: Option<u64>,
-    /// Takes what people should know: one line each.
+    /// The logging callback, called once per line.
     pub remark: fn(&str),
 }
 
-/// Why a member did not start, or had to stop.
+/// The reason that a member failed to start or had to stop.
 #[derive(Debug)]
 pub enum ServeError {
-    /// An address cannot be used.
+    /// An address cannot be bound.
     Address(String, io::Error),
-    /// Another process has the directory.
+    /// Another process has locked the data directory.
     Taken(PathBuf, String),
-    /// The directory is not the one that this member should have.
+    /// The data directory is not the right one for this member.
     Foreign(String),
-    /// There is no space for what a member needs.
+    /// The disk is full.
     Full(PathBuf),
-    /// The disk failed, or is damaged.
+    /// The disk has failed or is corrupt.
     Disk(DiskError),
-    /// The node of this directory has stopped itself.
+    /// The node that uses this directory has halted.
     Halted(PathBuf, String),
-    /// It has, as something in the directory is damaged.
+    /// The data directory is corrupt.
     Damaged(PathBuf, String),
-    /// The system does not do what a server needs.
+    /// Any other I/O error.
     Io(io::Error),
 }
 
 impl fmt::Display for ServeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Address(address, error) => write!(f, "{address} cannot be used: {error}"),
+            Self::Address(address, error) => write!(f, "cannot listen on {address}: {error}"),
             Self::Taken(path, holder) => {
                 write!(f, "{} is in use by {holder}", path.display())
             }
             Self::Foreign(what) => f.write_str(what),
-            Self::Full(path) => write!(f, "{}: there is no space left", path.display()),
+            Self::Full(path) => write!(f, "{}: no space left on the disk", path.display()),
             Self::Disk(error) => write!(f, "{error}"),
             Self::Halted(path, reason) => {
                 write!(f, "{}: the node has stopped: {reason}", path.display())
             }
             Self::Damaged(path, reason) => write!(
                 f,
-                "{}: {reason}. Nothing was overwritten. If the other members are well, move this \
-                 folder away and start this one with --recover: it learns everything again",
+                "{}: {reason}. Nothing was overwritten. If the other members are healthy, move \
+                 this directory aside and start this member with --recover to restore its data \
+                 from them",
                 path.display()
             ),
             Self::Io(error) => write!(f, "{error}"),

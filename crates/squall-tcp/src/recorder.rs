@@ -1,4 +1,4 @@
-//! Writes down what happens at a member, in the form of `docs/trace.md`.
+//! Records a member's events in the format described in `docs/trace.md`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -15,36 +15,36 @@ use squall_node::{
     Check, DriverInput, Effect, Form, Instant, Outgoing, PeerHint, Position, Token, View,
 };
 
-/// The moment of a line.
+/// The timestamps of a trace line.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct At {
     pub(crate) now: Instant,
     pub(crate) stamp: Hybrid,
 }
 
-/// Whom a message came from.
+/// The sender of a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Speaker<'a> {
     pub(crate) name: &'a str,
-    /// The stamp of its send, if another member has sent it.
+    /// The send timestamp, if the sender is another member.
     pub(crate) sent: Option<Hybrid>,
 }
 
-/// The trace of one life of a member.
+/// Writes the trace of one incarnation of a member.
 #[derive(Debug)]
 pub(crate) struct Recorder {
     out: BufWriter<File>,
     me: String,
     incarnation: u32,
-    /// How many lines there are.
+    /// Number of lines written.
     lines: u64,
-    /// Names of the timers that run, and the events that have armed them.
+    /// The name of each pending timer, and the event that set it.
     timers: BTreeMap<Token, (String, u64)>,
     error: Option<io::Error>,
 }
 
 impl Recorder {
-    /// Begins the trace of this life in `folder`.
+    /// Creates the trace file for this incarnation in `folder`.
     pub(crate) fn create(
         folder: &Path,
         names: &[&str],
@@ -75,7 +75,7 @@ impl Recorder {
         Ok(Self { out, me, incarnation, lines: 0, timers, error: None })
     }
 
-    /// Hands on what was written, and tells the first error.
+    /// Flushes the trace, or returns the first write error since the last flush.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.error.take().map_or_else(|| self.out.flush(), Err)
     }
@@ -103,7 +103,7 @@ impl Recorder {
         e
     }
 
-    /// An input comes to the node. Gives the number that its consequences name as their cause.
+    /// Records an input to the node. Returns the event number that its effects cite as their cause.
     pub(crate) fn event(
         &mut self,
         at: At,
@@ -114,7 +114,7 @@ impl Recorder {
             DriverInput::Message(arrival) => {
                 let Some(from) = from else { return self.lines };
                 let Some(sent) = from.sent else {
-                    // Nobody writes down what clients do, but here.
+                    // Clients have no trace of their own, so record their sends here.
                     let me = self.me.clone();
                     let of = self.line_of(from.name.into(), at, Kind::Send, |line| {
                         line.to = Some(me.into());
@@ -148,8 +148,8 @@ impl Recorder {
         }
     }
 
-    /// What the step of the event `cause` has asked for and told. What it sent comes by
-    /// [`Self::sent`], when it leaves.
+    /// Records the effects of the step for event `cause`. Messages are recorded by [`Self::sent`]
+    /// when they are actually sent.
     pub(crate) fn step(&mut self, at: At, cause: u64, effects: &[Effect]) {
         for effect in effects {
             match effect {
@@ -180,7 +180,7 @@ impl Recorder {
         }
     }
 
-    /// A message leaves; `fate` says why it does not.
+    /// Records an outgoing message. `fate` gives the reason if it was dropped.
     pub(crate) fn sent(&mut self, at: At, to: &str, message: &Outgoing, fate: Option<&str>) {
         let body = match message.form {
             Form::Json => String::from_utf8_lossy(&message.body).into_owned(),
@@ -225,8 +225,8 @@ impl Recorder {
     }
 }
 
-/// A stamp as lines have it.
-#[allow(clippy::cast_possible_truncation, reason = "a rest below 10^9")]
+/// Converts a hybrid timestamp to the trace format.
+#[allow(clippy::cast_possible_truncation, reason = "the remainder is below 10^9")]
 const fn told(stamp: Hybrid) -> Stamp {
     const SECOND: u64 = 1_000_000_000;
     Stamp(stamp.wall_ns / SECOND, (stamp.wall_ns % SECOND) as u32, stamp.count)

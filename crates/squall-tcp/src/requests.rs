@@ -1,7 +1,7 @@
-//! Typed requests of other threads: a web server in the member's process asks its node so.
+//! Typed requests from other threads, such as a web server in the member's process.
 //!
-//! A request is encoded, and its answer decoded, on the thread that asks. The member takes all that
-//! have come at once, so they share a sync as those of sockets do.
+//! Requests are encoded and responses decoded on the calling thread. The member takes all queued
+//! requests at once, so they share a sync just like requests from sockets.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -15,14 +15,14 @@ use squall_node::{Form, Outgoing, Refusal, Wire, code, scan_error};
 
 use crate::handle::Status;
 
-/// Maximum requests without an answer; beyond it, new ones are refused.
+/// Maximum number of outstanding requests; further ones are rejected.
 const OPEN_MAX: usize = 10_000;
-/// Maximum bytes of requests without an answer; beyond it, new ones are refused.
+/// Maximum total size of outstanding requests; further ones are rejected.
 const OPEN_BYTES_MAX: usize = 32 << 20;
 
-/// Asks the node of a member while that runs. `M` is what the node hears and says.
+/// Sends requests to the node of a running member. `M` is the type of requests and responses.
 ///
-/// Each request that is open is a client of its own.
+/// Each outstanding request counts as a separate client.
 pub struct MemberHandle<M> {
     desk: Arc<Desk>,
     messages: PhantomData<fn(M) -> M>,
@@ -33,12 +33,12 @@ impl<M: Wire> MemberHandle<M> {
         Self { desk, messages: PhantomData }
     }
 
-    /// Asks the node. To drop the future before the answer is to leave: what the request has done
-    /// stays, and what it waits for is given up.
+    /// Sends a request and waits for the response. Dropping the future is like disconnecting:
+    /// effects so far remain, and a blocking request is canceled.
     ///
     /// # Errors
-    /// What the node says; a definite error if too much is open, and an indefinite one if the
-    /// member ends before it has answered.
+    /// Returns the node's error, a definite error if too many requests are outstanding, or an
+    /// indefinite error if the member stops before it responds.
     pub async fn request(&self, request: M) -> Result<M, Refusal> {
         let mut body = Vec::new();
         request.encode(&mut body);
@@ -49,11 +49,11 @@ impl<M: Wire> MemberHandle<M> {
         let visit = Visit(&self.desk);
         let answer = answered.await;
         mem::forget(visit);
-        let answer = answer.map_err(|_| crashed("the member has ended".to_owned()))?;
+        let answer = answer.map_err(|_| crashed("the member has stopped".to_owned()))?;
         read_answer(&answer)
     }
 
-    /// How the member is. `None`: it has ended, or too many ask.
+    /// Returns the member's status, or `None` if it has stopped or too many calls are pending.
     pub async fn status(&self) -> Option<Status> {
         let (answer, status) = oneshot::channel();
         self.desk.look(answer)?;
@@ -61,16 +61,16 @@ impl<M: Wire> MemberHandle<M> {
     }
 }
 
-/// What the node has answered.
+/// Decodes a response from the node.
 pub(crate) fn read_answer<M: Wire>(answer: &Outgoing) -> Result<M, Refusal> {
     if answer.form == Form::Json && answer.name == "error" {
         return Err(scan_error(&answer.body));
     }
     M::decode(&answer.name, answer.form, &answer.body)
-        .map_err(|error| crashed(format!("an answer that cannot be read: {error}")))
+        .map_err(|error| crashed(format!("cannot decode the response: {error}")))
 }
 
-/// Nobody knows what has happened.
+/// Returns an indefinite error: the request may or may not have taken effect.
 fn crashed(text: String) -> Refusal {
     Refusal { code: code::CRASH, text }
 }
@@ -87,18 +87,18 @@ impl<M> fmt::Debug for MemberHandle<M> {
     }
 }
 
-/// Tells the member if the future of a request is dropped before the answer.
+/// A guard that notifies the member if a request's future is dropped before it completes.
 struct Visit<'d>(&'d Desk);
 
 impl Drop for Visit<'_> {
     fn drop(&mut self) {
         self.0.has_left.store(true, Ordering::Release);
-        // A member that has ended need not know.
+        // A stopped member does not need to be woken.
         self.0.waker.wake().ok();
     }
 }
 
-/// A request, and where its answer goes.
+/// A request and the channel for its response.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) name: String,
@@ -107,18 +107,18 @@ pub(crate) struct Call {
     pub(crate) answer: oneshot::Sender<Outgoing>,
 }
 
-/// What other threads leave for the member.
+/// The mailbox through which other threads reach the member.
 #[derive(Debug)]
 pub(crate) struct Desk {
     waker: Arc<Waker>,
     inbox: Mutex<Inbox>,
-    /// Somebody has left without an answer.
+    /// Whether a caller has dropped its request before the response.
     has_left: AtomicBool,
 }
 
-/// - `open` and `bytes` are those of all requests without an answer, whether or not the member has
-///   taken them.
-/// - While something is here, the member is awake, or will be.
+/// - `open` and `bytes` count all unanswered requests, including those the member has already
+///   taken.
+/// - While the inbox is not empty, the member is awake or about to be woken.
 #[derive(Debug, Default)]
 struct Inbox {
     calls: Vec<Call>,
@@ -143,11 +143,11 @@ impl Desk {
         };
         let mut inbox = self.inbox();
         if inbox.is_over {
-            return busy("the member has ended");
+            return busy("the member has stopped");
         }
         let bytes = inbox.bytes + call.body.len();
         if inbox.open == OPEN_MAX || bytes > OPEN_BYTES_MAX {
-            return busy("too many requests wait for their answers");
+            return busy("too many requests are outstanding");
         }
         (inbox.open, inbox.bytes) = (inbox.open + 1, bytes);
         inbox.calls.push(call);
@@ -165,32 +165,32 @@ impl Desk {
         Some(())
     }
 
-    /// Wakes the member for the first thing that waits; the others are taken with it.
+    /// Wakes the member when the inbox becomes non-empty; later items are taken in the same batch.
     fn ring(&self, inbox: &Inbox) {
         if inbox.calls.len() + inbox.looks.len() == 1 {
-            // It can only fail if the member has gone, and then the answers fail.
+            // This fails only if the member has stopped, in which case the requests fail too.
             self.waker.wake().ok();
         }
     }
 
-    /// Everything that has come since the last time.
+    /// Takes all queued requests and status queries.
     pub(crate) fn take(&self) -> (Vec<Call>, Vec<oneshot::Sender<Status>>) {
         let mut inbox = self.inbox();
         (mem::take(&mut inbox.calls), mem::take(&mut inbox.looks))
     }
 
-    /// Whether somebody has left since the last time.
+    /// Returns whether a request has been dropped since the last call.
     pub(crate) fn has_left(&self) -> bool {
         self.has_left.load(Ordering::Acquire) && self.has_left.swap(false, Ordering::AcqRel)
     }
 
-    /// A request of so many bytes is open no more.
+    /// Releases the capacity held by a finished request of `size` bytes.
     pub(crate) fn close(&self, size: usize) {
         let mut inbox = self.inbox();
         (inbox.open, inbox.bytes) = (inbox.open - 1, inbox.bytes - size);
     }
 
-    /// The member ends: whoever waits is told, and so is whoever comes.
+    /// Closes the mailbox, which fails all queued and future requests.
     pub(crate) fn end(&self) {
         let mut inbox = self.inbox();
         inbox.is_over = true;

@@ -1,4 +1,4 @@
-//! TLS between members: each shows a certificate of one authority, and speaks with nobody else.
+//! Mutual TLS between members: each must present a certificate from a trusted authority.
 
 use std::fmt;
 use std::io;
@@ -13,7 +13,7 @@ use rustls::{
     ClientConfig, ClientConnection, Connection, RootCertStore, ServerConfig, ServerConnection,
 };
 
-/// What a member shows to others, and whom it believes.
+/// A member's TLS certificate and key, and the authorities that it trusts.
 #[derive(Clone)]
 pub struct Security {
     client: Arc<ClientConfig>,
@@ -27,12 +27,15 @@ impl fmt::Debug for Security {
 }
 
 impl Security {
-    /// Reads the certificate of a member with its key, and those that members are signed with, all
-    /// from PEM files. A certificate names the host in the address of its member.
+    /// Loads a member's certificate chain, its private key and the trusted CA certificates from PEM
+    /// files. The certificate must be valid for the host in the member's address.
     ///
     /// # Errors
-    /// If one cannot be read, or they do not belong together.
-    #[allow(deprecated, reason = "the provider that replaces it needs CMake, and minutes to build")]
+    /// Fails if a file cannot be read, or if the key does not match the certificate.
+    #[allow(
+        deprecated,
+        reason = "the replacement provider requires CMake and takes minutes to build"
+    )]
     pub fn read(certificates: &Path, key: &Path, authorities: &Path) -> io::Result<Self> {
         let wrong = |path: &Path, why: &dyn fmt::Display| {
             io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()))
@@ -41,7 +44,7 @@ impl Security {
             let all = CertificateDer::pem_file_iter(path)
                 .and_then(Iterator::collect::<Result<Vec<_>, _>>);
             let all = all.map_err(|error| wrong(path, &error))?;
-            if all.is_empty() { Err(wrong(path, &"there is no certificate")) } else { Ok(all) }
+            if all.is_empty() { Err(wrong(path, &"no certificate found")) } else { Ok(all) }
         };
         let chain = read(certificates)?;
         let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, &error))?;
@@ -69,13 +72,13 @@ impl Security {
         })
     }
 
-    /// For somebody who has connected.
+    /// Creates the TLS session for an incoming connection.
     pub(crate) fn guest(&self) -> io::Result<Connection> {
         let guest = ServerConnection::new(Arc::clone(&self.server)).map_err(io::Error::other)?;
         Ok(guest.into())
     }
 
-    /// For a connection to the member at `HOST:PORT`.
+    /// Creates the TLS session for a connection to the member at `HOST:PORT`.
     pub(crate) fn link(&self, address: &str) -> io::Result<Connection> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();

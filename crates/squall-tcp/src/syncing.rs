@@ -1,4 +1,4 @@
-//! The thread that syncs.
+//! The background thread that syncs the disk.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -8,7 +8,7 @@ use mio::Waker;
 use squall_disk::SyncJob;
 use squall_node::DiskError;
 
-/// Carries out one sync after the other. The thread ends when this is dropped.
+/// Runs syncs one at a time. The thread exits when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Syncer {
     jobs: Sender<SyncJob>,
@@ -16,14 +16,14 @@ pub(crate) struct Syncer {
 }
 
 impl Syncer {
-    /// `waker` wakes whoever waits for an outcome.
-    #[allow(clippy::disallowed_methods, reason = "a sync stands still, and nothing else may")]
+    /// Starts the thread, which signals `waker` after each sync.
+    #[allow(clippy::disallowed_methods, reason = "syncs block, so they need their own thread")]
     pub(crate) fn new(waker: Arc<Waker>) -> Self {
         let (jobs, todo) = channel::<SyncJob>();
         let (done, outcomes) = channel();
         thread::spawn(move || {
             for job in todo {
-                // The job removes files when it ends: nobody waits for that.
+                // Report the result first, because dropping the job may delete files.
                 if done.send(job.sync()).is_err() || waker.wake().is_err() {
                     return;
                 }
@@ -33,17 +33,17 @@ impl Syncer {
     }
 
     pub(crate) fn begin(&self, job: SyncJob) {
-        self.jobs.send(job).expect("the thread lives as long as this");
+        self.jobs.send(job).expect("the sync thread runs until the syncer is dropped");
     }
 
-    /// What became of the sync that was begun, if it has ended.
+    /// Returns the result of the current sync, if it has finished.
     pub(crate) fn outcome(&self) -> Option<Result<(), DiskError>> {
         self.outcomes.try_recv().ok()
     }
 
-    /// The same, and waits for it.
+    /// Blocks until the current sync finishes, and returns its result.
     pub(crate) fn wait(&self) -> Result<(), DiskError> {
-        let ended = || Err(DiskError::Failed("the thread that syncs has ended".to_owned()));
+        let ended = || Err(DiskError::Failed("the sync thread has exited".to_owned()));
         self.outcomes.recv().unwrap_or_else(|_| ended())
     }
 }

@@ -1,4 +1,4 @@
-//! What a member wants of its machine: an address, many open files, the time.
+//! Operating system services: listening sockets, the open-file limit and the wall clock.
 
 use std::io;
 use std::time::SystemTime;
@@ -10,22 +10,21 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use crate::names::look_up;
 use crate::options::ServeError;
 
-/// So many clients at most, if the system lets it have as many files open.
+/// Maximum number of clients, if the open-file limit allows that many.
 const CLIENTS_MAX: usize = 10_000;
-/// Files that are kept for the disk and for other members.
+/// File descriptors reserved for the disk and for other members.
 const FILES_KEPT: usize = 256;
 
-/// Lets others connect to this address, `HOST:PORT`.
+/// Binds a listener to `HOST:PORT` and registers it with `poll`.
 pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener, ServeError> {
     let refused = |error| ServeError::Address(at.to_owned(), error);
-    let address = look_up(at).ok_or_else(|| refused(io::Error::other("there is no such host")))?;
+    let address = look_up(at).ok_or_else(|| refused(io::Error::other("host not found")))?;
     let mut listener = TcpListener::bind(address).map_err(refused)?;
     poll.registry().register(&mut listener, token, Interest::READABLE)?;
     Ok(listener)
 }
 
-/// How many clients fit into the files that the system lets this process have open; as many as
-/// possible.
+/// Raises the open-file limit as far as possible, and returns the number of clients that it allows.
 pub(crate) fn clients_max() -> usize {
     let bounds = getrlimit(Resource::Nofile);
     let lifted = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
@@ -35,8 +34,8 @@ pub(crate) fn clients_max() -> usize {
     CLIENTS_MAX.min(files.saturating_sub(FILES_KEPT).max(files / 2))
 }
 
-/// Nanoseconds since 1970, by the clock of the machine.
-#[allow(clippy::disallowed_methods, reason = "a member lives by the clocks of its machine")]
+/// Returns the system time in nanoseconds since the Unix epoch.
+#[allow(clippy::disallowed_methods, reason = "a real member uses the system clocks")]
 pub(crate) fn wall_ns() -> u64 {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     wall.map_or(0, |wall| u64::try_from(wall.as_nanos()).unwrap_or(u64::MAX))

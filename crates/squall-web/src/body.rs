@@ -1,4 +1,4 @@
-//! Bodies of requests: JSON of limited size that comes in limited time.
+//! JSON request bodies, with size and time limits.
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ use tokio::time::timeout;
 
 use crate::{Error, Warnings};
 
-/// A body that has not come completely after so long is given up.
+/// Timeout for receiving a complete body.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
-/// Whoever sends more than this is interrupted, and may not hear why.
+/// Maximum bytes drained from an oversized body. Beyond this, the client may not see the error.
 const FORGOTTEN_BYTES_MAX: usize = 64 << 20;
 
-/// The limits of what clients send.
+/// Limits on client requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Maximum bytes of a body; longer ones are refused.
+    /// Maximum body size in bytes; larger bodies are rejected.
     pub body_bytes: usize,
 }
 
@@ -31,8 +31,8 @@ impl Default for Limits {
     }
 }
 
-/// A body as a value. Its `Content-Type` does not matter: `curl -d` sends another one. No body at
-/// all is an empty object, and unknown fields become [`Warnings`]. A response is sent as JSON.
+/// A JSON extractor and response. The `Content-Type` is ignored, because `curl -d` sends a
+/// different one. An empty body is treated as `{}`, and unknown fields become [`Warnings`].
 #[derive(Clone, Copy, Debug)]
 pub struct Json<T>(pub T);
 
@@ -56,7 +56,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
         let value = warnings.read(&mut json);
         value.and_then(|value| json.end().map(|()| Self(value))).map_err(|error| {
             let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid JSON");
-            // The shape is wrong, not the syntax: that has an explanation.
+            // The syntax is valid but the structure is not, so include the details.
             if error.is_data() { wrong.with("detail", error.to_string()) } else { wrong }
         })
     }
@@ -68,8 +68,8 @@ impl<T: Serialize> IntoResponse for Json<T> {
     }
 }
 
-/// Reads a body. One that is too long is read and forgotten, as most clients hear nothing before
-/// they have said everything.
+/// Reads a body. An oversized one is drained and discarded, because most clients do not read the
+/// response until they have finished sending.
 async fn read(mut body: Body, limits: Limits) -> Result<Vec<u8>, Error> {
     let (mut bytes, mut size) = (Vec::new(), 0);
     while let Some(frame) = body.frame().await {

@@ -1,5 +1,5 @@
-//! Browsers: any page of the web can make them ask an address of this machine. So servers decide by
-//! what a request says of its page, and say what may be done with the answers.
+//! Protection against cross-site requests. Any web page can make a browser contact this machine, so
+//! servers check the `Origin` and `Host` headers and restrict how responses may be used.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use axum::response::{IntoResponse, Response};
 
 use crate::{Error, Pages};
 
-/// Lets in programs, and pages of this very server. `is_local`: only this machine reaches it.
+/// Admits non-browser clients and pages from this server or an allowed origin. `is_local` is true
+/// if the server listens only on loopback.
 pub(crate) async fn only_own_pages(
     State((is_local, others)): State<(bool, Option<Arc<Pages>>)>,
     request: Request,
@@ -25,21 +26,21 @@ pub(crate) async fn only_own_pages(
     let origin = headers.get(ORIGIN).map(|origin| origin.to_str().unwrap_or_default());
     let is_known = |origin: &str| others.as_ref().is_some_and(|others| others(origin));
     if origin.is_some_and(|origin| !is_from_us(headers) && !is_known(origin)) {
-        return Error::new(StatusCode::FORBIDDEN, "Pages of other servers may not ask here")
+        return Error::new(StatusCode::FORBIDDEN, "Cross-origin requests are not allowed")
             .into_response();
     }
     // A reverse proxy passes on the public name.
     let is_announced = || host(headers).is_some_and(|host| is_known(&format!("http://{host}")));
     if is_local && !names_us(headers, "localhost") && !is_announced() {
-        let text = "This server is known by its address, such as 127.0.0.1; behind a reverse \
-                    proxy, start it with --announce HOST:PORT";
+        let text = "Use this server's IP address, such as 127.0.0.1; behind a reverse proxy, \
+             start it with --announce HOST:PORT";
         return Error::new(StatusCode::MISDIRECTED_REQUEST, text).into_response();
     }
     next.run(request).await
 }
 
-/// Whether the `Host` of a request is an address, `localhost`, or this name. A name that somebody's
-/// DNS points here is none of these, so no page of the web can read what is served here.
+/// Returns whether the request's `Host` is an IP address, `localhost` or `own`. Rejecting all other
+/// names prevents DNS rebinding attacks.
 pub fn names_us(headers: &HeaderMap, own: &str) -> bool {
     let Some(host) = host(headers) else { return false };
     let is_port = |port: &str| port.bytes().all(|b| b.is_ascii_digit());
@@ -52,7 +53,7 @@ pub fn names_us(headers: &HeaderMap, own: &str) -> bool {
     address.parse::<IpAddr>().is_ok() || is_own("localhost") || is_own(own)
 }
 
-/// Whether a request comes from a page of this very server.
+/// Returns whether the request comes from a page with the same origin.
 pub fn is_from_us(headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin =
@@ -66,14 +67,14 @@ fn host(headers: &HeaderMap) -> Option<&str> {
     Some(host)
 }
 
-/// The answer to whoever calls this server by a name that it does not have.
+/// Returns the response to a request with an unrecognized `Host`.
 pub fn misdirected() -> Response {
-    let text = "this server is known by its address, such as http://127.0.0.1:8080, and by the \
-                name that --host gives it\n";
+    let text = "use this server's IP address, such as http://127.0.0.1:8080, or the name given \
+         with --host\n";
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
-/// Says to the browser what this answer may do, unless that is said already.
+/// Adds security headers, including `policy` unless a content security policy is already set.
 pub fn restrict(response: &mut Response, policy: &'static str) {
     let headers = response.headers_mut();
     headers.entry(CONTENT_SECURITY_POLICY).or_insert(HeaderValue::from_static(policy));

@@ -1,4 +1,4 @@
-//! Who may enter: by a password, and over TLS.
+//! Access control: passwords and TLS.
 
 use std::fmt;
 use std::io;
@@ -18,20 +18,20 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::Error;
 
-/// Says whether this is a password.
+/// A function that returns whether a password is valid.
 pub type Knows = dyn Fn(&[u8]) -> bool + Send + Sync;
 
-/// Says whether pages of this origin, such as `http://127.0.0.1:8082`, may ask here.
+/// A function that returns whether an origin, such as `http://127.0.0.1:8082`, is allowed.
 pub type Pages = dyn Fn(&str) -> bool + Send + Sync;
 
-/// What a server asks of those who connect. By default nothing: that is for one machine.
+/// A server's access requirements. The default has none, and suits only a single machine.
 #[derive(Clone, Default)]
 pub struct Entry {
-    /// Programs say a password: `Authorization: Bearer …`.
+    /// If set, clients must send a valid password as `Authorization: Bearer …`.
     pub knows: Option<Arc<Knows>>,
-    /// Connections are encrypted.
+    /// If set, connections use TLS.
     pub tls: Option<Tls>,
-    /// Which other servers may have pages that ask here, by their origins. `None`: none.
+    /// The other origins whose pages may send requests. `None` allows only the server's own pages.
     pub pages: Option<Arc<Pages>>,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// A certificate with its key.
+/// A TLS certificate and its private key.
 #[derive(Clone)]
 pub struct Tls(pub(crate) TlsAcceptor);
 
@@ -53,11 +53,14 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Reads both from PEM files.
+    /// Loads the certificate chain and key from PEM files.
     ///
     /// # Errors
-    /// If they cannot be read, or do not belong together.
-    #[allow(deprecated, reason = "the provider that replaces it needs CMake, and minutes to build")]
+    /// Fails if a file cannot be read, or if the key does not match the certificate.
+    #[allow(
+        deprecated,
+        reason = "the replacement provider requires CMake and takes minutes to build"
+    )]
     pub fn read(certificates: &Path, key: &Path) -> io::Result<Self> {
         let wrong = |path: &Path, why: &dyn fmt::Display| {
             io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()))
@@ -75,7 +78,7 @@ impl Tls {
     }
 }
 
-/// Lets in who says a password.
+/// Rejects requests without a valid password.
 pub(crate) async fn only_known(
     State(knows): State<Arc<Knows>>,
     request: Request,

@@ -1,4 +1,4 @@
-//! What clients hear when something is wrong: JSON, and whether anything has happened.
+//! JSON error responses, which state whether the request may have taken effect.
 
 use axum::http::header::{HeaderValue, RETRY_AFTER};
 use axum::http::{Method, StatusCode};
@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use squall_node::{Refusal, code};
 
-/// An error as a response: `{"error":"Not found"}`, with more fields if there are any.
+/// An error response, such as `{"error":"Not found"}`, optionally with more fields.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Error {
     status: StatusCode,
@@ -14,35 +14,35 @@ pub struct Error {
 }
 
 impl Error {
-    /// An error that says this.
+    /// Creates an error with the given status and message.
     #[must_use]
     pub fn new(status: StatusCode, text: &str) -> Self {
         Self { status, body: json!({ "error": text }) }
     }
 
-    /// The same, with another field.
+    /// Adds a field to the response body.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.body[name] = value.into();
         self
     }
 
-    /// There is nothing at this address.
+    /// Returns a 404 error.
     #[must_use]
     pub fn not_found() -> Self {
         Self::new(StatusCode::NOT_FOUND, "Not found")
     }
 
-    /// For [`axum::Router::method_not_allowed_fallback`].
+    /// A handler for [`axum::Router::method_not_allowed_fallback`].
     #[allow(clippy::unused_async, reason = "handlers are async")]
     pub async fn no_such_method(method: Method) -> Self {
-        let text = format!("{method} is not possible here");
+        let text = format!("Method {method} is not allowed here");
         Self::new(StatusCode::METHOD_NOT_ALLOWED, &text)
     }
 }
 
 impl From<Refusal> for Error {
-    /// A refusal that the system has no answer of its own for.
+    /// The default mapping, for refusals that a system does not handle itself.
     fn from(refusal: Refusal) -> Self {
         let status = match refusal.code {
             code::TIMEOUT => StatusCode::GATEWAY_TIMEOUT,

@@ -1,13 +1,13 @@
-//! Web servers in the process of a member, for programs and browsers.
+//! HTTP servers that run in a member's process, for programs and browsers.
 //!
-//! A system writes its routes with `axum`; [`start`] serves them on a thread of its own, which asks
-//! the node through `squall_tcp::MemberHandle`. Here is what all of them have in common:
+//! A system defines its routes with `axum`. [`start`] serves them on a dedicated thread, which
+//! reaches the node through `squall_tcp::MemberHandle`. All such servers share these properties:
 //!
-//! - every connection, header and body has a limit in size and time;
-//! - errors are JSON: `{"error":"Not found"}`. One that leaves open whether something has happened
-//!   says so: `"outcome":"unknown"`;
-//! - browsers get in only by pages of the same server, since any page of the web can make them ask
-//!   an address of this machine.
+//! - connections, headers and bodies have size and time limits;
+//! - errors are JSON, such as `{"error":"Not found"}`, and include `"outcome":"unknown"` if the
+//!   request may have taken effect;
+//! - cross-origin requests are rejected, since any web page can make a browser contact this
+//!   machine.
 
 mod browsers;
 

@@ -1,4 +1,4 @@
-//! What stands behind the `?` of an address.
+//! Query string parsing.
 
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use crate::Error;
 
-/// The query of an address as a value: that of `axum`, whose errors are JSON here.
+/// A query string extractor like that of `axum`, but with JSON errors.
 #[derive(Clone, Copy, Debug)]
 pub struct Query<T>(pub T);
 

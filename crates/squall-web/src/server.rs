@@ -1,4 +1,4 @@
-//! Connections, on a thread of their own.
+//! The server thread and its connections.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -21,16 +21,16 @@ use crate::browsers::only_own_pages;
 use crate::entry::only_known;
 use crate::{Entry, Error, Limits, Tls};
 
-/// Maximum connections; beyond it, new ones wait until one ends.
+/// Maximum number of connections; at the limit, new ones wait until one closes.
 const CONNECTIONS_MAX: u32 = 4_096;
-/// A connection ends if no complete header has come for so long, also between two requests.
+/// Timeout for receiving a complete header, which also applies between requests.
 const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
-/// Requests that are open when the server ends may take so long.
+/// Grace period for in-flight requests at shutdown.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
-/// When the machine lets nobody in, it is asked again after so long.
+/// Delay before retrying after `accept` fails.
 const REST: Duration = Duration::from_millis(100);
 
-/// A server at work. It ends when this is dropped.
+/// A running server, which shuts down when this value is dropped.
 #[derive(Debug)]
 pub struct Running {
     address: SocketAddr,
@@ -39,13 +39,13 @@ pub struct Running {
 }
 
 impl Running {
-    /// Where it listens.
+    /// Returns the address on which the server listens.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Lets it serve as long as the process lives.
+    /// Keeps the server running until the process exits.
     pub fn detach(mut self) {
         std::mem::forget(self.end.take());
         self.thread = None;
@@ -53,20 +53,20 @@ impl Running {
 }
 
 impl Drop for Running {
-    /// Lets nobody in any more. What was asked is answered, if that does not take long.
+    /// Stops accepting connections, and briefly waits for in-flight requests.
     fn drop(&mut self) {
         drop(self.end.take());
         if let Some(thread) = self.thread.take() {
-            // One that has panicked has said so.
+            // If the thread panicked, it has already printed the message.
             thread.join().ok();
         }
     }
 }
 
-/// Serves routes for programs: errors are JSON, and pages of other servers are refused.
+/// Serves an API, with JSON errors and cross-origin requests rejected.
 ///
 /// # Errors
-/// If the machine lacks something.
+/// Fails if the listener, runtime or thread cannot be set up.
 pub fn start_api(
     listener: TcpListener,
     router: Router,
@@ -89,7 +89,7 @@ pub fn start_api(
     run(listener, Talk::Http(router), entry.tls)
 }
 
-/// Makes `/task/` mean `/task`. A longer path keeps its slash, which may be part of a key.
+/// Treats `/task/` as `/task`. A longer path keeps its slash, which may be part of a key.
 async fn trim_slash(mut request: Request) -> Request {
     let uri = request.uri();
     let path = uri.path().strip_suffix('/').filter(|path| path.rfind('/') == Some(0));
@@ -100,24 +100,24 @@ async fn trim_slash(mut request: Request) -> Request {
     request
 }
 
-/// Passes what comes over TLS on to an address of this machine, and back: for servers that speak
-/// other protocols, and no TLS.
+/// Terminates TLS and forwards each connection to the local address `to`. This adds TLS to servers
+/// for other protocols.
 ///
 /// # Errors
-/// If the machine lacks something.
+/// Fails if the listener, runtime or thread cannot be set up.
 pub fn start_tunnel(listener: TcpListener, tls: Tls, to: SocketAddr) -> io::Result<Running> {
     run(listener, Talk::Tunnel(to), Some(tls))
 }
 
-/// Serves these routes to whoever connects.
+/// Serves the routes without access control.
 ///
 /// # Errors
-/// If the machine lacks something.
+/// Fails if the listener, runtime or thread cannot be set up.
 pub fn start(listener: TcpListener, router: Router, limits: Limits) -> io::Result<Running> {
     run(listener, Talk::Http(router.layer(DefaultBodyLimit::max(limits.body_bytes))), None)
 }
 
-/// What is done with a connection.
+/// The way in which connections are served.
 #[derive(Clone)]
 enum Talk {
     Http(Router),
@@ -164,12 +164,12 @@ async fn serve(
         };
         let (talk, tls, ends) = (talk.clone(), tls.clone(), ends.clone());
         tokio::spawn(async move {
-            // Without it, small answers may wait for 40 ms. A connection that has broken says so
-            // later.
+            // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
+            // broken, a later call reports it.
             stream.set_nodelay(true).ok();
             match tls {
                 None => talk.with(stream, ends).await,
-                // Who is silent, or speaks no TLS, hears nothing.
+                // Drop clients that stay silent or fail the TLS handshake.
                 Some(Tls(tls)) => {
                     if let Ok(Ok(stream)) = timeout(HEADER_TIME_MAX, tls.accept(stream)).await {
                         talk.with(stream, ends).await;
@@ -184,7 +184,7 @@ async fn serve(
 }
 
 impl Talk {
-    /// Serves one connection, until it ends or the server does.
+    /// Serves one connection until it closes or the server shuts down.
     async fn with(
         self,
         mut stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -196,7 +196,7 @@ impl Talk {
                 let Ok(mut inside) = TcpStream::connect(to).await else { return };
                 inside.set_nodelay(true).ok();
                 tokio::select! {
-                    // Whoever breaks off hears nothing more.
+                    // An error on either side simply ends the tunnel.
                     _ = copy_bidirectional(&mut stream, &mut inside) => {}
                     _ = ends.changed() => {}
                 }

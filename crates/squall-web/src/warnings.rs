@@ -12,7 +12,8 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serde::{Deserialize, Deserializer};
 
-/// Maximum warnings of one response, and characters of a name in one; the rest is dropped.
+/// Limits on the number of warnings per response and the length of a field name in a warning. Any
+/// excess is dropped.
 const WARNINGS_MAX: usize = 16;
 const NAME_CHARS_MAX: usize = 80;
 /// The header that carries the warnings of a response whose body is not a JSON object.
@@ -34,7 +35,7 @@ impl Warnings {
     /// Deserializes a value, with a warning for each field that its type does not have.
     ///
     /// # Errors
-    /// Those of the deserializer.
+    /// Returns any error from the deserializer.
     pub fn read<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         &self,
         from: D,
@@ -54,7 +55,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Warnings {
     }
 }
 
-/// Collects the warnings of a request, and adds them to its response.
+/// Collects a request's warnings and adds them to its response.
 pub(crate) async fn attach(mut request: Request, next: Next) -> Response {
     let warnings = Warnings::default();
     request.extensions_mut().insert(warnings.clone());

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Three members whose directories have the numbers 1, 2 and 3, or are new.
+/// Returns member `me` of a three-member cluster, with a new directory whose ID is `number`.
 fn member(me: usize, number: u64) -> Directory {
     let mut disks = vec![0; 3];
     disks[me] = number;
@@ -32,7 +32,7 @@ fn greet(from: &Directory, to: &mut Directory) -> Standing {
     standing
 }
 
-/// The same files in another life.
+/// Returns the same directory in its next incarnation.
 fn restarted(directory: &Directory, life: u64) -> Directory {
     let mut next = directory.clone();
     next.lives.push(life);
@@ -57,7 +57,7 @@ fn group() -> [Directory; 3] {
     assert_eq!(a.missing().unwrap().split(':').next(), Some("waiting for c"));
     assert_eq!((greet(&c, &mut a), a.missing()), (Standing::Waits, None));
     assert_eq!(greet(&a, &mut b), Standing::Heard);
-    // Who has not heard of it yet is told by anybody.
+    // Any member can pass the group ID to one that does not have it yet.
     assert_eq!(greet(&c, &mut b), Standing::Waits);
     assert_eq!(greet(&b, &mut c), Standing::Heard);
     assert!(a.group != 0 && a.group == b.group && b.group == c.group);
@@ -69,25 +69,25 @@ fn group() -> [Directory; 3] {
 fn a_member_without_its_files_is_told_and_comes_back_by_recovery() {
     let [mut a, mut b, mut c] = group();
     let mut anew = member(1, 20);
-    assert_refused(&greet(&anew, &mut a), "b has lost its files");
-    assert_mistaken(&greet(&a, &mut anew), "b has lost its files: a knows it");
+    assert_refused(&greet(&anew, &mut a), "b has lost its data");
+    assert_mistaken(&greet(&a, &mut anew), "b has lost its data: a has a different directory");
     assert_eq!(anew.group, 0);
     anew.recovers = true;
     assert_eq!(greet(&anew, &mut a), Standing::Waits);
     assert_eq!(greet(&a, &mut anew), Standing::Heard);
     assert_eq!(greet(&anew, &mut a), Standing::Heard);
-    // Somebody who has not heard of that yet does no harm.
+    // A member that has not learned of the recovery yet does no harm.
     assert_eq!(greet(&c, &mut anew), Standing::Heard);
     assert_eq!(greet(&anew, &mut c), Standing::Heard);
-    // The files that were replaced do not come back.
-    assert_refused(&greet(&b, &mut c), "b has old files");
-    assert_mistaken(&greet(&a, &mut b), "b has old files here");
-    // Nor do those of a recovery that was followed by another one.
+    // The replaced directory is rejected.
+    assert_refused(&greet(&b, &mut c), "b has outdated data");
+    assert_mistaken(&greet(&a, &mut b), "b has outdated data");
+    // A recovered directory is also rejected after a later recovery has replaced it.
     let mut again = member(1, 21);
     again.recovers = true;
     assert_eq!(greet(&a, &mut again), Standing::Heard);
     assert_eq!(greet(&again, &mut a), Standing::Heard);
-    assert_refused(&greet(&anew, &mut a), "b has old files");
+    assert_refused(&greet(&anew, &mut a), "b has outdated data");
 }
 
 #[test]
@@ -97,13 +97,13 @@ fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
     assert_eq!((greet(&later, &mut b), greet(&b, &mut later)), (Standing::Heard, Standing::Heard));
     for copy in [restarted(&a, 2), restarted(&restarted(&a, 2), 3)] {
         assert_refused(&greet(&copy, &mut b), "a has an old copy");
-        assert_mistaken(&greet(&b, &mut copy.clone()), "a has an old copy of its files: b has");
-        // Who has been away cannot know, nor if it restarts.
+        assert_mistaken(&greet(&b, &mut copy.clone()), "a has an old copy of its data: b has");
+        // A member that missed the later incarnation cannot detect the copy, even after a restart.
         let mut c = restarted(&c, 4);
         assert_eq!(greet(&copy, &mut c), Standing::Heard);
         assert_eq!(greet(&c, &mut copy.clone()), Standing::Heard);
     }
-    // Right files are right, however often they are used and whoever restarts.
+    // The current directory is always accepted, regardless of restarts.
     let mut next = restarted(&later, 5);
     assert_eq!((greet(&next, &mut b), greet(&next, &mut c)), (Standing::Heard, Standing::Heard));
     assert_eq!((greet(&b, &mut next), greet(&c, &mut next)), (Standing::Heard, Standing::Heard));
@@ -114,7 +114,7 @@ fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
         it
     });
     assert_eq!((greet(&a, &mut b), greet(&b, &mut a)), (Standing::Heard, Standing::Heard));
-    // An older release says nothing of its lives.
+    // Older releases send no incarnation IDs.
     let hello = Hello { lives: Vec::new(), heard: Vec::new(), ..a.hello(7, 1) };
     assert_eq!(b.greet(&hello), Standing::Heard);
 }
@@ -125,15 +125,15 @@ fn a_member_that_comes_later_gets_its_place_from_the_first_one() {
         [(0, 1), (1, 2), (2, 3)].map(|(me, disk)| Directory { founders: 2, ..member(me, disk) });
     let [a, b, c] = &mut all;
     assert_eq!((greet(b, a), greet(a, b)), (Standing::Waits, Standing::Heard));
-    assert!(a.group != 0 && a.group == b.group, "two are enough");
-    // Only the first one can give it, so nobody else gets the same.
+    assert!(a.group != 0 && a.group == b.group, "two founders are enough");
+    // Only the first member admits new ones, so two directories cannot get the same name.
     assert_eq!((greet(c, b), greet(b, c), c.group), (Standing::Waits, Standing::Waits, 0));
     assert_eq!((greet(c, a), greet(a, c)), (Standing::Waits, Standing::Heard));
     assert_eq!((c.group, greet(c, a), greet(c, b)), (a.group, Standing::Heard, Standing::Heard));
     let mut other = Directory { founders: 2, ..member(2, 30) };
-    assert_refused(&greet(&other, a), "c has lost its files");
-    assert_mistaken(&greet(a, &mut other), "c has lost its files: a knows it");
-    // Members that have started with a shorter list are heard, too.
+    assert_refused(&greet(&other, a), "c has lost its data");
+    assert_mistaken(&greet(a, &mut other), "c has lost its data: a has a different directory");
+    // Members started with a shorter member list are accepted too.
     let (mut short, long) = (b.clone(), b.hello(7, 0));
     short.disks.pop();
     assert_eq!((greet(&short, a), a.greet(&long)), (Standing::Heard, Standing::Heard));
@@ -157,7 +157,7 @@ fn a_new_group_has_nothing_to_recover() {
     b.recovers = true;
     assert_eq!((greet(&c, &mut a), greet(&b, &mut a)), (Standing::Waits, Standing::Waits));
     assert_eq!(a.missing().unwrap().split(':').next(), Some("waiting for b"));
-    // It may be that the other one knows something.
+    // The third member may still belong to a group.
     assert_eq!(greet(&a, &mut b), Standing::Waits);
     assert_mistaken(&greet(&c, &mut b), "b has nothing to recover");
     let mut b = member(1, 20);
@@ -169,8 +169,8 @@ fn a_new_group_has_nothing_to_recover() {
 fn groups_keep_to_themselves() {
     let ([mut a, mut b, _], [_, mut other, _]) = (group(), group());
     other.group ^= 1;
-    assert_refused(&greet(&other, &mut a), "the files of another group");
-    assert_refused(&greet(&a, &mut other), "the files of another group");
-    assert_refused(&b.greet(&a.hello(7, 2)), "a looks for somebody else here");
+    assert_refused(&greet(&other, &mut a), "data from different groups");
+    assert_refused(&greet(&a, &mut other), "data from different groups");
+    assert_refused(&b.greet(&a.hello(7, 2)), "a expected a different member");
     assert_eq!((a.disks, b.disks), (vec![1, 2, 3], vec![1, 2, 3]));
 }

@@ -1,4 +1,4 @@
-//! Clients that are other threads of this process.
+//! Serving requests from other threads in this process.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use super::{CLIENTS_TURN, Member};
 use crate::door::Door;
 use crate::requests::{Call, Desk};
 
-/// The member's end of its typed handles.
+/// The receiving end of a member's typed handles.
 #[derive(Debug)]
 pub(super) struct Callers {
     pub(super) desk: Arc<Desk>,
-    /// Requests that the node has not heard.
+    /// Requests not yet delivered to the node.
     waiting: VecDeque<Call>,
-    /// Those that it has not answered.
+    /// Requests that the node has not answered yet.
     open: BTreeMap<ActorId, Open>,
 }
 
@@ -32,12 +32,12 @@ impl Callers {
         Self { desk, waiting: VecDeque::new(), open: BTreeMap::new() }
     }
 
-    /// How many clients they are at the moment.
+    /// Returns the number of outstanding requests, each of which counts as a client.
     pub(super) fn len(&self) -> usize {
         self.open.len()
     }
 
-    /// Whether the node has heard everything that was taken.
+    /// Returns whether all accepted requests have been delivered to the node.
     pub(super) fn is_heard(&self) -> bool {
         self.waiting.is_empty()
     }
@@ -50,12 +50,12 @@ impl Drop for Callers {
 }
 
 impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
-    /// Hears what other threads ask, for a while. Whoever has left meanwhile is not heard.
+    /// Delivers requests from other threads for up to one time slice, skipping canceled ones.
     pub(super) fn hear_callers(&mut self) {
         let (calls, looks) = self.callers.desk.take();
         self.callers.waiting.extend(calls);
         for answer in looks {
-            // Who has asked may have gone.
+            // The caller may have stopped waiting.
             answer.send(self.status()).ok();
         }
         let begun = self.now();
@@ -81,20 +81,20 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.step(DriverInput::Message(arrival));
     }
 
-    /// Gives the node's answer to whoever waits for it. `false`: it is for nobody here.
+    /// Passes the node's response to the waiting caller. Returns `false` if there is none.
     pub(super) fn answer_caller(&mut self, message: &Outgoing) -> bool {
         let is_answer = |open: &Open| message.in_reply_to == Some(open.id);
         if !self.callers.open.get(&message.to).is_some_and(is_answer) {
             return false;
         }
         if let Some(open) = self.take_leave(message.to) {
-            // Who has just left hears nothing.
+            // The caller may have just canceled the request.
             open.answer.send(message.clone()).ok();
         }
         true
     }
 
-    /// The node learns who has left without an answer, and the names are free again.
+    /// Notifies the node of canceled requests, and frees their client names for reuse.
     fn dismiss_callers(&mut self) {
         let all = self.callers.open.iter();
         let gone: Vec<_> =

@@ -1,4 +1,4 @@
-//! Whoever has connected to a member: others of its group, and clients.
+//! Incoming connections, from other members and from clients.
 
 use std::io::{self, Write};
 use std::net::Shutdown;
@@ -16,49 +16,49 @@ use crate::frame::{self, Hello};
 use crate::requests::read_answer;
 use crate::secure::Security;
 
-/// So many connections that are no clients: each member has one, and some may be breaking.
+/// Maximum number of connections on the member port: one per member, plus some that are closing.
 const STRANGERS_MAX: usize = 64;
-/// Whoever has said so much and no hello is no member.
+/// A peer that sends this many bytes without a complete hello is disconnected.
 const HELLO_BYTES_MAX: usize = 4 << 10;
-/// So many bytes of requests are open in a whole group, about; each member has its part. Then long
-/// ones wait for answers to others.
+/// Approximate limit on the size of a group's outstanding requests, divided among its members. At
+/// the limit, large requests wait for others to complete.
 const OPEN_BYTES_MAX: usize = 32 << 20;
-/// Shorter ones do not.
+/// Size above which a request counts as large and is subject to [`OPEN_BYTES_MAX`].
 const LONG_BYTES: usize = 4 << 10;
-/// Most requests fit into so many bytes, and most answers into so many more than the node has said.
+/// Capacity hints: the typical size of a request, and the typical framing added to a response.
 const USUAL_BYTES: usize = 256;
 const FRAMING_BYTES: usize = 16;
-/// So many steps with one client, at most, come before the next one.
+/// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;
-/// Maximum bytes of announcements that a client has not read; beyond it, its connection is closed.
+/// Maximum bytes of unread announcements per client; above it, the connection is closed.
 const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
-/// Somebody who has connected.
+/// An incoming connection.
 pub(super) struct Guest<C> {
     pub(super) connection: Connection,
     pub(super) role: Role<C>,
 }
 
 pub(super) enum Role<C> {
-    /// It has not said who it is.
+    /// The peer has not sent its hello yet.
     Stranger,
-    /// It has, and will say it again when it is of this group: nothing counts before.
+    /// The peer is not in this group yet. Its messages are ignored until it reconnects.
     Waits,
     Member(ActorId),
     Client(Client<C>),
 }
 
 impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
-    /// Lets in whoever has knocked.
+    /// Accepts all pending connections on the client or member listener.
     pub(super) fn accept(&mut self, is_client: bool) {
         loop {
             let listener = if is_client { self.clients.as_ref() } else { Some(&self.members) };
             let Some(listener) = listener else { return };
-            // Whatever keeps one out keeps out this one only.
+            // A failure affects only this one connection.
             let (mut stream, from) = match listener.accept() {
                 Ok(found) => found,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
-                // Nobody tells again that somebody waits.
+                // No new event will report the pending connection, so retry in the next turn.
                 Err(_) => return self.knocking.push(if is_client { CLIENTS } else { MEMBERS }),
             };
             let clients = self.by_actor.len();
@@ -68,16 +68,22 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             };
             if count >= most && is_client {
                 stream.write_all(&self.door.full()).ok();
-                self.remark(format!("{} is not let in: {most} others are there", from.ip()));
+                self.remark(format!(
+                    "rejected a client from {}: the limit of {most} clients has been reached",
+                    from.ip()
+                ));
                 continue;
             }
             if count >= most {
-                // Whoever means it says hello at once: the one goes that has been silent longest.
+                // Real members send a hello immediately, so evict the oldest silent connection.
                 let is_silent = |guest: &Guest<_>| matches!(guest.role, Role::Stranger);
                 let silent = self.guests.iter().find(|(_, guest)| is_silent(guest));
                 let Some((&silent, _)) = silent else { continue };
                 self.guests.remove(&silent);
-                self.remark(format!("{most} connections to members wait in silence"));
+                self.remark(format!(
+                    "the member port has reached its limit of {most} connections; closed an idle \
+                     one"
+                ));
             }
             let token = Token(self.next_token);
             self.next_token += 1;
@@ -93,16 +99,16 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// A client has a name that no other one has or ever had, at any member and in any life: what
-    /// it asks is remembered under it. Gives also how much was asked under it before.
+    /// Allocates a client name, which identifies its session and is unique across members and
+    /// incarnations. Also returns the number of requests already made under that name.
     pub(super) fn client(&mut self) -> (ActorId, u64) {
         if let Some((peer, asked)) = self.free.pop() {
-            // The node may take a client that was only one request for one that is still there.
+            // The node may still consider the previous, single-request client connected.
             self.step(DriverInput::PeerGone { peer, hint: PeerHint::Left });
             return (peer, asked);
         }
         let me = &self.options.members[self.options.me].name;
-        // None is free: so many names were given.
+        // No name is free, so the number of names in use is the next unused number.
         let number = self.by_actor.len() + self.callers.len();
         (self.driver.meet(&format!("{me}.{:016x}.{number}", self.key.0)), 0)
     }
@@ -113,7 +119,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Role::Client(Client::new(actor, asked))
     }
 
-    /// Reads from a guest, and does what it says.
+    /// Reads and handles input from an incoming connection.
     pub(super) fn hear(&mut self, token: Token) {
         let Some(mut guest) = self.guests.remove(&token) else { return };
         let outcome = match &mut guest.role {
@@ -126,14 +132,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 let from = guest.connection.stream.peer_addr();
                 let from = from.map_or_else(|_| "somebody".to_owned(), |it| it.ip().to_string());
                 if !why.is_empty() {
-                    self.remark(format!("a connection from {from} is closed: {why}"));
+                    self.remark(format!("closed a connection from {from}: {why}"));
                 }
                 self.leave(guest);
             }
         }
     }
 
-    /// Says to a guest what there is to say, and keeps it until it is done.
+    /// Flushes a connection's output, and keeps the connection unless it is finished.
     fn keep(&mut self, token: Token, mut guest: Guest<D::Client>) {
         if guest.connection.flush().is_err() {
             return self.leave(guest);
@@ -163,14 +169,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.guests.insert(token, guest);
     }
 
-    /// Closes a guest's connection.
+    /// Closes an incoming connection.
     pub(super) fn disconnect(&mut self, token: Token) {
         if let Some(guest) = self.guests.remove(&token) {
             self.leave(guest);
         }
     }
 
-    /// A guest is gone.
+    /// Releases the resources of a closed connection.
     fn leave(&mut self, guest: Guest<D::Client>) {
         if let Role::Client(mut client) = guest.role {
             self.say_gone(&mut client);
@@ -180,8 +186,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Tells the node, once, that a client asks for nothing more. What it waits for is given up,
-    /// and what is being done is answered.
+    /// Notifies the node, once, that a client will send no more requests. Its blocking requests are
+    /// canceled, and those in progress are still answered.
     fn say_gone(&mut self, client: &mut Client<D::Client>) {
         if !std::mem::replace(&mut client.is_gone, true) {
             let (peer, hint) = (client.actor, PeerHint::Disconnected);
@@ -189,16 +195,17 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Another member speaks. An error says why it is not heard any more; nothing, if it has gone.
+    /// Handles input from another member. An error gives the reason for closing the connection, and
+    /// is empty if the peer closed it.
     fn listen(&mut self, token: Token, guest: &mut Guest<D::Client>) -> Result<(), String> {
         let (mut filled, mut is_one) = (guest.connection.fill(&mut self.buffer), true);
         loop {
             let Some((bytes, used)) = frame::next(guest.connection.unread())? else {
                 let is_long = guest.connection.unread().len() > HELLO_BYTES_MAX;
                 if matches!(guest.role, Role::Stranger) && is_long {
-                    return Err("somebody who is no member of a cluster".to_owned());
+                    return Err("the peer is not a cluster member".to_owned());
                 }
-                // A long message is read in one go: only its end costs time.
+                // Read a long message in one go; only processing the complete frame is expensive.
                 if is_one && matches!(filled, Ok(Filled::More)) {
                     filled = guest.connection.fill(&mut self.buffer);
                     continue;
@@ -237,7 +244,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         match filled {
             Ok(Filled::More) => drop(self.unheard.insert(token)),
             Ok(Filled::Drained) => {}
-            // Whoever shows no certificate, or a wrong one.
+            // The peer's certificate is missing or invalid.
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 return Err(error.to_string());
             }
@@ -246,7 +253,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Ok(())
     }
 
-    /// A member says who it is. If it is not accepted, it is told why, and so are people here.
+    /// Handles a hello. If the peer is rejected, sends it the reason and logs it.
     fn meet(
         &mut self,
         hello: &Hello,
@@ -258,7 +265,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             Ok(Role::Member(_)) => self.report_refusal(hello.from as usize, ""),
             Err(why) if !why.is_empty() => {
                 frame::put_refusal(connection.output(), why);
-                // It is closed in any case.
+                // The connection is closed even if this fails.
                 connection.flush().ok();
                 if is_of_cluster {
                     self.report_refusal(hello.from as usize, why);
@@ -270,19 +277,19 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         greeted
     }
 
-    /// Judges what a member says of itself. Who it was in a former life is not heard any more.
+    /// Validates a peer's hello, and drops any connection from its earlier incarnations.
     fn greet(&mut self, hello: &Hello) -> Result<Role<D::Client>, String> {
         let (from, count) = (hello.from as usize, self.lives.len());
         if hello.cluster != self.cluster {
-            return Err("a member with other names in its --members".to_owned());
+            return Err("the two members have different names in --members".to_owned());
         }
         if from >= count {
-            let text = "a member that is not among the --members here: start this one again with \
-                        all of them, and then the new one";
+            let text = "the new member is missing from the receiving member's --members; restart \
+                 that member with the full list, then start the new one";
             return Err(text.to_owned());
         }
         if from == self.options.me {
-            return Err("a member with the name of this one".to_owned());
+            return Err("both members have the same name".to_owned());
         }
         let before = self.directory.clone();
         let standing = self.directory.greet(hello);
@@ -291,7 +298,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             && self.directory != before
             && let Err(error) = self.learn()
         {
-            // The next hello has to be news again, as this one was not stored.
+            // The change was not persisted, so revert it; the next hello will repeat it.
             self.directory = before;
             return Err(error.to_string());
         }
@@ -307,9 +314,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         if before.disks[from] == hello.disk && hello.incarnation < self.lives[from] {
             let name = &self.options.members[from].name;
             return Err(format!(
-                "{name} was started again later, from the same files or a copy of them. End this \
-                 earlier process, and go on with the later one and its files. Or end both, and \
-                 start {name} with an empty folder and --recover {name}"
+                "{name} has since been restarted from the same data directory or a copy of it. \
+                 Stop this older process and continue with the newer one and its data, or stop \
+                 both and start {name} with an empty directory and --recover {name}"
             ));
         }
         self.lives[from] = hello.incarnation;
@@ -321,7 +328,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Ok(Role::Member(actor))
     }
 
-    /// Remembers who was heard in which life. It is durable soon, and nobody waits for it.
+    /// Records the peers' latest incarnations, without waiting for the write to become durable.
     fn remember_lives(&mut self) -> Result<(), DiskError> {
         match self.directory.keep_lives(&mut self.store) {
             Ok(()) | Err(DiskError::Full) => {}
@@ -332,7 +339,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Ok(())
     }
 
-    /// Remembers what was learnt of the group, before anybody is heard or told.
+    /// Durably stores new information about the group before it is used or passed on.
     fn learn(&mut self) -> Result<(), DiskError> {
         self.end_sync();
         self.directory.keep(&mut self.store)?;
@@ -345,7 +352,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Ok(())
     }
 
-    /// Lets links say what is known by now when they connect.
+    /// Updates the hello that each link sends when it connects.
     fn introduce(&mut self) {
         let now = self.now();
         for (at, link) in self.links.iter_mut().enumerate() {
@@ -355,7 +362,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// A client speaks. An error says why it is not served any more; nothing, if it has gone.
+    /// Handles input from a client. An error gives the reason for closing the connection, and is
+    /// empty if the client closed it.
     fn serve(
         &mut self,
         token: Token,
@@ -370,7 +378,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             connection.take(connection.unread().len());
             return Ok(());
         }
-        // Nothing is read before all that was is understood: the rest waits in the socket.
+        // Parse all buffered input before reading more; the rest stays in the socket.
         let mut has_more = client.stage == Stage::Talks;
         for _ in 0..STEPS_MAX {
             let takes = self.door.takes(&client.state);
@@ -436,7 +444,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Ok(())
     }
 
-    /// Reads what a client has said. Says whether there may be more.
+    /// Reads input from a client. Returns whether more may be available.
     fn read(
         &mut self,
         client: &mut Client<D::Client>,
@@ -462,7 +470,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.pass_on(client.actor, id, request, &body);
     }
 
-    /// Hands a request to the node.
+    /// Delivers a request to the node.
     fn pass_on(&mut self, from: ActorId, id: u64, request: &N::Message, body: &[u8]) {
         let arrival = Arrival {
             from,
@@ -475,7 +483,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.step(DriverInput::Message(arrival));
     }
 
-    /// Asks the node what clients want to know in place of what it has answered.
+    /// Delivers the follow-up requests that the door returned instead of responses.
     pub(super) fn ask_instead(&mut self) {
         for (from, id, request) in std::mem::take(&mut self.instead) {
             let mut body = Vec::new();
@@ -484,7 +492,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Tells a client what it has asked for.
+    /// Encodes the node's response and queues it for the client.
     pub(super) fn answer(&mut self, message: &Outgoing) {
         let Some(&token) = self.by_actor.get(&message.to) else { return };
         let Some(guest) = self.guests.get_mut(&token) else { return };
@@ -508,7 +516,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.told.insert(token);
     }
 
-    /// Tells the clients that listen what the node has announced.
+    /// Sends an announcement from the node to all subscribed clients.
     pub(super) fn announce(&mut self, message: &Outgoing) {
         let Ok(news) = read_answer(message) else { return };
         let mut slow = Vec::new();
@@ -527,24 +535,24 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
         }
         for token in slow {
-            self.remark("a client that does not read what it has subscribed to is let go".into());
+            self.remark("disconnected a subscriber that does not read its messages".into());
             self.disconnect(token);
         }
     }
 
-    /// Lets a client wait with a long request.
+    /// Pauses a client whose next request is too large to accept now.
     fn hold(&mut self, token: Token, client: &mut Client<D::Client>) -> Result<(), String> {
         (client.is_held, client.is_late) = (true, true);
         self.held.insert(token);
         Ok(())
     }
 
-    /// Whether nothing long is taken from clients before there are answers.
+    /// Returns whether large requests must wait for outstanding ones to complete.
     fn has_enough(&self) -> bool {
         self.open_bytes >= OPEN_BYTES_MAX / self.lives.len()
     }
 
-    /// Writes what was said to clients, each in one piece. Those that had to wait are heard again.
+    /// Flushes each client's output in one write, and resumes paused clients if possible.
     pub(super) fn write(&mut self) {
         if !self.has_enough() {
             self.unread.append(&mut self.held);

@@ -1,4 +1,4 @@
-//! A member of a cluster: one node, its sockets, its files.
+//! A cluster member: the event loop that connects one node to its sockets and files.
 
 mod callers;
 mod guests;
@@ -42,21 +42,21 @@ use crate::system::{clients_max, listen, wall_ns};
 const WAKER: Token = Token(0);
 const MEMBERS: Token = Token(1);
 const CLIENTS: Token = Token(2);
-/// Links to members have the next tokens, then come the connections of others.
+/// The first token for links to other members. Tokens for incoming connections follow them.
 const LINKS: usize = 3;
 
-/// After so long people are told whom a new group waits for.
+/// Delay before logging which members a new group is still waiting for.
 const FOUNDING: Duration = Duration::from_secs(3);
-/// When nothing was written for so long, it is written down how far everything is durable.
+/// Idle time after which the durable position is recorded on disk.
 const IDLE: Duration = Duration::from_millis(200);
-/// And at least so often while there is much to write.
+/// Maximum interval between records of the durable position under continuous writes.
 const REMEMBER_EVERY: Duration = Duration::from_millis(500);
-/// Clients have so much of a turn. Then members and timers come again, however much is asked:
-/// otherwise a leader that is busy would be taken for one that is lost.
+/// The time slice for clients in each turn, after which members and timers are served again.
+/// Otherwise a busy leader would be mistaken for a dead one.
 const CLIENTS_TURN: Duration = Duration::from_millis(5);
 const DOMAIN_TCP: u64 = 0x7463_705f_6e6f_6465;
 
-/// A node, and everything that it needs of the machine.
+/// A node together with its sockets, files and timers.
 pub struct Member<N: Node, D: Door> {
     options: Options,
     door: D,
@@ -66,75 +66,75 @@ pub struct Member<N: Node, D: Door> {
     poll: Poll,
     syncer: Syncer,
     syncing: Option<(SyncMark, Position)>,
-    /// What became of it, if this thread has carried it out itself.
+    /// The result of the current sync, if this thread performed it inline.
     synced: Option<Result<(), DiskError>>,
-    /// Whether the store has still to write down what the last sync made durable.
+    /// Whether the store has yet to record what the last sync made durable.
     owes_remark: bool,
-    /// When something was last written that the store has not written down as durable, and when it
-    /// did that last.
+    /// The time of the last write not yet recorded as durable; `remembered` is the time of the last
+    /// such record.
     written: Option<Instant>,
     remembered: Instant,
     timers: Timers,
     started: StdInstant,
     key: Lineage,
     events: u64,
-    /// Stamps what happens here, after all that has led to it.
+    /// The hybrid logical clock, which timestamps events in causal order.
     clock: Hybrid,
     recorder: Option<Recorder>,
     fx: Effects,
     members: TcpListener,
-    /// `None`: the door is closed.
+    /// The client listener, or `None` if the door is closed.
     clients: Option<TcpListener>,
     links: Vec<Option<Link>>,
     names: Names,
-    /// Connections that others have made, by token.
+    /// Incoming connections, by token.
     guests: BTreeMap<Token, Guest<D::Client>>,
     clients_max: usize,
-    /// When which remark was made last.
+    /// When each log message was last emitted, for rate limiting.
     remarked: BTreeMap<String, Instant>,
     reported: Reported,
     handles: Handles,
     callers: Callers,
-    /// Members that were to hear a request in this turn, and to whom there is no connection.
+    /// Disconnected members to which a request was addressed in this turn.
     unreached: BTreeSet<usize>,
     next_token: usize,
-    /// Who is behind an actor that is no member.
+    /// The connection of each client actor.
     by_actor: BTreeMap<ActorId, Token>,
-    /// Requests of clients that take the place of others: whose, their numbers, and what.
+    /// Pending follow-up requests, each with its client and request ID.
     instead: Vec<(ActorId, u64, N::Message)>,
-    /// Names of clients that have left, to be given again: their requests are numbered on.
+    /// Names of departed clients, available for reuse, each with its last request ID.
     free: Vec<(ActorId, u64)>,
-    /// The latest life of each member that has said hello.
+    /// The latest incarnation number from each member's hello.
     lives: Vec<u32>,
     directory: Directory,
     has_started: bool,
     cluster: u64,
-    /// What people have done to this member so that it must stop.
+    /// An operator error that requires this member to stop.
     mistake: Option<String>,
     halted: Option<String>,
-    /// Doors at which somebody may still wait.
+    /// Listeners that may still have pending connections.
     knocking: Vec<Token>,
-    /// Connections of members from which not everything was read.
+    /// Member connections with unread input.
     unheard: BTreeSet<Token>,
-    /// And those of clients, and whose turn was last.
+    /// Client connections with unread input; `served` is the one that was served last.
     unread: BTreeSet<Token>,
     served: Token,
-    /// Bytes of requests that are not answered, and clients that wait until there are fewer.
+    /// Total size of unanswered requests; `held` lists the clients waiting for it to drop.
     open_bytes: usize,
     held: BTreeSet<Token>,
     buffer: Vec<u8>,
-    /// Clients to whom something was said in this turn.
+    /// Clients with output queued in this turn.
     told: BTreeSet<Token>,
     stalls: BTreeMap<Token, stalls::Stall>,
 }
 
 impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
-    /// Takes the directory and the addresses, and counts the life that begins. `node` makes the
-    /// node: one that recovers, if its disk is in the place of one that was lost, whatever the
-    /// options say this time. It must do nothing about that once it has recovered.
+    /// Locks the data directory, binds the addresses and starts a new incarnation. `node` creates
+    /// the node. Its argument is `true` if the directory replaces a lost one, regardless of the
+    /// current options; a node that has already recovered must ignore it.
     ///
     /// # Errors
-    /// [`ServeError`]; nothing was changed but the count of lives.
+    /// Returns a [`ServeError`], having changed nothing except the incarnation count.
     pub fn open(
         options: Options,
         node: impl FnOnce(bool) -> N,
@@ -144,10 +144,10 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Self::open_system(options, None, founders, node, door)
     }
 
-    /// Does the same. The files belong to the system of this name: those of others are refused.
+    /// Like [`Member::open`], but rejects a data directory that does not belong to `system`.
     ///
     /// # Errors
-    /// As those of [`Member::open`].
+    /// See [`Member::open`].
     pub fn open_as(
         system: &str,
         options: Options,
@@ -158,12 +158,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Self::open_system(options, Some(system), founders, node, door)
     }
 
-    /// Does the same in a cluster that the first `founders` of the members begin; the others may
-    /// come at any time. All members have the same number, and keep it. More can be added to the
-    /// end of the list whenever a member starts.
+    /// Like [`Member::open_as`], but only the first `founders` members are needed to found the
+    /// cluster; the others may join at any time. `founders` must be the same on all members and
+    /// never change. Members can be appended to the list at any restart.
     ///
     /// # Errors
-    /// As those of [`Member::open`].
+    /// See [`Member::open`].
     pub fn open_with_seats(
         system: &str,
         options: Options,
@@ -191,7 +191,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         })
     }
 
-    #[allow(clippy::disallowed_methods, reason = "a member lives by the clocks of its machine")]
+    #[allow(clippy::disallowed_methods, reason = "a real member uses the system clocks")]
     fn try_open(
         options: Options,
         system: Option<&str>,
@@ -271,22 +271,22 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         })
     }
 
-    /// Where clients reach it: the port is known if it was left open.
+    /// Returns the address of the client listener, including the port if the OS chose it.
     ///
     /// # Errors
-    /// If the system cannot tell, or there is no such address.
+    /// Fails if there is no client listener or its address cannot be determined.
     pub fn clients_address(&self) -> io::Result<SocketAddr> {
         self.clients.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()
     }
 
-    /// The way to it for other threads, while it runs.
+    /// Returns a handle through which other threads can control the running member.
     #[must_use]
     pub fn handle(&self) -> Handle {
         self.handles.first.clone()
     }
 
-    /// The way to its node for other threads, while it runs. `M` is the node's message, or those
-    /// words of clients in it that are encoded in the same way.
+    /// Returns a handle through which other threads can send requests to the node. `M` is the
+    /// node's message type, or a client-facing subset with the same encoding.
     #[must_use]
     pub fn requests<M: Wire>(&self) -> MemberHandle<M> {
         self.handles.first.requests()
@@ -295,7 +295,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Serves until `stop` is set.
     ///
     /// # Errors
-    /// [`ServeError`], if the node must stop.
+    /// Returns a [`ServeError`] if the node has to stop.
     pub fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
         if !self.directory.recovers || self.directory.group != 0 {
@@ -319,7 +319,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                     continue;
                 }
                 self.event(token);
-                // The end of what it says may lie behind the bytes that were just read.
+                // The end of the stream may follow the bytes that were just read.
                 if ends {
                     self.unheard.insert(token);
                 }
@@ -332,8 +332,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             self.relieve_stalled(now);
             self.hear_callers();
             self.hear_syncer();
-            // Only those that were due before all this was heard: a member that was busy must not
-            // take others for silent.
+            // Fire only the timers that were due before this input was read, so that a busy member
+            // does not mistake its peers for silent.
             while let Some(token) = self.timers.pop(now) {
                 self.step(DriverInput::Timer(token));
             }
@@ -367,11 +367,11 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Status { node: self.driver.view(), sent: self.handles.sent.clone() }
     }
 
-    /// Does what other threads have asked for.
+    /// Processes control requests from other threads.
     fn serve_handles(&mut self) {
         while let Ok(request) = self.handles.requests.try_recv() {
             match request {
-                // Who has asked may have gone.
+                // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::Follow => self.handles.is_followed = true,
                 Request::LimitMemory(bytes) => self.driver.node_mut().limit_memory(bytes),
@@ -382,22 +382,23 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 Request::Deafen(to) => {
                     let all = self.options.members.iter().enumerate();
                     let meant = all.filter(|(_, peer)| to.contains(&peer.name));
-                    let actor = |at| ActorId(u32::try_from(at).expect("few members"));
+                    let actor =
+                        |at| ActorId(u32::try_from(at).expect("the member count fits in u32"));
                     self.handles.silenced = meant.map(|(at, _)| actor(at)).collect();
                 }
             }
         }
     }
 
-    /// Lets the node begin. One that recovers begins when there is a group: only then it is certain
-    /// that there is something to recover, and nothing of it is in the files before.
+    /// Starts the node, once. A recovering node is started only after it has joined a group, so
+    /// that it writes nothing until there is certainly something to recover.
     fn start(&mut self) {
         if !std::mem::replace(&mut self.has_started, true) {
             self.step(DriverInput::Start);
         }
     }
 
-    /// Hears clients of whom there is more to read, one after the other, for a while.
+    /// Serves clients with unread input in round-robin order, for up to one time slice.
     fn hear_in_turn(&mut self) {
         let begun = self.now();
         while self.now().since(begun) < CLIENTS_TURN {
@@ -405,7 +406,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let Some(&token) = next.or_else(|| self.unread.first()) else { return };
             self.unread.remove(&token);
             self.event(token);
-            // Whoever has to wait is the next one.
+            // A paused client keeps its place at the front of the line.
             if !self.held.contains(&token) {
                 self.served = token;
             }
@@ -416,9 +417,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Instant(u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
 
-    /// How long there is nothing to do but to listen.
+    /// Returns the poll timeout: the time until there is work other than I/O.
     fn patience(&self) -> Option<StdDuration> {
-        // What was asked for after the end of the last turn waits as well.
+        // Effects requested after the end of the last turn are pending work too.
         let is_over = self.unread.is_empty() && self.unheard.is_empty() && self.callers.is_heard();
         if !is_over || !self.fx.list.is_empty() {
             return Some(StdDuration::ZERO);
@@ -428,7 +429,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Some(StdDuration::from_nanos(due.since(self.now()).0))
     }
 
-    /// Something has happened to a socket.
+    /// Handles a readiness event for a socket.
     fn event(&mut self, token: Token) {
         match token {
             WAKER => {}
@@ -445,7 +446,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Connects to members to whom there is no connection, if it is time.
+    /// Reconnects to disconnected members whose backoff has expired.
     fn connect(&mut self, now: Instant) {
         let registry = self.poll.registry();
         while let Some((at, address)) = self.names.found() {
@@ -461,16 +462,16 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     fn gone(&mut self, at: usize, hint: PeerHint) {
-        let peer = ActorId(u32::try_from(at).expect("few members"));
+        let peer = ActorId(u32::try_from(at).expect("the member count fits in u32"));
         self.step(DriverInput::PeerGone { peer, hint });
     }
 
-    /// Hands one input to the node.
+    /// Delivers one input to the node.
     fn step(&mut self, input: DriverInput<'_>) {
         self.step_after(input, None);
     }
 
-    /// Hands one input to the node, which another member has sent at `sent`.
+    /// Delivers one input to the node. `sent` is the sender's timestamp, if it is another member.
     fn step_after(&mut self, input: DriverInput<'_>, sent: Option<Hybrid>) {
         self.events += 1;
         let (now, wall) = (self.now(), wall_ns());
@@ -496,7 +497,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Does what the node has asked for in this turn, and ends it.
+    /// Ends the turn by executing the node's effects and flushing all output.
     fn end_turn(&mut self) -> Result<(), ServeError> {
         self.carry_out();
         while let Some(outcome) = self.synced.take() {
@@ -514,12 +515,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         for at in std::mem::take(&mut self.unreached) {
             self.gone(at, PeerHint::Refused);
         }
-        // Nobody waits for this.
+        // Do this last, because no response depends on it.
         if std::mem::take(&mut self.owes_remark) {
             self.store.vouch();
         }
         if let Some(Err(error)) = self.recorder.as_mut().map(Recorder::flush) {
-            (self.options.remark)(&format!("the trace ends here: {error}"));
+            (self.options.remark)(&format!("stopped writing the trace: {error}"));
             (self.recorder, self.fx.observing) = (None, false);
         }
         if let Some(why) = self.mistake.take() {
@@ -548,7 +549,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 _ => {}
             }
         }
-        // A client that was let go meanwhile has caused a step of its own.
+        // Disconnecting a client during the loop may have produced more effects.
         effects.append(&mut self.fx.list);
         (self.fx.list, self.fx.reads) = (effects, squall_node::Reads::default());
     }
@@ -579,8 +580,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Writes down how far everything is durable: so damage is told from a loss of power. On a full
-    /// disk that has to wait.
+    /// Records the durable position, so that corruption can be distinguished from a power loss.
+    /// This is postponed while the disk is full.
     fn remember(&mut self) -> Result<(), DiskError> {
         self.remembered = self.now();
         match self.store.remember() {
@@ -593,27 +594,27 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let now = self.now();
         self.written = Some(now);
         if now.since(self.remembered) > REMEMBER_EVERY {
-            // A disk that fails is noticed by the sync.
+            // The sync detects a failing disk.
             self.remember().ok();
         }
         let mark = self.store.begin_sync();
         self.syncing = Some((mark, upto));
         let Some(job) = self.store.device_mut().job() else { return };
         if self.has_one_client_only() && job.is_short() {
-            // To wake another thread, and to be woken, takes a third as long as the sync.
+            // Handing off to the sync thread and back would add a third to the sync time.
             self.synced = Some(sync_here(&job));
         } else {
             self.syncer.begin(job);
         }
     }
 
-    /// Whether nobody notices if this thread stands still for the sync of a short write.
+    /// Returns whether this thread can block on a short sync without delaying anyone else.
     fn has_one_client_only(&self) -> bool {
         let is_alone = self.options.members.len() == 1 && self.callers.is_heard();
         is_alone && self.guests.len() + self.callers.len() <= 1
     }
 
-    /// Waits for the sync that is under way, if there is one.
+    /// Waits for the sync in progress, if any.
     fn end_sync(&mut self) {
         if self.syncing.is_some() {
             let outcome = self.synced.take().unwrap_or_else(|| self.syncer.wait());
@@ -627,7 +628,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// What a sync has covered may be relied on; after one that failed nothing may.
+    /// Reports a finished sync to the node. After a failed sync, no write can be trusted.
     fn sync_ended(&mut self, outcome: Result<(), DiskError>) {
         let Some((mark, upto)) = self.syncing.take() else { return };
         self.store.device_mut().done(outcome);
@@ -638,7 +639,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
             Err(error) => {
                 (self.options.remark)(&format!(
-                    "a sync has failed, and this member stops: {error}"
+                    "this member is stopping because a disk sync failed: {error}"
                 ));
                 self.step(DriverInput::SyncFailed);
             }
@@ -646,12 +647,15 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "only a client waits who waits for just that")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "this blocks only the client that is waiting for the sync"
+)]
 fn sync_here(job: &SyncJob) -> Result<(), DiskError> {
     job.sync()
 }
 
-/// Opens the files of a member, and counts the life that begins.
+/// Opens a member's files and increments its incarnation count.
 fn begin_life(
     options: &Options,
     system: Option<&str>,
@@ -660,13 +664,13 @@ fn begin_life(
     let (mut store, mut directory) = Directory::open(options, system, founders)?;
     directory.incarnation = store.count_life()?;
     if let Some(number) = options.fail_sync {
-        // Those of the start are not meant.
+        // Do not count the syncs performed during startup.
         store.device_mut().fail_sync(number + STARTING_SYNCS);
     }
     Ok((store, directory))
 }
 
-/// Syncs before the node's first: see [`Store::count_life`].
+/// Number of syncs before the node's first one; see [`Store::count_life`].
 const STARTING_SYNCS: u64 = 1;
 
 impl<N: Node, D: Door> fmt::Debug for Member<N, D> {

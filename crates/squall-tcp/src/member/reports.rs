@@ -1,4 +1,4 @@
-//! What people read about a member: one line for each thing that has changed.
+//! A member's log output: one line per state change.
 
 use squall_node::{Duration, Instant, Node};
 
@@ -6,29 +6,29 @@ use super::Member;
 use crate::door::Door;
 use crate::links::News;
 
-/// So often it is looked whether there is something to report.
+/// Interval between checks for changes to report.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// A new life has this time to hear who leads before anything is reported of its node.
+/// Delay after startup before the node's state is reported, so that it can find the leader first.
 const SETTLED_AFTER: Duration = Duration::from_millis(1_500);
-/// A disk that was full is reported to have space once it has had some for this time.
+/// How long a previously full disk must have free space before this is reported.
 const SPACE_AFTER: Duration = Duration::from_secs(10);
-/// The same remark is not made again for so long.
+/// Minimum interval between identical log messages.
 const REMARK_EVERY: Duration = Duration::from_secs(60);
-/// So many remarks are remembered.
+/// Maximum number of messages tracked for rate limiting; at the limit, the table is cleared.
 const REMARKS_MAX: usize = 100;
 
-/// What was reported last.
+/// The most recently reported state.
 #[derive(Debug, Default)]
 pub(super) struct Reported {
     looked: Instant,
-    /// What the node says of itself.
+    /// The door's summary of the node.
     summary: String,
     space: Space,
-    /// Why each other member is not accepted; empty if it is.
+    /// The reason that each member was rejected, or an empty string if it is accepted.
     pub(super) refusals: Vec<String>,
 }
 
-/// What was reported about the space on the disk.
+/// The reported state of the disk's free space.
 #[derive(Debug, Default)]
 struct Space {
     /// When the disk was last full; `None` once it is reported to have space.
@@ -36,8 +36,8 @@ struct Space {
 }
 
 impl Space {
-    /// Whether the disk must be reported as full now, or as having space. A disk with little space
-    /// left is full again and again, which is reported once.
+    /// Returns `Some(true)` to report a full disk, or `Some(false)` to report free space. A disk
+    /// that keeps alternating between the two is reported only once.
     fn change(&mut self, now: Instant, is_full: bool) -> Option<bool> {
         if is_full {
             return self.full_at.replace(now).is_none().then_some(true);
@@ -51,7 +51,7 @@ impl Space {
 }
 
 impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
-    /// Tells people something, but not again and again.
+    /// Logs a message, unless the same one was logged recently.
     pub(super) fn remark(&mut self, text: String) {
         let now = self.now();
         let is_known = |last: &Instant| now.since(*last) < REMARK_EVERY;
@@ -65,8 +65,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.remarked.insert(text, now);
     }
 
-    /// Reports what has changed since the last time: who leads, who can be reached, whether there
-    /// is space.
+    /// Logs any changes in leadership, connectivity and free disk space.
     pub(super) fn report(&mut self, now: Instant) {
         if now.since(self.reported.looked) < LOOK_EVERY {
             return;
@@ -74,11 +73,11 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         self.reported.looked = now;
         let say = self.options.remark;
         let is_told = self.directory.group != 0 && !self.handles.is_followed;
-        // Before there is a group, it is told whom that waits for.
+        // Until the group is founded, only the missing members are reported.
         if is_told {
             let members = self.options.members.iter().zip(&self.directory.disks);
             for (link, (peer, &disk)) in self.links.iter_mut().zip(members) {
-                // Who was never there is not missed.
+                // Do not report a member that has never connected.
                 let Some(link) = link.as_mut().filter(|_| disk != 0) else { continue };
                 match link.news(now) {
                     None => {}
@@ -90,7 +89,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                     }
                     Some(News::Back(after)) => {
                         let seconds = after.as_millis().div_ceil(1_000);
-                        say(&format!("connected to {} again after {seconds} s", peer.name));
+                        say(&format!("reconnected to {} after {seconds} s", peer.name));
                     }
                 }
             }
@@ -108,15 +107,18 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let data = self.options.data.display();
             say(&match is_full {
                 true => {
-                    format!("the disk of {data} is full: new data is refused until there is space")
+                    format!(
+                        "the disk holding {data} is full; new data is rejected until space is \
+                         freed"
+                    )
                 }
-                false => format!("the disk of {data} has space again"),
+                false => format!("the disk holding {data} has free space again"),
             });
         }
     }
 
-    /// Another member is not accepted for this reason, or is if there is none. Each change is told
-    /// once, however often it tries.
+    /// Logs that a member was rejected, or accepted again if `reason` is empty. Each change is
+    /// logged once, however often the member retries.
     pub(super) fn report_refusal(&mut self, from: usize, reason: &str) {
         self.reported.refusals.resize(self.lives.len(), String::new());
         let Some(last) = self.reported.refusals.get_mut(from) else { return };
@@ -126,7 +128,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let name = &self.options.members[from].name;
         (self.options.remark)(&match reason {
             "" => format!("{name} is accepted again"),
-            _ => format!("{name} is not accepted: {reason}"),
+            _ => format!("{name} was rejected: {reason}"),
         });
         reason.clone_into(last);
     }

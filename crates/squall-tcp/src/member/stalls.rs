@@ -13,18 +13,18 @@ use crate::client::Stage;
 use crate::connection::Filled;
 use crate::door::Door;
 
-/// How long a client must have read nothing before its input is buffered.
+/// How long a client must go without reading before its input is buffered.
 const STALLED_AFTER: Duration = Duration::from_millis(200);
 /// Maximum buffered input of all stalled clients. A client that adds more is sent an error, and the
 /// rest of its input is discarded.
 const INPUT_BYTES_MAX: usize = 256 << 20;
-/// Maximum unread replies of one client; beyond it, the connection is closed.
+/// Maximum bytes of unread replies per client; above it, the connection is closed.
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
 /// A client whose replies pile up.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stall {
-    /// When it last read something.
+    /// When the client last read a reply.
     since: Instant,
     /// Unsent output and unprocessed input at the last check.
     output: usize,
@@ -71,7 +71,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 }
                 if client.stage == Stage::Leaves {
                     connection.take(connection.unread().len());
-                    // One portion per turn, so that an endless sender cannot hold up the member.
+                    // Read one chunk per turn, so that a client that never stops cannot block the
+                    // member.
                     self.unread.extend(may_read.then_some(token));
                     break;
                 }
