@@ -1,17 +1,18 @@
-//! Who is who: dense ids inside, names at the edges.
+//! Actor identities: dense ids internally, names at the boundaries.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// An actor of a run: a node, a service, a client. Dense from 0, so that tables can be plain
-/// vectors. Its name (`n0`, `c3`, `lin-kv`) appears only on wires and in the trace.
+/// The id of an actor in a run: a node, a service or a client. Ids are dense from 0, so that tables
+/// can be plain vectors. An actor's name (`n0`, `c3`, `lin-kv`) appears only on the wire and in the
+/// trace.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ActorId(pub u32);
 
 impl ActorId {
-    /// The id as an index into a table that has a row for every actor.
+    /// Returns the id as an index into a table with one row per actor.
     #[must_use]
     pub const fn index(self) -> usize {
         self.0 as usize
@@ -24,19 +25,20 @@ impl fmt::Debug for ActorId {
     }
 }
 
-/// Number of an event of the run: the `e` of its line in the trace, which people quote as `#41`.
+/// The number of an event in a run. It is the `e` field of the event's trace line, and is displayed
+/// as `#41`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventNo(pub u64);
 
-/// Where an event descends from, as the key of every draw about it.
+/// The causal ancestry of an event, used as the key for all random draws about it.
 ///
-/// Two runs that differ in one cause draw the same for everything that does not descend from
-/// that cause; this is what makes schedules shrink.
+/// If two runs differ in one cause, all events that do not descend from that cause get the same
+/// draws. This is what makes it possible to shrink schedules.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Lineage(pub u64);
 
 impl Lineage {
-    /// The lineage of a child that is told from its siblings by `tag`.
+    /// Returns the lineage of a child event; `tag` distinguishes it from its siblings.
     #[must_use]
     pub const fn child(self, tag: u64) -> Self {
         Self(crate::mix(self.0.wrapping_add(crate::mix(tag ^ 0x6c69_6e65_6167_6531))))
@@ -49,20 +51,20 @@ impl fmt::Debug for Lineage {
     }
 }
 
-/// Who sent a message, and the id to answer if it was a request. Plain data: it may be kept and
-/// answered later.
+/// The sender of a message and, for a request, the id to reply to. This is plain data, so a node
+/// can store it and reply later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sender {
-    /// The actor to answer.
+    /// The actor to reply to.
     pub actor: ActorId,
-    /// `msg_id` of the request; `None` for a message that expects no answer.
+    /// The `msg_id` of the request, or `None` if the message expects no reply.
     pub msg_id: Option<u64>,
 }
 
-/// The names of a run and their ids, as one node knows them.
+/// One node's mapping between actor names and ids.
 ///
-/// - Ids are given in order of insertion and never change.
-/// - A name belongs to one id.
+/// - Ids are assigned in insertion order and never change.
+/// - Each name has exactly one id.
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     names: Vec<Arc<str>>,
@@ -70,13 +72,13 @@ pub struct Roster {
 }
 
 impl Roster {
-    /// An empty roster.
+    /// Creates an empty roster.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The id of `name`, which is added if it is new.
+    /// Returns the id of `name`, adding the name if it is new.
     pub fn add(&mut self, name: &str) -> ActorId {
         if let Some(&id) = self.ids.get(name) {
             return id;
@@ -88,25 +90,25 @@ impl Roster {
         id
     }
 
-    /// The id of `name`, if it is known.
+    /// Returns the id of `name`, if known.
     #[must_use]
     pub fn id(&self, name: &str) -> Option<ActorId> {
         self.ids.get(name).copied()
     }
 
-    /// The name of `id`, if it is known.
+    /// Returns the name of `id`, if known.
     #[must_use]
     pub fn name(&self, id: ActorId) -> Option<&str> {
         self.names.get(id.index()).map(AsRef::as_ref)
     }
 
-    /// How many names there are.
+    /// Returns the number of names.
     #[must_use]
     pub fn len(&self) -> usize {
         self.names.len()
     }
 
-    /// Whether there is no name.
+    /// Returns `true` if the roster has no names.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.names.is_empty()

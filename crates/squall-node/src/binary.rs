@@ -1,7 +1,8 @@
-//! Binary bodies and records: fixed little-endian numbers, and bytes behind their length.
+//! Encoding of binary bodies and records: fixed-width little-endian integers and length-prefixed
+//! byte strings.
 //!
-//! Reading is total: any bytes give a value or an error, and nothing is allocated for a length
-//! that the bytes do not have.
+//! Decoding never panics: any input yields a value or an error, and nothing is allocated for a
+//! length that exceeds the input.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -9,70 +10,70 @@ use alloc::vec::Vec;
 
 use crate::WireError;
 
-/// Appends a number of 4 bytes.
+/// Appends a 4-byte integer.
 #[inline]
 pub fn put_u32(out: &mut Vec<u8>, n: u32) {
     out.extend_from_slice(&n.to_le_bytes());
 }
 
-/// Appends a number of 8 bytes.
+/// Appends an 8-byte integer.
 #[inline]
 pub fn put_u64(out: &mut Vec<u8>, n: u64) {
     out.extend_from_slice(&n.to_le_bytes());
 }
 
-/// Appends bytes behind their length.
+/// Appends a length-prefixed byte string.
 ///
 /// # Panics
-/// If there are 4 GiB or more, which no bound on a message or a record allows.
+/// Panics if `bytes` is 4 GiB or longer, which exceeds every limit on messages and records.
 #[inline]
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_u32(out, u32::try_from(bytes.len()).expect("fewer than 4 GiB"));
     out.extend_from_slice(bytes);
 }
 
-/// What is left of the bytes that are being read.
+/// A cursor over the bytes that remain to be read.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'b>(&'b [u8]);
 
 impl<'b> Reader<'b> {
-    /// Reads from the beginning of `bytes`.
+    /// Creates a reader at the start of `bytes`.
     #[must_use]
     pub const fn new(bytes: &'b [u8]) -> Self {
         Self(bytes)
     }
 
-    /// The next byte.
+    /// Reads one byte.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if no bytes remain.
     #[inline]
     pub fn u8(&mut self) -> Result<u8, WireError> {
         Ok(self.take::<1>()?[0])
     }
 
-    /// The next number of 4 bytes.
+    /// Reads a 4-byte integer.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if fewer than 4 bytes remain.
     #[inline]
     pub fn u32(&mut self) -> Result<u32, WireError> {
         self.take().map(u32::from_le_bytes)
     }
 
-    /// The next number of 8 bytes.
+    /// Reads an 8-byte integer.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if fewer than 8 bytes remain.
     #[inline]
     pub fn u64(&mut self) -> Result<u64, WireError> {
         self.take().map(u64::from_le_bytes)
     }
 
-    /// The next bytes, as many as the length before them says.
+    /// Reads a length-prefixed byte string.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if the input is truncated.
     #[inline]
     pub fn bytes(&mut self) -> Result<&'b [u8], WireError> {
         let length = usize::try_from(self.u32()?).unwrap_or(usize::MAX);
@@ -81,25 +82,25 @@ impl<'b> Reader<'b> {
         Ok(bytes)
     }
 
-    /// The next text, behind its length.
+    /// Reads a length-prefixed string.
     ///
     /// # Errors
-    /// If there are fewer bytes, or they are not UTF-8.
+    /// Fails if the input is truncated or the string is not valid UTF-8.
     pub fn text(&mut self) -> Result<String, WireError> {
         let text = core::str::from_utf8(self.bytes()?);
         text.map(str::to_owned).map_err(|_| WireError::Malformed("no UTF-8".into()))
     }
 
-    /// Everything that is left.
+    /// Returns all remaining bytes.
     #[must_use]
     pub const fn rest(self) -> &'b [u8] {
         self.0
     }
 
-    /// Says that nothing may be left.
+    /// Checks that the whole input has been consumed.
     ///
     /// # Errors
-    /// If there is more.
+    /// Fails if any bytes remain.
     #[inline]
     pub fn end(self) -> Result<(), WireError> {
         match self.0.len() {

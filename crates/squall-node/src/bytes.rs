@@ -1,12 +1,12 @@
-//! Immutable bytes: what travels is not copied.
+//! Immutable byte strings that let messages be passed on without copying.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Deref;
 
-/// Immutable bytes, or a range of a buffer that others share. Cloning a range copies a pointer; a
-/// clone of bytes with one owner is the first that can be shared.
+/// Immutable bytes, either owned or a range of a shared buffer. Cloning a shared range copies only
+/// a pointer; cloning owned bytes copies them into a shareable buffer.
 pub struct Bytes(Place);
 
 enum Place {
@@ -15,20 +15,20 @@ enum Place {
 }
 
 impl Bytes {
-    /// No bytes.
+    /// Creates an empty byte string.
     #[must_use]
     pub const fn new() -> Self {
         Self(Place::Owned(Vec::new()))
     }
 
-    /// The part `start..end` of these bytes, sharing the buffer if it is shared.
+    /// Returns the range `start..end`, without copying if the buffer is shared.
     ///
     /// # Panics
-    /// If the range does not lie within these bytes.
+    /// Panics if the range is out of bounds.
     #[must_use]
     #[inline]
     pub fn slice(&self, start: usize, end: usize) -> Self {
-        assert!(start <= end && end <= self.len(), "a range within the bytes");
+        assert!(start <= end && end <= self.len(), "range out of bounds");
         match &self.0 {
             Place::Owned(bytes) => Self::from(&bytes[start..end]),
             Place::Shared { buffer, start: first, .. } => {
@@ -39,7 +39,7 @@ impl Bytes {
         }
     }
 
-    /// The buffer, if nobody else can have a part in it.
+    /// Returns the buffer, unless it may be shared.
     #[inline]
     pub(crate) fn buffer_mut(&mut self) -> Option<&mut Vec<u8>> {
         match &mut self.0 {
@@ -58,10 +58,10 @@ impl From<Vec<u8>> for Bytes {
 
 impl From<&[u8]> for Bytes {
     /// # Panics
-    /// If there are 4 GiB or more, which no bound on a message allows.
+    /// Panics if `bytes` is 4 GiB or longer, which exceeds every message size limit.
     #[inline]
     fn from(bytes: &[u8]) -> Self {
-        let end = u32::try_from(bytes.len()).expect("a message below 4 GiB");
+        let end = u32::try_from(bytes.len()).expect("messages are smaller than 4 GiB");
         Self(Place::Shared { buffer: Arc::from(bytes), start: 0, end })
     }
 }

@@ -1,41 +1,41 @@
-//! Clocks that order events instead of measuring time.
+//! Logical clocks, which order events instead of measuring time.
 
 use alloc::collections::BTreeMap;
 use core::cmp::Ordering;
 
 use crate::ActorId;
 
-/// A Lamport clock (Lamport, CACM 1978, §"Ordering the Events"): if *a* happened before *b*, the
-/// time of *a* is smaller. The converse does not hold.
+/// A Lamport clock (Lamport, CACM 1978, §"Ordering the Events"): if *a* happened before *b*, then
+/// *a* has the smaller timestamp. The converse does not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Lamport(pub u64);
 
 impl Lamport {
-    /// Counts an event of one's own and gives its time.
+    /// Advances the clock for a local event and returns the event's timestamp.
     pub const fn tick(&mut self) -> Self {
         self.0 += 1;
         *self
     }
 
-    /// Takes in the time of a message that was received, and gives the time of the receipt.
+    /// Merges the timestamp of a received message and returns the timestamp of the receive event.
     pub fn receive(&mut self, sent: Self) -> Self {
         self.0 = self.0.max(sent.0) + 1;
         *self
     }
 }
 
-/// A vector clock (Fidge 1988, Mattern 1989): tells exactly whether one event happened before
-/// another. Actors without an event are not stored.
+/// A vector clock (Fidge 1988, Mattern 1989), which determines exactly whether one event happened
+/// before another. Actors without events are not stored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Vector(BTreeMap<ActorId, u64>);
 
 impl Vector {
-    /// Counts an event of `me`.
+    /// Records a local event of `me`.
     pub fn tick(&mut self, me: ActorId) {
         *self.0.entry(me).or_insert(0) += 1;
     }
 
-    /// Takes in everything that `other` has seen.
+    /// Merges `other` into this clock by taking the maximum of each entry.
     pub fn merge(&mut self, other: &Self) {
         for (&actor, &count) in &other.0 {
             let mine = self.0.entry(actor).or_insert(0);
@@ -43,7 +43,7 @@ impl Vector {
         }
     }
 
-    /// How many events of this actor are known.
+    /// Returns the number of known events of `actor`.
     #[must_use]
     pub fn count(&self, actor: ActorId) -> u64 {
         self.0.get(&actor).copied().unwrap_or(0)
@@ -51,7 +51,7 @@ impl Vector {
 }
 
 impl PartialOrd for Vector {
-    /// `None`: the two are concurrent.
+    /// Returns `None` if the two clocks are concurrent.
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         let within = |a: &Self, b: &Self| a.0.iter().all(|(&actor, &n)| n <= b.count(actor));
         match (within(self, other), within(other, self)) {
@@ -63,21 +63,21 @@ impl PartialOrd for Vector {
     }
 }
 
-/// A hybrid logical clock (Kulkarni, Demirbas et al., OPODIS 2014, figure 5): close to the wall
-/// clock, and never against the order of cause and effect.
+/// A hybrid logical clock (Kulkarni, Demirbas et al., OPODIS 2014, figure 5). It stays close to the
+/// wall clock and is always consistent with causal order.
 ///
 /// - `wall_ns` is the largest wall time seen, and never decreases.
-/// - `count` tells apart what happened at one `wall_ns`.
+/// - `count` orders events that have the same `wall_ns`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Hybrid {
-    /// The largest wall time seen, nanoseconds since 1970.
+    /// The largest wall time seen, in nanoseconds since 1970.
     pub wall_ns: u64,
-    /// Events at this time.
+    /// The logical counter for events with the same `wall_ns`.
     pub count: u32,
 }
 
 impl Hybrid {
-    /// Stamps an event of one's own.
+    /// Returns the timestamp of a new local event.
     pub fn tick(&mut self, wall_ns: u64) -> Self {
         *self = if wall_ns > self.wall_ns {
             Self { wall_ns, count: 0 }
@@ -87,7 +87,7 @@ impl Hybrid {
         *self
     }
 
-    /// Stamps the receipt of a message that carries the stamp `sent`.
+    /// Returns the timestamp for receiving a message that was stamped `sent`.
     pub fn receive(&mut self, wall_ns: u64, sent: Self) -> Self {
         let latest = self.wall_ns.max(sent.wall_ns);
         *self = if wall_ns > latest {

@@ -1,4 +1,4 @@
-//! The context: the verbs of a node.
+//! The context, through which a node requests effects.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -11,82 +11,84 @@ use crate::{
     Policy, Position, Random, Record, Refusal, Sender, View, Wire,
 };
 
-/// What a node may ask for and know while it handles one input.
+/// A node's interface to its runtime while it handles one input.
 ///
-/// Effects happen after the handler has returned, in the order of the calls.
+/// Effects are executed after the handler returns, in the order in which they were requested.
 pub struct Ctx<'a, N: Node> {
     pub(crate) core: &'a mut Core<N>,
     pub(crate) disk: &'a mut dyn Disk,
     pub(crate) fx: &'a mut Effects,
 }
 
-/// Who and where.
+/// Identity and membership.
 impl<N: Node> Ctx<'_, N> {
-    /// This node.
+    /// Returns this node's id.
     #[must_use]
     pub fn me(&self) -> ActorId {
         self.core.me
     }
 
-    /// All server nodes of the cluster, this one included, by ascending id.
+    /// Returns all server nodes in the cluster, including this one, in ascending id order.
     #[must_use]
     pub fn members(&self) -> &[ActorId] {
         &self.core.members
     }
 
-    /// All server nodes but this one, by ascending id.
+    /// Returns all server nodes except this one, in ascending id order.
     #[must_use]
     pub fn peers(&self) -> Vec<ActorId> {
         self.core.members.iter().copied().filter(|&id| id != self.core.me).collect()
     }
 
-    /// The name of an actor, if it is known here. Nodes and services are; clients may not be.
+    /// Returns the name of an actor, if known. Nodes and services are always known; clients may not
+    /// be.
     #[must_use]
     pub fn name(&self, actor: ActorId) -> Option<&str> {
         self.core.roster.name(actor)
     }
 
-    /// The actor of a name: a node or a service.
+    /// Returns the id of the node or service with this name.
     #[must_use]
     pub fn actor(&self, name: &str) -> Option<ActorId> {
         self.core.roster.id(name)
     }
 
-    /// Which life this is: 0, then 1 after the first restart.
+    /// Returns the incarnation number, which starts at 0 and increases with each restart.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
         self.core.incarnation
     }
 }
 
-/// Time and chance.
+/// Time and randomness.
 impl<N: Node> Ctx<'_, N> {
-    /// The node's own monotonic clock. It may run fast or slow, never backwards.
+    /// Returns the time on the node's monotonic clock, which may run fast or slow but never
+    /// backwards.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.core.at.now
     }
 
-    /// The node's wall clock: nanoseconds since 1970. It may jump either way; no promise may
-    /// depend on it.
+    /// Returns the node's wall-clock time in nanoseconds since 1970. The clock may jump in either
+    /// direction, so no guarantee may depend on it.
     #[must_use]
     pub fn wall(&self) -> u64 {
         self.core.at.wall
     }
 
-    /// A generator of its own for each call, keyed by what caused this step. It borrows nothing:
-    /// `ctx.arm(Duration(ctx.random().below(9)), timer)` compiles.
+    /// Returns a new random number generator on each call, keyed by the cause of this step. It does
+    /// not borrow the context, so `ctx.arm(Duration(ctx.random().below(9)), timer)` compiles.
     #[must_use]
     pub fn random(&self) -> Random {
         self.core.random()
     }
 
-    /// Hands `timer` back after this long. An equal timer that is armed already is replaced.
+    /// Arms `timer` to fire after the given delay, replacing an equal timer that is already armed.
     pub fn arm(&mut self, after: Duration, timer: N::Timer) {
         self.core.arm(after, timer, self.fx);
     }
 
-    /// Forgets a timer. It saves work; correctness never rests on it.
+    /// Cancels a timer. This only saves work; correctness never depends on it.
     pub fn disarm(&mut self, timer: N::Timer) {
         self.core.disarm(timer);
     }
@@ -94,66 +96,69 @@ impl<N: Node> Ctx<'_, N> {
 
 /// Messages.
 impl<N: Node> Ctx<'_, N> {
-    /// Says `message` when every write of this node so far, those of this step included, is
+    /// Sends `message` once all of this node's writes so far, including those of this step, are
     /// durable.
     pub fn send(&mut self, to: ActorId, message: &N::Message) {
         self.core.say(to, None, message, None, self.fx);
     }
 
-    /// Says `message` at the end of this step, durable or not, and asks as
-    /// [`Ctx::tell_when_durable`] does.
+    /// Sends `message` at the end of this step without waiting for writes to become durable. Also
+    /// requests a notification, like [`Ctx::tell_when_durable`].
     pub fn send_early(&mut self, to: ActorId, message: &N::Message) {
         self.core.say(to, None, message, Some(Gate::Now), self.fx);
         self.core.tell_when_durable();
     }
 
-    /// Says `message` when the writes up to `position` are durable, without waiting for later
+    /// Sends `message` once the writes up to `position` are durable, without waiting for later
     /// ones. It may overtake an earlier [`Ctx::send`].
     pub fn send_after(&mut self, position: Position, to: ActorId, message: &N::Message) {
         self.core.say(to, None, message, Some(Gate::After(position)), self.fx);
     }
 
-    /// Says `message` at the end of this step to the clients of this node that listen, where its
-    /// runtime knows such clients. It is a message to the node itself that answers nothing.
+    /// Sends `message` at the end of this step to this node's subscribed clients, if the runtime
+    /// supports them. An announcement is represented as a message from the node to itself that is
+    /// not a reply.
     pub fn announce(&mut self, message: &N::Message) {
         self.core.say(self.core.me, None, message, Some(Gate::Now), self.fx);
     }
 
-    /// Answers a request when every write of this node so far, those of this step included, is
-    /// durable. To a sender without `msg_id` it is a plain message.
+    /// Replies to a request once all of this node's writes so far, including those of this step,
+    /// are durable. If the sender has no `msg_id`, the reply is sent as a plain message.
     pub fn reply(&mut self, to: Sender, message: &N::Message) {
         self.core.say(to.actor, to.msg_id, message, None, self.fx);
     }
 
-    /// Answers a request when the writes up to `position` are durable.
+    /// Replies to a request once the writes up to `position` are durable.
     pub fn reply_after(&mut self, position: Position, to: Sender, message: &N::Message) {
         self.core.say(to.actor, to.msg_id, message, Some(Gate::After(position)), self.fx);
     }
 
-    /// Answers a request with an error; see [`code`](crate::code). It waits like a reply.
+    /// Replies to a request with an error; see [`code`](crate::code). Like any reply, it waits
+    /// until the node's writes are durable.
     pub fn refuse(&mut self, to: Sender, code: u64, text: impl Into<String>) {
         let refusal = Refusal { code, text: text.into() };
         self.core.refuse(to, &refusal, None, self.fx);
     }
 
-    /// Answers a request with an error when the writes up to `position` are durable.
+    /// Replies to a request with an error once the writes up to `position` are durable.
     pub fn refuse_after(&mut self, position: Position, to: Sender, refusal: &Refusal) {
         self.core.refuse(to, refusal, Some(Gate::After(position)), self.fx);
     }
 
-    /// Asks `to` and remembers `pending`: exactly one [`Input::Reply`](crate::Input::Reply)
-    /// follows, unless the node restarts first. The request waits like a [`Ctx::send`]; its
-    /// time-out runs from this step.
+    /// Sends a request to `to` and stores `pending`. Exactly one
+    /// [`Input::Reply`](crate::Input::Reply) follows, unless the node restarts first. The request
+    /// waits for the disk like a [`Ctx::send`], but its timeout starts in this step.
     pub fn call(&mut self, to: ActorId, message: &N::Message, policy: Policy, pending: N::Pending) {
         self.core.call(to, message, policy, pending, self.fx);
     }
 
-    /// Asks all `peers`, by ascending id, until `need` is met: exactly one
-    /// [`Input::Quorum`](crate::Input::Quorum) follows, unless the node restarts first.
+    /// Sends a request to all `peers`, in ascending id order, and collects replies until `need` is
+    /// met. Exactly one [`Input::Quorum`](crate::Input::Quorum) follows, unless the node restarts
+    /// first.
     ///
-    /// The caller is never sent a message. If it is a member of the need (or, with
-    /// [`Need::Count`], among the peers), it counts from the moment at which the writes of this
-    /// step are durable.
+    /// The caller never sends the request to itself. If it is a member of `need` (or, with
+    /// [`Need::Count`], one of the peers), it counts toward the quorum as soon as the writes of
+    /// this step are durable.
     pub fn call_quorum(
         &mut self,
         peers: &[ActorId],
@@ -165,8 +170,8 @@ impl<N: Node> Ctx<'_, N> {
         self.call_quorum_where(Ask { peers, need, policy, counts: None }, message, pending);
     }
 
-    /// As [`Ctx::call_quorum`], with a say in which answers count. One that does not count is a
-    /// refusal of that peer.
+    /// Like [`Ctx::call_quorum`], but with a predicate that selects which replies count. Any other
+    /// reply is treated as a refusal by that peer.
     pub fn call_quorum_where(
         &mut self,
         ask: Ask<'_, N>,
@@ -179,42 +184,43 @@ impl<N: Node> Ctx<'_, N> {
 
 /// Disk.
 impl<N: Node> Ctx<'_, N> {
-    /// The node's files.
+    /// Returns a handle to the node's files.
     pub fn disk(&mut self) -> Files<'_> {
         let Core { written, halting, .. } = &mut *self.core;
         Files { written, halting, disk: self.disk, fx: self.fx }
     }
 
-    /// How far this node has written.
+    /// Returns the position of this node's latest write.
     #[must_use]
     pub fn position(&self) -> Position {
         self.core.written
     }
 
-    /// How far its writes are durable.
+    /// Returns the position up to which this node's writes are durable.
     #[must_use]
     pub fn durable(&self) -> Position {
         self.core.durable
     }
 
-    /// Asks for an [`Input::Synced`](crate::Input::Synced) once all writes up to the end of this
-    /// step are durable. If they are already, none comes: [`Ctx::durable`] tells.
+    /// Requests an [`Input::Synced`](crate::Input::Synced) once all writes up to the end of this
+    /// step are durable. None is delivered if they are already durable; check with
+    /// [`Ctx::durable`].
     pub fn tell_when_durable(&mut self) {
         self.core.tell_when_durable();
     }
 
-    /// Stops this life for good at the end of the step: what waits for a sync never leaves, nor
-    /// does anything that this step has said. For a node that can no longer vouch for what it
-    /// has promised, because its disk is damaged for example. A write that the device fails
-    /// ([`DiskError::Failed`]) does the same without being asked.
+    /// Halts this incarnation at the end of the step. Messages from this step and messages that are
+    /// waiting for a sync are never sent. Use this when the node can no longer uphold its
+    /// guarantees, for example because its disk is corrupt. A write that fails with
+    /// [`DiskError::Failed`] halts the node automatically.
     pub fn halt(&mut self, reason: impl Into<String>) {
         self.core.halting.get_or_insert_with(|| reason.into());
     }
 }
 
-/// Remarks. They have no influence on the run.
+/// Diagnostics, which do not affect the run.
 impl<N: Node> Ctx<'_, N> {
-    /// Makes a remark. `fields` is called only if somebody observes.
+    /// Emits a note. `fields` is called only if the run is being observed.
     pub fn note(&mut self, name: &'static str, fields: impl FnOnce(&mut View)) {
         let mut view = View::default();
         if self.fx.observing {
@@ -230,16 +236,17 @@ impl<N: Node> Ctx<'_, N> {
         }
     }
 
-    /// Says that whoever claims something of this key, here or elsewhere, claims the same: who
-    /// leads in a term, or what stands at an index. A World compares all claims of a run, and a
-    /// difference is a finding; elsewhere nobody does, and `value` is not asked for.
+    /// Asserts that all nodes that report a value for this key report the same one, such as the
+    /// leader of a term or the entry at an index. The World compares all claims in a run and
+    /// reports a mismatch as a finding. Other runtimes ignore claims and do not call `value`.
     pub fn agree(&mut self, name: &'static str, key: u64, value: impl FnOnce() -> u64) {
         if self.fx.agreeing {
             self.fx.list.push(Effect::Agree { name, key, value: value() });
         }
     }
 
-    /// Records that a goal was met if `condition` is true. A sweep that never meets one says so.
+    /// Records that a goal was met if `condition` is true. A sweep reports the goals that it never
+    /// met.
     pub fn sometimes(&mut self, condition: bool, name: &'static str) {
         if condition {
             self.fx.list.push(Effect::Check { check: Check::Met, name });
@@ -248,14 +255,14 @@ impl<N: Node> Ctx<'_, N> {
         }
     }
 
-    /// Records that this place was passed.
+    /// Records that this point in the code was reached.
     pub fn reached(&mut self, name: &'static str) {
         self.fx.list.push(Effect::Check { check: Check::Reached, name });
     }
 
-    /// Whether to misbehave here, in a way that the protocol must survive. Decided by the seed:
-    /// a site is enabled in a quarter of the runs and then fires a quarter of the time, at other
-    /// turns in every life. Always false outside a World.
+    /// Returns whether to misbehave here, in a way that the protocol must survive. The seed
+    /// decides: each site is enabled in a quarter of the runs, and then fires on a quarter of the
+    /// calls, in a different pattern in each incarnation. Always returns `false` outside a World.
     pub fn buggify(&mut self, name: &'static str) -> bool {
         self.core.buggify(name)
     }
@@ -267,15 +274,16 @@ impl<N: Node> fmt::Debug for Ctx<'_, N> {
     }
 }
 
-/// A quorum call in full.
+/// The full parameters of a quorum call.
 pub struct Ask<'p, N: Node> {
-    /// Whom to ask.
+    /// The peers to send the request to.
     pub peers: &'p [ActorId],
-    /// How many must agree.
+    /// The required quorum.
     pub need: Need,
-    /// How long to wait, and how often to ask again those that have not answered.
+    /// The timeout, and how often to retry peers that have not replied.
     pub policy: Policy,
-    /// Which answers count; `None`: all that are no error.
+    /// A predicate that selects the replies that count. With `None`, all replies except errors
+    /// count.
     pub counts: Option<fn(&N::Message) -> bool>,
 }
 
@@ -285,7 +293,8 @@ impl<N: Node> fmt::Debug for Ask<'_, N> {
     }
 }
 
-/// The files of a node, with the writes numbered. See [`Disk`] for what each verb promises.
+/// A handle to a node's files that numbers each write. See [`Disk`] for the guarantees of each
+/// operation.
 pub struct Files<'a> {
     written: &'a mut Position,
     halting: &'a mut Option<String>,
@@ -297,17 +306,17 @@ impl Files<'_> {
     /// Replaces the value of a cell.
     ///
     /// # Errors
-    /// As [`Disk::put`].
+    /// See [`Disk::put`].
     pub fn put(&mut self, cell: &str, value: &[u8]) -> Result<Position, DiskError> {
         let done = self.disk.put(cell, value);
         self.judge(done)?;
         Ok(self.wrote(cell, value.len()))
     }
 
-    /// The value of a cell.
+    /// Reads the value of a cell.
     ///
     /// # Errors
-    /// As [`Disk::get`].
+    /// See [`Disk::get`].
     pub fn get(&mut self, cell: &str) -> Result<Option<Vec<u8>>, DiskError> {
         let value = self.disk.get(cell);
         let bytes = value.as_ref().map_or(0, |value| value.as_ref().map_or(0, Vec::len));
@@ -315,10 +324,10 @@ impl Files<'_> {
         value
     }
 
-    /// Appends a record and says its index.
+    /// Appends a record and returns its index.
     ///
     /// # Errors
-    /// As [`Disk::append`].
+    /// See [`Disk::append`].
     #[inline]
     pub fn append(
         &mut self,
@@ -333,38 +342,38 @@ impl Files<'_> {
         Ok(index)
     }
 
-    /// Removes the record at `index` and all after it.
+    /// Removes the record at `index` and all later records.
     ///
     /// # Errors
-    /// As [`Disk::truncate_from`].
+    /// See [`Disk::truncate_from`].
     pub fn truncate_from(&mut self, log: &str, index: u64) -> Result<Position, DiskError> {
         let done = self.disk.truncate_from(log, index);
         self.judge(done)?;
         Ok(self.wrote(log, 0))
     }
 
-    /// Forgets all records up to and including `index`.
+    /// Discards all records up to and including `index`.
     ///
     /// # Errors
-    /// As [`Disk::compact`].
+    /// See [`Disk::compact`].
     pub fn compact(&mut self, log: &str, index: u64) -> Result<Position, DiskError> {
         let done = self.disk.compact(log, index);
         self.judge(done)?;
         Ok(self.wrote(log, 0))
     }
 
-    /// Which records a log holds.
+    /// Returns the index range of a log.
     ///
     /// # Errors
-    /// As [`Disk::bounds`].
+    /// See [`Disk::bounds`].
     pub fn bounds(&mut self, log: &str) -> Result<Bounds, DiskError> {
         self.disk.bounds(log)
     }
 
-    /// Hands out records; see [`Disk::read`].
+    /// Passes records to `sink`; see [`Disk::read`].
     ///
     /// # Errors
-    /// As [`Disk::read`].
+    /// See [`Disk::read`].
     pub fn read(
         &mut self,
         log: &str,
@@ -381,10 +390,10 @@ impl Files<'_> {
         next
     }
 
-    /// Hands out every record that a log holds, in pieces of the largest size allowed.
+    /// Passes every record of a log to `sink`, reading in batches of the maximum size.
     ///
     /// # Errors
-    /// As [`Disk::read`].
+    /// See [`Disk::read`].
     pub fn read_all(
         &mut self,
         log: &str,
@@ -398,18 +407,18 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// Whether only a reserve for short writes is left; see [`Disk::is_nearly_full`].
+    /// Returns `true` if only the reserve for short writes is left; see [`Disk::is_nearly_full`].
     pub fn is_nearly_full(&mut self) -> bool {
         self.disk.is_nearly_full()
     }
 
-    /// How far the node has written.
+    /// Returns the position of the node's latest write.
     #[must_use]
     pub fn position(&self) -> Position {
         *self.written
     }
 
-    /// After a write that the device has failed nobody knows what the disk holds: the node stops.
+    /// Halts the node if the device failed the write, because the disk's contents are then unknown.
     fn judge<T>(&mut self, done: Result<T, DiskError>) -> Result<T, DiskError> {
         if let Err(error @ DiskError::Failed(_)) = &done {
             self.halting.get_or_insert_with(|| alloc::format!("a write to the disk: {error}"));
@@ -439,7 +448,7 @@ impl fmt::Debug for Files<'_> {
     }
 }
 
-/// The name of a message, for tables.
+/// Returns the name of a message, for use in tables.
 pub(crate) fn name_of<M: Wire>(message: &M) -> Cow<'static, str> {
     message.name()
 }

@@ -1,50 +1,50 @@
-//! The verbs of a node's disk. Devices and formats live elsewhere; this is what a node may ask.
+//! The disk operations available to a node. Devices and file formats are implemented elsewhere.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// How far a node has written: the number of its writes in this incarnation. A kill without
-/// power loss leaves writes that the former life never synced; they count as position 1.
+/// The number of writes that a node has made in this incarnation. A kill without power loss can
+/// leave unsynced writes from the previous incarnation; these count as position 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Position(pub u64);
 
-/// A read returns at most this much; a longer range is read in pieces.
+/// Maximum number of bytes that one read returns. A longer range takes several reads.
 pub const READ_BYTES_MAX: usize = 1 << 20;
 
-/// One record of a log. The log numbers them: `index` is given by `append` and has no gaps.
+/// One record of a log. `append` assigns consecutive values of `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'r> {
-    /// Place in the log, from 1.
+    /// The index in the log, starting at 1.
     pub index: u64,
-    /// A number of the node's own, for example a Raft term; 0 where there is none.
+    /// A node-defined number, such as a Raft term; 0 if unused.
     pub term: u64,
-    /// A mark of the node's own.
+    /// A node-defined tag.
     pub kind: u8,
-    /// The record itself.
+    /// The contents of the record.
     pub payload: &'r [u8],
 }
 
-/// Which records a log holds.
+/// The index range of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// Index of the first record that is still there.
+    /// The index of the first retained record.
     pub first: u64,
-    /// Index that the next record will get; `first` if the log is empty.
+    /// The index that the next record will get; equal to `first` if the log is empty.
     pub next: u64,
 }
 
-/// Why a disk did not do what it was asked. What a variant says about the data decides what a
+/// An error from a disk operation. The variant indicates the state of the data, and thus what the
 /// node may do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskError {
-    /// No space: nothing was changed. The node lives on and refuses politely.
+    /// The disk is full and nothing was changed. The node can keep running and reject the request.
     Full,
-    /// Bytes that were once durable are damaged. Never treated as an empty disk.
+    /// Data that was once durable is corrupt. This is never treated as an empty disk.
     Corrupt(String),
-    /// The device failed. What was written last may be there or not; the node must stop.
+    /// The device failed. The latest writes may or may not be on disk, so the node must stop.
     Failed(String),
-    /// The range was compacted away, or was never written.
+    /// The range has been compacted or was never written.
     OutOfRange,
 }
 
@@ -61,54 +61,55 @@ impl fmt::Display for DiskError {
 
 impl core::error::Error for DiskError {}
 
-/// The files of one node: *cells*, which hold one small value that is replaced whole, and *logs*,
-/// which hold numbered records. Names are short and `[a-z0-9-]`.
+/// The files of one node: *cells*, which hold one small value that is replaced atomically, and
+/// *logs*, which hold numbered records. Names are short and consist of `[a-z0-9-]`.
 ///
-/// Writes are visible to reads at once and durable after the next sync that covers them. The
-/// runtime syncs; a node never does. Within one sync window a power loss may keep any subset of
-/// the writes, but a cell is old or new, never a mixture, and a log ends before its first hole.
+/// Writes are immediately visible to reads, and durable after the next sync that covers them. The
+/// runtime syncs; a node never does. Any subset of the unsynced writes may survive a power loss,
+/// but a cell holds either its old or its new value, and a log ends before its first hole.
 pub trait Disk {
     /// Replaces the value of a cell.
     ///
     /// # Errors
-    /// [`DiskError::Full`] leaves the old value; see the variants.
+    /// On [`DiskError::Full`], the old value is unchanged. See the variants for other errors.
     fn put(&mut self, cell: &str, value: &[u8]) -> Result<(), DiskError>;
 
-    /// The value of a cell; `None` if it was never written.
+    /// Reads the value of a cell, or returns `None` if it was never written.
     ///
     /// # Errors
-    /// [`DiskError::Corrupt`] if it was written and no valid copy is left.
+    /// Returns [`DiskError::Corrupt`] if the cell was written but no valid copy remains.
     fn get(&mut self, cell: &str) -> Result<Option<Vec<u8>>, DiskError>;
 
-    /// Appends a record and says its index.
+    /// Appends a record and returns its index.
     ///
     /// # Errors
-    /// [`DiskError::Full`] leaves the log as it was; see the variants.
+    /// On [`DiskError::Full`], the log is unchanged. See the variants for other errors.
     fn append(&mut self, log: &str, term: u64, kind: u8, payload: &[u8]) -> Result<u64, DiskError>;
 
-    /// Removes the record at `index` and all after it.
+    /// Removes the record at `index` and all later records.
     ///
     /// # Errors
     /// See the variants of [`DiskError`].
     fn truncate_from(&mut self, log: &str, index: u64) -> Result<(), DiskError>;
 
-    /// Forgets all records up to and including `index`.
+    /// Discards all records up to and including `index`.
     ///
     /// # Errors
     /// See the variants of [`DiskError`].
     fn compact(&mut self, log: &str, index: u64) -> Result<(), DiskError>;
 
-    /// Which records a log holds.
+    /// Returns the index range of a log.
     ///
     /// # Errors
-    /// [`DiskError::Corrupt`] if that can no longer be told.
+    /// Returns [`DiskError::Corrupt`] if the range can no longer be determined.
     fn bounds(&mut self, log: &str) -> Result<Bounds, DiskError>;
 
-    /// Hands out records from `from` on, until `upto` (exclusive) or [`READ_BYTES_MAX`], and
-    /// says the index after the last one. At least one record is handed out if there is one.
+    /// Passes the records in `from..upto` to `sink`, stopping early at [`READ_BYTES_MAX`], and
+    /// returns the index after the last one read. Reads at least one record if the range is not
+    /// empty.
     ///
     /// # Errors
-    /// [`DiskError::OutOfRange`] if `from` is not in the log.
+    /// Returns [`DiskError::OutOfRange`] if `from` is not in the log.
     fn read(
         &mut self,
         log: &str,
@@ -117,17 +118,17 @@ pub trait Disk {
         sink: &mut dyn FnMut(Record<'_>),
     ) -> Result<u64, DiskError>;
 
-    /// Whether there are writes that no finished sync has covered.
+    /// Returns `true` if some writes are not yet covered by a completed sync.
     fn is_dirty(&self) -> bool;
 
-    /// Whether only a reserve is left, which short writes still get. Whoever can should ask others
-    /// to write less before [`DiskError::Full`] comes.
+    /// Returns `true` if only the reserve for short writes is left. The node should then apply
+    /// backpressure, if it can, before writes fail with [`DiskError::Full`].
     fn is_nearly_full(&mut self) -> bool {
         false
     }
 }
 
-/// The disk of a node that has none: every write fails, every read finds nothing.
+/// A placeholder for nodes without a disk: every write fails, and every read finds nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoDisk;
 

@@ -1,5 +1,5 @@
-//! What a step asks for. A closed set, so that every runtime, recorder and picture is one
-//! interpreter of the same list.
+//! The effects that a step can request. The set is closed, so that runtimes, recorders and diagrams
+//! all interpret the same list.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -10,140 +10,142 @@ use crate::{
     ActorId, Bytes, Duration, EventNo, Form, Instant, Lineage, Position, Token, View, WireError,
 };
 
-/// A message on its way out, with everything that the network needs to know.
+/// An outgoing message, with all the metadata that the network needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outgoing {
-    /// Whom it is for.
+    /// The recipient.
     pub to: ActorId,
-    /// Its own id, if it is a request.
+    /// The message's id, if it is a request.
     pub msg_id: Option<u64>,
-    /// The id it answers.
+    /// The id of the request that this message replies to.
     pub in_reply_to: Option<u64>,
-    /// Its name.
+    /// The message's name.
     pub name: Cow<'static, str>,
-    /// The form of the body.
+    /// The encoding of the body.
     pub form: Form,
-    /// The body as it will be on the wire, the ids included.
+    /// The body as it will appear on the wire, including the ids.
     pub body: Bytes,
-    /// The event whose step said it.
+    /// The event whose step sent the message.
     pub cause: EventNo,
-    /// The key of every draw about it.
+    /// The key for all related random draws.
     pub lineage: Lineage,
-    /// When it was said, if the release rule kept it for later.
+    /// The time at which the node sent the message, if the release rule held it back.
     pub held_from: Option<Instant>,
 }
 
-/// Something a step asked for or told.
+/// An action that a step requests, or an event that it reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Let this message leave now.
+    /// Send this message now.
     Send(Outgoing),
-    /// Hand the token back after this long on the node's own clock.
+    /// Return the token to the driver after a delay, measured on the node's clock.
     Arm {
-        /// What to hand back.
+        /// The token to return.
         token: Token,
-        /// How long from now.
+        /// The delay from now.
         after: Duration,
-        /// The key of every draw about it.
+        /// The key for all related random draws.
         lineage: Lineage,
-        /// The name of the timer, if somebody observes.
+        /// The name of the timer, if the run is being observed.
         name: Option<String>,
     },
-    /// Make all writes of the disk so far durable, then hand in [`crate::DriverInput::Synced`].
+    /// Make all disk writes so far durable, then deliver [`crate::DriverInput::Synced`].
     Sync {
-        /// The position that will then be durable.
+        /// The position that will be durable after the sync.
         upto: Position,
-        /// The key of every draw about it.
+        /// The key for all related random draws.
         lineage: Lineage,
     },
-    /// The disk was written, if somebody observes.
+    /// The node wrote to its disk. Emitted only if the run is being observed.
     Wrote {
-        /// The file.
+        /// The file name.
         file: String,
-        /// Bytes of the value or record.
+        /// The size of the value or record in bytes.
         bytes: usize,
         /// The position of this write.
         position: Position,
     },
-    /// A remark, for transcripts, timelines, coverage and logs. The fields are filled only if
-    /// somebody observes.
+    /// A note for transcripts, timelines, coverage and logs. Its fields are filled in only if the
+    /// run is being observed.
     Note {
-        /// Its name.
+        /// The name that the node gave it.
         name: &'static str,
-        /// What it says.
+        /// The note's named values.
         fields: View,
     },
-    /// The node's named values that changed in this step, if somebody observes. What was shown
-    /// before and is not any more is [`crate::Field::Gone`].
+    /// The node's named values that changed in this step. Emitted only if the run is being
+    /// observed. A value that has been removed appears as [`crate::Field::Gone`].
     View(View),
-    /// An assertion or a goal was met or missed.
+    /// The result of an assertion or a coverage goal.
     Check {
-        /// Which kind.
+        /// The kind of result.
         check: Check,
-        /// Its name.
+        /// The name that the node gave it.
         name: &'static str,
     },
-    /// What everybody must agree about, if somebody compares.
+    /// A claim on which all nodes must agree. Emitted only if the runtime compares claims.
     Agree {
-        /// What it is.
+        /// The name of the claim.
         name: &'static str,
-        /// Of what: a term, an index.
+        /// The subject of the claim, such as a term or an index.
         key: u64,
-        /// What this node says.
+        /// The value that this node claims.
         value: u64,
     },
-    /// An answer came for a call that had ended, or for none.
+    /// A reply arrived for a call that has already ended or never existed.
     Late {
-        /// Who answered.
+        /// The sender of the reply.
         from: ActorId,
-        /// What it answered to.
+        /// The id that the reply refers to.
         in_reply_to: u64,
     },
-    /// A message came that is none of the node's words.
+    /// A message arrived that could not be decoded as the node's message type.
     Undecodable {
-        /// Who sent it.
+        /// The sender.
         from: ActorId,
-        /// Its name.
+        /// The message's name.
         name: String,
-        /// What is wrong with it.
+        /// The decoding error.
         error: WireError,
     },
-    /// The node stops for good: a sync failed, and nothing held will ever leave.
+    /// The node halts permanently, for example after a failed sync. Held messages are never sent.
     Halt {
-        /// Why.
+        /// The reason for halting.
         reason: String,
     },
 }
 
-/// The kinds of check that a node makes about itself.
+/// The possible results of a node's self-checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
     /// `always(false, …)`: a finding.
     Violated,
-    /// `sometimes(false, …)`, the first time in a life: a goal that there is, not met yet.
+    /// The first `sometimes(false, …)` in an incarnation: the goal exists but has not been met yet.
     Named,
     /// `sometimes(true, …)`: a goal was met.
     Met,
-    /// `reached(…)`: a place was passed.
+    /// `reached(…)`: a point in the code was reached.
     Reached,
 }
 
-/// The effects of a step, in the order of the calls. The buffer is reused from step to step.
+/// The effects of a step, in the order in which they were requested. The buffer is reused across
+/// steps.
 #[derive(Clone, Debug, Default)]
 pub struct Effects {
     /// The effects.
     pub list: Vec<Effect>,
-    /// What the step has read from its disk.
+    /// The disk reads that the step performed.
     pub reads: Reads,
-    /// Whether somebody records: if not, texts that only people read are not made.
+    /// Whether the run is being recorded. If not, text that is meant only for humans is not
+    /// generated.
     pub observing: bool,
-    /// Whether somebody compares what nodes claim.
+    /// Whether the runtime compares the nodes' claims.
     pub agreeing: bool,
-    /// Buffers of messages that have arrived; see [`Effects::reuse`].
+    /// Recycled buffers of delivered messages; see [`Effects::reuse`].
     pub spare: Vec<Vec<u8>>,
 }
 
-/// A message of which nothing is written yet.
+/// A blank message, to be filled in.
 const NO_MESSAGE: Effect = Effect::Send(Outgoing {
     to: ActorId(0),
     msg_id: None,
@@ -156,38 +158,38 @@ const NO_MESSAGE: Effect = Effect::Send(Outgoing {
     held_from: None,
 });
 
-/// Maximum buffers that are kept for messages to come, and maximum bytes of one.
+/// Maximum number of recycled buffers, and maximum size of each in bytes.
 const SPARE_MAX: usize = 1_024;
 pub(crate) const SPARE_BYTES_MAX: usize = 1_024;
 
-/// How much was read from a disk. A runtime whose disk is none charges the step with it.
+/// The amount of data read from a disk. A runtime with a simulated disk uses it to compute the
+/// duration of the step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reads {
-    /// Verbs that read.
+    /// The number of read operations.
     pub calls: u32,
-    /// Bytes of the values and records that they gave.
+    /// The total size in bytes of the values and records read.
     pub bytes: u64,
 }
 
 impl Effects {
-    /// Forgets the effects of the step before.
+    /// Discards the effects of the previous step.
     #[inline]
     pub fn clear(&mut self) {
-        // To drop nothing takes time, too.
+        // Even clearing an empty list has a cost.
         if !self.list.is_empty() {
             self.list.clear();
         }
         self.reads = Reads::default();
     }
 
-    /// Adds an effect. It is put together where it will lie: it is too large to be moved for
-    /// nothing.
+    /// Adds an effect. It is constructed in place, because it is too large to move cheaply.
     #[inline(always)]
     pub(crate) fn add(&mut self, effect: impl FnOnce() -> Effect) {
         self.list.extend(iter::once_with(effect));
     }
 
-    /// Adds an empty message, to be written where it lies.
+    /// Adds a blank message, to be filled in by the caller.
     #[inline(always)]
     pub(crate) fn add_message(&mut self) -> &mut Outgoing {
         self.add(|| NO_MESSAGE);
@@ -197,8 +199,8 @@ impl Effects {
         }
     }
 
-    /// Takes the buffer of a message that nobody needs any more, for messages to come. Whoever runs
-    /// nodes need not do this; it saves an allocation for each message.
+    /// Recycles the buffer of a message that is no longer needed. This is optional for runtimes,
+    /// but saves one allocation per message.
     #[inline]
     pub fn reuse(&mut self, body: &mut Bytes) {
         if let Some(buffer) = body.buffer_mut()
@@ -210,7 +212,7 @@ impl Effects {
         }
     }
 
-    /// An empty buffer for a message, which may have no room yet.
+    /// Returns an empty buffer for a message. Its capacity may be zero.
     #[inline]
     pub(crate) fn buffer(&mut self) -> Vec<u8> {
         self.spare.pop().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! What can happen to a node.
+//! The inputs that a node can receive.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,91 +6,92 @@ use core::fmt;
 
 use crate::{ActorId, Bytes, DiskError, Duration, Node, Position, Refusal, Sender};
 
-/// One input of a node.
+/// One input to a node.
 pub enum Input<N: Node> {
-    /// The first input of every life, after the first start and after every restart. What the
-    /// disk holds is read here.
+    /// The first input of every incarnation, including after a restart. This is where the node
+    /// loads its state from disk.
     Start,
-    /// A message that is no answer to a call.
+    /// A message that is not a reply to a call.
     Message {
-        /// Whom to answer.
+        /// The sender, to which a reply should go.
         from: Sender,
-        /// What was said.
+        /// The decoded message.
         body: N::Message,
     },
-    /// A timer that was armed and neither replaced nor disarmed since.
+    /// A timer fired. Timers that were replaced or disarmed do not fire.
     Timer(N::Timer),
-    /// Everything written up to here is durable. Comes only to those who asked, by `send_early`
-    /// or `tell_when_durable`.
+    /// All writes up to this position are durable. Delivered only if the node requested it with
+    /// `send_early` or `tell_when_durable`.
     Synced(Position),
-    /// The end of a `call`: exactly one for each, unless the node restarts first.
+    /// The result of a `call`. Delivered exactly once per call, unless the node restarts first.
     Reply {
-        /// What the node wanted to remember.
+        /// The value that the node passed when it made the call.
         pending: N::Pending,
-        /// Who answered what, or why nobody did.
+        /// The reply and its sender, or the reason that the call failed.
         outcome: Outcome<N::Message>,
     },
-    /// The end of a `call_quorum`: exactly one for each, unless the node restarts first.
+    /// The result of a `call_quorum`. Delivered exactly once per call, unless the node restarts
+    /// first.
     Quorum {
-        /// What the node wanted to remember.
+        /// The value that the node passed when it made the call.
         pending: N::Pending,
-        /// Whether the quorum was reached, and all answers so far.
+        /// Whether the quorum was reached, and the replies received so far.
         outcome: QuorumOutcome<N::Message>,
     },
-    /// A read of a blob finished, or the disk had an error that is not fatal.
+    /// A blob read finished, or the disk reported a non-fatal error.
     Disk(DiskEvent),
-    /// The runtime has reason to believe that a peer is gone. A hint, never a proof.
+    /// The runtime suspects that a peer is gone. This is a hint, never a proof.
     PeerGone {
         /// The peer.
         peer: ActorId,
         /// The reason.
         hint: PeerHint,
     },
-    /// The node is asked to end: one last step, then a sync, then the end.
+    /// A request to shut down. The node runs this last step, its disk is synced, and it exits.
     Stop,
 }
 
-/// How a call ended.
+/// The result of a call.
 pub type Outcome<M> = Result<(ActorId, M), CallError>;
 
-/// Why a call has no answer.
+/// The reason that a call failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallError {
-    /// No answer in time. The request may have taken effect.
+    /// No reply arrived in time. The request may have taken effect.
     Timeout,
-    /// The peer answered with an error; [`Refusal::is_definite`] tells whether the request
-    /// certainly had no effect.
+    /// The peer replied with an error. [`Refusal::is_definite`] indicates whether the request
+    /// definitely had no effect.
     Refused(Refusal),
-    /// The peer answered with bytes that are no message of ours.
+    /// The peer's reply could not be decoded.
     Malformed(String),
 }
 
-/// How a quorum call ended, with the answers that came until then in the order of arrival.
+/// The result of a quorum call, with the replies received until it ended, in order of arrival.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumOutcome<M> {
-    /// The end.
+    /// How the call ended.
     pub result: QuorumResult,
-    /// Answers that count, the caller's own not among them.
+    /// The replies that count toward the quorum, excluding the caller's own vote.
     pub answers: Vec<(ActorId, M)>,
-    /// Errors that peers answered with.
+    /// The error replies from peers.
     pub refusals: Vec<(ActorId, Refusal)>,
 }
 
-/// The end of a quorum call.
+/// The ways in which a quorum call can end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuorumResult {
-    /// Enough members answered.
+    /// Enough members replied.
     Reached,
-    /// So many members refused that enough can no longer be had.
+    /// So many members refused that a quorum is no longer possible.
     Impossible,
-    /// Time ran out.
+    /// The call timed out.
     TimedOut,
 }
 
-/// How many must answer.
+/// The quorum that a call requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// This many of the peers asked; the caller counts if it is among them.
+    /// This number of the peers that were called. The caller counts if it is one of them.
     Count(usize),
     /// More than half of these members.
     Majority(Vec<ActorId>),
@@ -98,26 +99,27 @@ pub enum Need {
     Joint(Vec<ActorId>, Vec<ActorId>),
 }
 
-/// How long to wait, and how often to try again.
+/// The timeout and retry policy of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// How long one attempt may take, from the step that makes it.
+    /// The timeout of one attempt, measured from the step that starts it.
     pub timeout: Duration,
-    /// How many more attempts follow the first; [`Policy::FOREVER`] for no end.
+    /// The number of retries after the first attempt, or [`Policy::FOREVER`] for no limit.
     pub retries: u32,
-    /// The shortest pause before another attempt; it doubles from one to the next.
+    /// The backoff before the first retry. It doubles with each further retry.
     pub backoff_min: Duration,
-    /// The longest pause. The pause itself is drawn between half of it and the whole.
+    /// The maximum backoff. The actual delay is drawn from between 50% and 100% of the current
+    /// backoff.
     pub backoff_max: Duration,
-    /// Sends a second copy after so long without giving the first one up.
+    /// The delay after which a second copy of the request is sent, without abandoning the first.
     pub hedge_after: Option<Duration>,
 }
 
 impl Policy {
-    /// As a number of retries: until an answer comes.
+    /// A retry count that means "retry until a reply arrives".
     pub const FOREVER: u32 = u32::MAX;
 
-    /// One attempt, no more.
+    /// Returns a policy with a single attempt.
     #[must_use]
     pub const fn once(timeout: Duration) -> Self {
         Self {
@@ -129,43 +131,43 @@ impl Policy {
         }
     }
 
-    /// Attempts without end, each of `timeout`, without a pause in between.
+    /// Returns a policy that retries indefinitely without backoff, allowing `timeout` per attempt.
     #[must_use]
     pub const fn forever(timeout: Duration) -> Self {
         Self { retries: Self::FOREVER, ..Self::once(timeout) }
     }
 }
 
-/// What a disk tells without being asked in the same step.
+/// An asynchronous event from the disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskEvent {
-    /// A piece of a blob that was asked for.
+    /// A chunk of a requested blob.
     Chunk {
-        /// The file.
+        /// The file name.
         file: String,
-        /// Where the piece begins.
+        /// The offset of the chunk.
         offset: u64,
-        /// The piece; empty at the end of the blob.
+        /// The contents of the chunk; empty at the end of the blob.
         bytes: Bytes,
     },
-    /// An error that the node can live with.
+    /// A non-fatal error.
     Error {
-        /// The file.
+        /// The file name.
         file: String,
-        /// What happened.
+        /// The error.
         error: DiskError,
     },
 }
 
-/// Why a peer is believed to be gone.
+/// The reason for suspecting that a peer is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerHint {
-    /// Its connection was closed or reset.
+    /// The peer's connection was closed or reset.
     Disconnected,
-    /// It refuses connections. For a client: it has closed its sending side, so its requests are
-    /// still answered but must not block.
+    /// The peer refuses connections. For a client, this means that it has closed its sending side,
+    /// so its requests are still answered but must not block.
     Refused,
-    /// It said so.
+    /// The peer announced that it is leaving.
     Left,
 }
 

@@ -1,7 +1,8 @@
-//! The little JSON that belongs to the runtime: the two ids, and the error body.
+//! The small part of JSON handling that belongs to the runtime: the two message ids and the error
+//! body.
 //!
-//! Everything else in a body is the node's (or serde's) business. A whole parser is not wanted
-//! here: this crate has no dependencies, and a body is passed on byte for byte.
+//! The rest of a body is left to the node (or serde). There is deliberately no full parser here:
+//! this crate has no dependencies, and bodies are forwarded byte for byte.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -32,7 +33,7 @@ pub fn splice_ids(body: &[u8], msg_id: Option<u64>, in_reply_to: Option<u64>, ou
     out.extend_from_slice(rest);
 }
 
-/// Decimal digits without an allocation.
+/// A buffer for formatting a decimal number without allocating.
 #[derive(Default)]
 struct Digits([u8; 20]);
 
@@ -41,7 +42,7 @@ impl Digits {
         let mut at = self.0.len();
         loop {
             at -= 1;
-            self.0[at] = b'0' + u8::try_from(n % 10).expect("a digit");
+            self.0[at] = b'0' + u8::try_from(n % 10).expect("a digit fits in a byte");
             n /= 10;
             if n == 0 {
                 return &self.0[at..];
@@ -50,7 +51,7 @@ impl Digits {
     }
 }
 
-/// Appends the body of an error answer, without ids.
+/// Appends the body of an error reply, without ids.
 pub fn error_body(refusal: &Refusal, out: &mut Vec<u8>) {
     let mut text = String::with_capacity(refusal.text.len() + 48);
     text.push_str("{\"type\":\"error\",\"code\":");
@@ -61,7 +62,7 @@ pub fn error_body(refusal: &Refusal, out: &mut Vec<u8>) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// `text` as a JSON string, quotes included.
+/// Returns `text` as a JSON string, including the quotes.
 #[must_use]
 pub fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
@@ -88,8 +89,9 @@ pub fn escape_into(text: &str, out: &mut String) {
     out.push('"');
 }
 
-/// Finds `code` and `text` at the first level of an error body. Total: whatever is missing or
-/// not of its type is left at its default, code 13 (crash, indefinite) and an empty text.
+/// Extracts the top-level `code` and `text` from an error body. Never fails: a field that is
+/// missing or has the wrong type keeps its default, which is code 13 (crash, indefinite) or an
+/// empty text.
 #[must_use]
 pub fn scan_error(body: &[u8]) -> Refusal {
     let mut refusal = Refusal { code: crate::code::CRASH, text: String::new() };
@@ -131,7 +133,8 @@ pub fn scan_error(body: &[u8]) -> Refusal {
     refusal
 }
 
-/// Where the string that began before `from` ends: at its closing quote, or the end of input.
+/// Returns the end of the string whose content starts at `from`: the index of its closing quote, or
+/// the end of the input.
 fn string_end(body: &[u8], from: usize) -> usize {
     let mut at = from;
     while at < body.len() {
@@ -144,7 +147,7 @@ fn string_end(body: &[u8], from: usize) -> usize {
     body.len()
 }
 
-/// The text of a JSON string's content. Broken escapes become the replacement character.
+/// Decodes the content of a JSON string. Invalid escapes become the replacement character.
 fn unescape(content: &[u8]) -> String {
     let text = String::from_utf8_lossy(content);
     let mut out = String::with_capacity(text.len());

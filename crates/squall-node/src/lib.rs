@@ -1,37 +1,38 @@
-//! What a node of a distributed system is, to squall: a value that takes one input at a time
-//! and answers with effects.
+//! squall's model of a node in a distributed system: a value that handles one input at a time and
+//! responds with effects.
 //!
 //! ```text
 //! trait Node { fn handle(&mut self, ctx: &mut Ctx<Self>, input: Input<Self>); }
 //! ```
 //!
-//! A node owns no socket, file, clock, thread or source of chance. It asks for effects with the
-//! verbs of [`Ctx`]: [`Ctx::send`], [`Ctx::reply`], [`Ctx::call`], [`Ctx::call_quorum`],
-//! [`Ctx::arm`], [`Ctx::disk`], [`Ctx::note`] and a few more. Whoever runs the node hands in
-//! the next [`Input`]. The same node therefore lives three lives, unchanged: in a simulated
-//! World, as a process on stdin and stdout, and as a member of a real cluster.
+//! A node owns no sockets, files, clocks, threads or sources of randomness. It requests effects
+//! through the methods of [`Ctx`]: [`Ctx::send`], [`Ctx::reply`], [`Ctx::call`],
+//! [`Ctx::call_quorum`], [`Ctx::arm`], [`Ctx::disk`], [`Ctx::note`] and a few more. The runtime
+//! supplies each [`Input`]. The same node therefore runs unchanged in three settings: in a
+//! simulated World, as a process on stdin and stdout, and as a member of a real cluster.
 //!
 //! # The driver
 //!
-//! [`Driver`] is the only implementation of the contract. It holds the table of open calls, the
-//! quorum calls, the timers with their generations, the positions of disk writes, and the
-//! outputs that wait for them. It does no I/O; the three runtimes are thin shells around it.
+//! [`Driver`] is the only implementation of the node contract. It tracks open calls, quorum calls,
+//! timers and their generations, the positions of disk writes, and the messages that wait for those
+//! writes. It does no I/O; the three runtimes are thin wrappers around it.
 //!
 //! # The release rule
 //!
-//! What [`Ctx::send`] and [`Ctx::reply`] say leaves the node when *every write that the node has
-//! made so far* is durable. A repeated vote request writes nothing, and its answer still must
-//! not overtake the sync of the vote. A node that knows better says so: [`Ctx::send_early`] does
-//! not wait at all, [`Ctx::send_after`] and [`Ctx::reply_after`] wait for one position only.
+//! A message passed to [`Ctx::send`] or [`Ctx::reply`] leaves the node once *every write that the
+//! node has made so far* is durable. For example, a repeated vote request writes nothing, but its
+//! reply still must not overtake the sync of the vote. A node can opt out where that is safe:
+//! [`Ctx::send_early`] does not wait at all, and [`Ctx::send_after`] and [`Ctx::reply_after`] wait
+//! only for a given position.
 //!
 //! # What this does not do
 //!
-//! - No codec: [`Wire`] is a trait, and the JSON of a message is its author's (or serde's).
-//!   The one exception is the error body of Maelstrom's protocol, which the driver writes and
-//!   reads itself so that no node has to.
-//! - No threads: an `async` style exists ([`task`]), but its futures are polled only by
-//!   the inputs of their node.
-//! - No ordered links: messages may be lost, repeated and reordered.
+//! - No codec: [`Wire`] is a trait, and the author of a message type (or serde) provides its JSON.
+//!   The one exception is the error body of Maelstrom's protocol, which the driver encodes and
+//!   decodes so that no node has to.
+//! - No threads: there is an `async` API ([`task`]), but its futures are polled only when their
+//!   node receives an input.
+//! - No ordered links: messages may be lost, duplicated and reordered.
 #![no_std]
 
 extern crate alloc;

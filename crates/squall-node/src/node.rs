@@ -1,4 +1,4 @@
-//! The contract itself.
+//! The `Node` trait.
 
 use core::fmt::Debug;
 
@@ -6,34 +6,35 @@ use crate::{Ctx, Input, View, Wire};
 
 /// A node: one handler, called with one input at a time.
 ///
-/// - `handle` is atomic: it runs to its end, then what it asked for happens.
-/// - It reads time, chance and disk through the context only, so that the same inputs give the
-///   same effects.
-/// - A crash drops the value. The next life is made by the factory and sees only the disk.
+/// - `handle` is atomic: it runs to completion, and then its effects are executed.
+/// - It accesses time, randomness and the disk only through the context, so the same inputs produce
+///   the same effects.
+/// - A crash drops the value. The factory creates the next incarnation, which sees only the disk.
 pub trait Node: Sized {
-    /// What it says and understands.
+    /// The type of the messages that the node sends and receives.
     type Message: Wire;
-    /// The names of its timers, with what tells one from another: arming an equal value again
-    /// replaces the timer. Values of a term-bound kind carry the term. [`Never`] if it has none.
+    /// The type that identifies the node's timers. Arming an equal value again replaces the timer,
+    /// so a timer that is specific to a term should include the term. Use [`Never`] if the node has
+    /// no timers.
     type Timer: Copy + Ord + Debug;
-    /// What it must remember until the answer of a call comes: plain data. [`Never`] if it
-    /// makes no calls.
+    /// Plain data that the node needs again when a call completes. Use [`Never`] if the node makes
+    /// no calls.
     type Pending: Clone + Debug;
 
-    /// Takes one input and asks for effects.
+    /// Handles one input and requests effects.
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>);
 
-    /// Writes a few named values that tell the node's state, in a fixed order.
+    /// Writes a few named values that describe the node's state, in a fixed order.
     fn view(&self, out: &mut View) {
         let _: &mut View = out;
     }
 
-    /// Sets the size of the node's data above which it should refuse writes.
+    /// Sets the data size above which the node should reject writes.
     fn limit_memory(&mut self, bytes: usize) {
         let _: usize = bytes;
     }
 }
 
-/// A type without values, for nodes without timers or without calls.
+/// An uninhabited type, for nodes without timers or without calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Never {}

@@ -1,14 +1,14 @@
-//! The arithmetic of quorums, without messages.
+//! Quorum counting, independent of messages.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use crate::{ActorId, Need};
 
-/// Counts who said yes and who said no against a [`Need`].
+/// A tally of yes and no votes against a [`Need`].
 ///
-/// - A member counts once, with its first word.
-/// - Only members of the need count; with [`Need::Count`] everybody who answers does.
+/// - Only a member's first vote counts.
+/// - Only members of the [`Need`] count; with [`Need::Count`], every voter does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quorum {
     need: Need,
@@ -18,8 +18,8 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Nobody has answered yet. `asked` is how many could, which [`Need::Count`] must know to
-    /// tell when its number can no longer be had.
+    /// Creates an empty tally. `asked` is the number of possible voters, which [`Need::Count`] uses
+    /// to detect that the quorum is out of reach.
     #[must_use]
     pub fn new(mut need: Need, asked: usize) -> Self {
         let distinct = |members: &mut Vec<ActorId>| {
@@ -37,27 +37,27 @@ impl Quorum {
         Self { need, asked, yes: BTreeSet::new(), no: BTreeSet::new() }
     }
 
-    /// This member agrees.
+    /// Records a yes vote from `member`.
     pub fn yes(&mut self, member: ActorId) {
         if !self.no.contains(&member) {
             self.yes.insert(member);
         }
     }
 
-    /// This member refuses.
+    /// Records a no vote from `member`.
     pub fn no(&mut self, member: ActorId) {
         if !self.yes.contains(&member) {
             self.no.insert(member);
         }
     }
 
-    /// Whether this member has answered.
+    /// Returns `true` if `member` has voted.
     #[must_use]
     pub fn has_heard(&self, member: ActorId) -> bool {
         self.yes.contains(&member) || self.no.contains(&member)
     }
 
-    /// Whether enough agree.
+    /// Returns `true` if enough members have voted yes.
     #[must_use]
     pub fn is_reached(&self) -> bool {
         match &self.need {
@@ -69,7 +69,7 @@ impl Quorum {
         }
     }
 
-    /// Whether so many refuse that enough can no longer agree.
+    /// Returns `true` if so many members have voted no that the quorum can no longer be reached.
     #[must_use]
     pub fn is_impossible(&self) -> bool {
         let out_of_reach =
@@ -87,7 +87,8 @@ fn count(members: &[ActorId], heard: &BTreeSet<ActorId>) -> usize {
 }
 
 impl Need {
-    /// Whether this actor is a member. With [`Need::Count`] that is for the list of peers to say.
+    /// Returns `true` if `actor` is a member. Always `false` for [`Need::Count`], where the list of
+    /// peers determines membership.
     #[must_use]
     pub fn has_member(&self, actor: ActorId) -> bool {
         match self {

@@ -1,8 +1,8 @@
-//! Keyed chance: a draw is a pure function of what it is for.
+//! Keyed randomness: each draw is a pure function of its purpose.
 //!
-//! No generator is shared between purposes, so adding or removing one draw leaves all others as
-//! they were. Golden values are committed in the tests; changing a function here raises the
-//! generator version of the plan format.
+//! No generator is shared between purposes, so adding or removing one draw leaves all others
+//! unchanged. The tests contain golden values; changing a function here requires a new generator
+//! version in the plan format.
 
 use core::ops::Range;
 
@@ -17,26 +17,26 @@ pub const fn mix(z: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// The key of all draws of one purpose: `mix(mix(mix(seed ^ domain) ^ a) ^ b)`.
+/// Returns the key for all draws of one purpose: `mix(mix(mix(seed ^ domain) ^ a) ^ b)`.
 #[must_use]
 pub const fn draw_key(seed: u64, domain: u64, a: u64, b: u64) -> u64 {
     mix(mix(mix(seed ^ domain) ^ a) ^ b)
 }
 
-/// The `n`th word of a key, on one of its lanes: `mix(mix(key + n * PHI) + lane)`.
+/// Returns the `n`th word of a key on the given lane: `mix(mix(key + n * PHI) + lane)`.
 #[must_use]
 pub const fn word(key: u64, n: u64, lane: u64) -> u64 {
     mix(mix(key.wrapping_add(n.wrapping_mul(PHI))).wrapping_add(lane))
 }
 
-/// A number for a text that is the same on every machine, for draws that are keyed by a name.
-/// Not for tables that strangers can fill: it does not resist chosen collisions.
+/// Hashes a string identically on every machine, for draws that are keyed by a name. It is not
+/// collision-resistant, so do not use it for tables with untrusted keys.
 #[must_use]
 pub const fn hash_text(text: &str) -> u64 {
     hash_bytes(text.as_bytes())
 }
 
-/// As [`hash_text`], of any bytes.
+/// Like [`hash_text`], but for arbitrary bytes.
 #[must_use]
 pub const fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hash = mix(bytes.len() as u64 ^ PHI);
@@ -54,8 +54,8 @@ pub const fn hash_bytes(bytes: &[u8]) -> u64 {
     hash
 }
 
-/// A small generator over the words of one key. Two generators of different keys have nothing
-/// to do with each other.
+/// A small random number generator that yields the words of one key. Generators with different keys
+/// are independent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Random {
     key: u64,
@@ -63,42 +63,42 @@ pub struct Random {
 }
 
 impl Random {
-    /// The generator of a key made by [`draw_key`] or [`word`].
+    /// Creates a generator for a key returned by [`draw_key`] or [`word`].
     #[must_use]
     pub const fn new(key: u64) -> Self {
         Self { key, drawn: 0 }
     }
 
-    /// The next 64 random bits.
+    /// Returns the next 64 random bits.
     pub const fn next_u64(&mut self) -> u64 {
         let bits = word(self.key, self.drawn, 0);
         self.drawn += 1;
         bits
     }
 
-    /// Uniform in `0..bound`, by multiply and shift (Lemire 2019, without rejection: the bias is
-    /// below bound / 2^64). 0 if the bound is 0.
+    /// Returns a uniform value in `0..bound`, or 0 if `bound` is 0. Uses multiply and shift (Lemire
+    /// 2019) without rejection, so the bias is below bound / 2^64.
     pub const fn below(&mut self, bound: u64) -> u64 {
         scale(self.next_u64(), bound)
     }
 
-    /// Uniform in the range; its start if it is empty.
+    /// Returns a uniform value in `range`, or its start if it is empty.
     pub const fn range(&mut self, range: Range<u64>) -> u64 {
         range.start + self.below(range.end.saturating_sub(range.start))
     }
 
-    /// True with probability `ppm` / 1,000,000.
+    /// Returns `true` with probability `ppm` / 1,000,000.
     pub const fn chance_ppm(&mut self, ppm: u64) -> bool {
         self.below(1_000_000) < ppm
     }
 
-    /// A uniformly drawn element; `None` of an empty slice.
+    /// Returns a uniformly chosen element, or `None` if the slice is empty.
     pub fn pick<'s, T>(&mut self, of: &'s [T]) -> Option<&'s T> {
         let at = usize::try_from(self.below(of.len() as u64)).ok()?;
         of.get(at)
     }
 
-    /// Puts the slice into a uniformly drawn order (Fisher and Yates).
+    /// Shuffles the slice uniformly (Fisher-Yates).
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             let at = usize::try_from(self.below(last as u64 + 1)).unwrap_or(last);
@@ -107,7 +107,7 @@ impl Random {
     }
 }
 
-/// `bits` scaled down to `0..bound`.
+/// Scales `bits` down to `0..bound`.
 #[allow(clippy::cast_possible_truncation, reason = "the high half of a 64 by 64 bit product")]
 #[must_use]
 pub const fn scale(bits: u64, bound: u64) -> u64 {
@@ -116,7 +116,7 @@ pub const fn scale(bits: u64, bound: u64) -> u64 {
 
 #[cfg(feature = "rand_core")]
 impl rand_core::RngCore for Random {
-    #[allow(clippy::cast_possible_truncation, reason = "the high half is asked for")]
+    #[allow(clippy::cast_possible_truncation, reason = "only the high half is needed")]
     fn next_u32(&mut self) -> u32 {
         (Self::next_u64(self) >> 32) as u32
     }

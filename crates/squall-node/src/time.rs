@@ -1,4 +1,4 @@
-//! Time as integers: nanoseconds, never floats.
+//! Time as integer nanoseconds, never floating point.
 
 use core::fmt;
 use core::ops::{Add, Sub};
@@ -15,13 +15,13 @@ impl Instant {
     /// The start of the run.
     pub const ZERO: Self = Self(0);
 
-    /// How long after `earlier` this is; zero if it is not after it.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Duration {
         Duration(self.0.saturating_sub(earlier.0))
     }
 
-    /// This moment plus `length`; `None` past the end of time (584 years).
+    /// Returns this instant plus `length`, or `None` on overflow (after 584 years).
     #[must_use]
     pub const fn checked_add(self, length: Duration) -> Option<Self> {
         match self.0.checked_add(length.0) {
@@ -32,36 +32,36 @@ impl Instant {
 }
 
 impl Duration {
-    /// No time.
+    /// A duration of zero.
     pub const ZERO: Self = Self(0);
-    /// The longest length, which no run reaches.
+    /// The maximum duration, which no run reaches.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// `n` seconds.
+    /// Creates a duration of `n` seconds.
     #[must_use]
     pub const fn from_secs(n: u64) -> Self {
         Self(n.saturating_mul(1_000_000_000))
     }
 
-    /// `n` milliseconds.
+    /// Creates a duration of `n` milliseconds.
     #[must_use]
     pub const fn from_millis(n: u64) -> Self {
         Self(n.saturating_mul(1_000_000))
     }
 
-    /// `n` microseconds.
+    /// Creates a duration of `n` microseconds.
     #[must_use]
     pub const fn from_micros(n: u64) -> Self {
         Self(n.saturating_mul(1_000))
     }
 
-    /// Whole milliseconds, rounded down.
+    /// Returns the number of whole milliseconds, rounded down.
     #[must_use]
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000_000
     }
 
-    /// Twice, three times … as long; stops at [`Duration::MAX`].
+    /// Multiplies by `n`, saturating at [`Duration::MAX`].
     #[must_use]
     pub const fn times(self, n: u64) -> Self {
         Self(self.0.saturating_mul(n))
@@ -72,9 +72,9 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     /// # Panics
-    /// If the sum lies past the end of time, 584 years after the start.
+    /// Panics if the sum overflows, which happens 584 years after the start.
     fn add(self, length: Duration) -> Self {
-        self.checked_add(length).expect("a moment within 584 years of the start")
+        self.checked_add(length).expect("the time is within 584 years of the start")
     }
 }
 

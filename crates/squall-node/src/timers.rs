@@ -1,12 +1,12 @@
-//! Timers of a runtime without a World, by the moment at which they are due.
+//! A timer queue for runtimes other than the World.
 
 use alloc::collections::BinaryHeap;
 use core::cmp::Reverse;
 
 use crate::{Duration, Instant, Token};
 
-/// What is due when. At equal times, what was armed first comes first. Nothing is ever removed
-/// from the middle: the driver knows which tokens are stale.
+/// Timers ordered by deadline. Timers with equal deadlines fire in the order in which they were
+/// armed. Cancelled timers stay in the queue, because the driver ignores stale tokens.
 #[derive(Debug, Default)]
 pub struct Timers {
     heap: BinaryHeap<Reverse<(Instant, u64, Token)>>,
@@ -14,22 +14,22 @@ pub struct Timers {
 }
 
 impl Timers {
-    /// A timer that is due so long after now.
+    /// Adds a timer that is due at `now + after`.
     pub fn arm(&mut self, now: Instant, after: Duration, token: Token) {
-        // What lies beyond the end of time never comes.
+        // A timer whose deadline overflows never fires.
         if let Some(due) = now.checked_add(after) {
             self.armed += 1;
             self.heap.push(Reverse((due, self.armed, token)));
         }
     }
 
-    /// When the next one is due.
+    /// Returns the earliest deadline.
     #[must_use]
     pub fn next_due(&self) -> Option<Instant> {
         self.heap.peek().map(|Reverse((due, ..))| *due)
     }
 
-    /// Takes one that is due at `now`.
+    /// Removes and returns a timer that is due at `now`, if any.
     pub fn pop(&mut self, now: Instant) -> Option<Token> {
         if self.next_due()? > now {
             return None;

@@ -1,4 +1,4 @@
-//! Named values: what a node shows of its state, and what a note says.
+//! Named values, used to expose a node's state and as the fields of a note.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -10,15 +10,15 @@ use crate::escape_into;
 /// One value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Field {
-    /// A number.
+    /// A signed integer.
     Int(i64),
-    /// A number that is never negative.
+    /// An unsigned integer.
     Count(u64),
-    /// A text.
+    /// A string.
     Text(String),
-    /// Yes or no.
+    /// A boolean.
     Flag(bool),
-    /// Nothing: there was a value of this name, and there is none any more.
+    /// A marker for a value that has been removed.
     Gone,
 }
 
@@ -67,7 +67,7 @@ impl From<String> for Field {
 /// Named values in the order in which they were set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// Name and value.
+    /// The pairs of name and value.
     pub fields: Vec<(Cow<'static, str>, Field)>,
     /// Digests that must be equal on all replicas once the cluster has healed.
     pub replicated: Vec<(&'static str, u64)>,
@@ -79,24 +79,25 @@ impl View {
         self.fields.push((name.into(), value.into()));
     }
 
-    /// Sets a value by its text.
+    /// Sets a value to the formatted text of `value`.
     pub fn show(&mut self, name: impl Into<Cow<'static, str>>, value: impl Display) {
         use alloc::string::ToString;
         self.fields.push((name.into(), Field::Text(value.to_string())));
     }
 
-    /// Tells the digest of a part of the state that all replicas must share in the end.
+    /// Reports the digest of a part of the state on which all replicas must eventually agree.
     pub fn replicated(&mut self, name: &'static str, digest: u64) {
         self.replicated.push((name, digest));
     }
 
-    /// The names of all values and digests.
+    /// Returns the names of all values and digests.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let fields = self.fields.iter().map(|(name, _)| &**name);
         fields.chain(self.replicated.iter().map(|(name, _)| *name))
     }
 
-    /// Appends the values as members of a JSON object, without its braces; digests as hex digits.
+    /// Appends the values as members of a JSON object, without the braces. Digests are written in
+    /// hex.
     pub fn write_json(&self, out: &mut String) {
         let begin = out.len();
         let key = |name: &str, out: &mut String| {
@@ -126,7 +127,7 @@ impl View {
         }
     }
 
-    /// Forgets everything.
+    /// Removes all values and digests.
     pub fn clear(&mut self) {
         self.fields.clear();
         self.replicated.clear();

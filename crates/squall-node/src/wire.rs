@@ -1,52 +1,52 @@
-//! How the words of a node look outside.
+//! The wire encoding of a node's messages.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// In which form a body travels.
+/// The encoding of a message body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Form {
-    /// The text of a JSON object with a key `type`, as Maelstrom's protocol has it.
+    /// A JSON object with a `type` key, as in Maelstrom's protocol.
     #[default]
     Json,
     /// Bytes that only members of the same program understand.
     Binary,
 }
 
-/// A message type: every word that the node's program says or understands, with its wire form.
+/// A message type: all messages that a node sends or receives, with their wire encoding.
 ///
-/// - `encode` of a JSON message writes the whole body object, `type` included, without `msg_id`
-///   and `in_reply_to`: these two belong to the runtime, which splices them in.
-/// - `decode` is bounded and total: any bytes give a value or an error, never a panic. It must
-///   ignore keys that it does not know, since the ids are among them.
+/// - For a JSON message, `encode` writes the whole body object, including `type` but without
+///   `msg_id` and `in_reply_to`. The runtime splices in those two.
+/// - `decode` is bounded and never panics: any input yields a value or an error. It must ignore
+///   unknown keys, because they include the ids.
 pub trait Wire: Sized {
-    /// The name of this message: the `type` of a JSON body.
+    /// Returns the name of this message, which is the `type` of a JSON body.
     fn name(&self) -> Cow<'static, str>;
 
-    /// The form this message travels in.
+    /// Returns the encoding of this message.
     fn form(&self) -> Form {
         Form::Json
     }
 
-    /// Appends the body.
+    /// Appends the encoded body to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// The message of these bytes.
+    /// Decodes a message from its name and body.
     ///
     /// # Errors
-    /// If the name is unknown or the bytes are no such message.
+    /// Fails if the name is unknown or the body is malformed.
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError>;
 }
 
-/// Why bytes are not a message. The node never sees them; a client that sent them gets a
-/// definite error, and the run reports a finding.
+/// An error from decoding a message. The node never sees such a message; a client that sent it gets
+/// a definite error, and the run reports a finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WireError {
-    /// No message of this name exists here: error 10, not supported.
+    /// The message name is unknown: error 10, not supported.
     UnknownName,
-    /// The name is known, but the body is not of its shape: error 12, malformed request.
+    /// The name is known, but the body does not match it: error 12, malformed request.
     Malformed(String),
 }
 

@@ -1,4 +1,4 @@
-//! Messages without a type of their own: any JSON object.
+//! Untyped messages: arbitrary JSON objects.
 
 use std::borrow::Cow;
 use std::ops::Index;
@@ -6,15 +6,14 @@ use std::ops::Index;
 use serde_json::Value;
 use squall_node::{Form, Wire, WireError};
 
-/// A message as the JSON object that it is on the wire, without its ids. A field that it lacks is
-/// null.
+/// A message as a raw JSON object, without its ids. Missing fields read as null.
 ///
-/// A node whose words are worth a type has one of its own; this is for the first hour.
+/// This is meant for getting started. A larger node should define its own message type.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Json(pub Value);
 
 impl Json {
-    /// What it is about: its `type`.
+    /// Returns the message's `type` field.
     #[must_use]
     pub fn kind(&self) -> &str {
         self.0["type"].as_str().unwrap_or_default()
@@ -35,14 +34,14 @@ impl Wire for Json {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, &self.0).expect("a value has a JSON form");
+        serde_json::to_writer(out, &self.0).expect("a JSON value always serializes");
     }
 
     fn decode(_name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         let malformed = |error: serde_json::Error| WireError::Malformed(error.to_string());
         let mut fields: serde_json::Map<String, Value> =
             serde_json::from_slice(body).map_err(malformed)?;
-        // The ids belong to the runtime, also if the message is passed on.
+        // The ids belong to the runtime, even if the node forwards the message.
         fields.retain(|key, _| key != "msg_id" && key != "in_reply_to");
         Ok(Self(Value::Object(fields)))
     }

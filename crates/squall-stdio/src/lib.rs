@@ -23,19 +23,20 @@
 //! # Ok::<(), squall_stdio::ServeError>(())
 //! ```
 //!
-//! The shell around the [driver](squall_node::Driver) turns: it waits for lines or for the next
-//! timer, hands in everything that has come, lets the disk sync once, and writes all answers in
-//! one go. What the first line, `init`, says makes the node: its id, and the members in the
-//! order given there.
+//! The loop around the [driver](squall_node::Driver) works in turns. It waits for input or the next
+//! timer, passes on all lines that have arrived, syncs the disk once, and writes all replies in one
+//! batch. The node is created from the first line, `init`, which gives its id and the members in
+//! order.
 //!
-//! With a directory ([`Options::data`]) the node's disk is real files in it, and the life is
-//! counted in a cell there. Without one the disk is memory, and lasts as long as the process.
+//! With a data directory ([`Options::data`]), the node's disk consists of real files, and the
+//! incarnation number is stored in a cell. Without one, the disk is in memory and is lost when the
+//! process exits.
 //!
 //! # What this does not do
 //!
-//! - No virtual time of its own: a timer is due when the machine's clock says so, or a harness that
-//!   tells the time.
-//! - No check of `dest`: what comes on stdin is for this node.
+//! - No virtual time of its own: timers follow the system clock, or the harness's clock if it
+//!   provides one.
+//! - No check of `dest`: every message on stdin is assumed to be for this node.
 
 mod options;
 mod outside;
@@ -54,13 +55,13 @@ pub use outside::{Outside, Stdio};
 use process::{Process, Storage};
 pub use told_time::ToldTime;
 
-/// Runs a node on stdin and stdout until stdin ends.
+/// Runs a node on stdin and stdout until stdin is closed.
 ///
 /// # Errors
-/// If the disk or stdout fails.
+/// Returns an error if the disk or stdout fails.
 pub fn serve<N: Node>(factory: impl Fn() -> N, options: &Options) -> Result<(), ServeError> {
     let is_virtual = options.timer && std::env::var_os("SQUALL_TURNS").is_some_and(|it| it == "1");
-    // A kill in virtual time takes nothing that the system has.
+    // In virtual time, a kill loses nothing that has reached the OS, so skip the fsyncs.
     let process = Process::new(factory, options, open_disk(options, !is_virtual)?);
     match (options.timer, is_virtual) {
         (true, true) => turn(&mut ToldTime::new(Stdio::new()).saying_turns(), process),
@@ -69,10 +70,10 @@ pub fn serve<N: Node>(factory: impl Fn() -> N, options: &Options) -> Result<(), 
     }
 }
 
-/// As [`serve`], with another world outside.
+/// Like [`serve`], but with a custom [`Outside`].
 ///
 /// # Errors
-/// If the disk or the outside fails.
+/// Returns an error if the disk or `outside` fails.
 pub fn serve_in<N: Node>(
     outside: &mut dyn Outside,
     factory: impl Fn() -> N,
@@ -89,7 +90,7 @@ fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>
     Ok(Box::new(Store::new(if outlasts_power { device } else { device.only_writing() })))
 }
 
-/// Turns until the input ends: wait, hand in, sync, write.
+/// Runs turns until the input ends. Each turn waits, steps the node, syncs and writes.
 fn turn<N: Node, F: Fn() -> N>(
     outside: &mut dyn Outside,
     mut process: Process<N, F>,
@@ -115,17 +116,18 @@ fn turn<N: Node, F: Fn() -> N>(
     }
 }
 
-/// Bytes as they came, cut into lines. Every byte is looked at once.
+/// An input buffer that splits bytes into lines, scanning each byte only once.
 #[derive(Default)]
 struct Lines {
     bytes: Vec<u8>,
-    /// Where the next line begins, and up to where no newline was found.
+    /// The start of the next line, and the offset up to which no newline has been found.
     start: usize,
     seen: usize,
 }
 
 impl Lines {
-    /// The next whole line. When there is none, the lines that were given out are dropped.
+    /// Returns the next complete line. If there is none, drops the lines already returned from the
+    /// buffer.
     fn next(&mut self) -> Option<&[u8]> {
         match self.bytes[self.seen..].iter().position(|&b| b == b'\n') {
             Some(length) => {
@@ -141,7 +143,7 @@ impl Lines {
         }
     }
 
-    /// What is left at the end of the input: a line without a newline, perhaps empty.
+    /// Returns the unterminated last line at the end of the input, which may be empty.
     fn rest(&self) -> &[u8] {
         &self.bytes[self.start..]
     }

@@ -1,4 +1,4 @@
-//! What a process is told from outside, and how it can fail.
+//! The configuration and errors of a node process.
 
 use std::env::{self, VarError};
 use std::fmt;
@@ -8,25 +8,25 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use squall_node::DiskError;
 
-/// What a process is told.
+/// The configuration of a node process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Where the files of the node are (`SQUALL_DATA`). Without it, the disk is memory.
+    /// The directory for the node's files (`SQUALL_DATA`). If unset, the disk is in memory.
     pub data: Option<PathBuf>,
-    /// Key of everything that the node draws (`SQUALL_SEED`, decimal or `0x` and hex digits).
-    /// Without it, the time of day.
+    /// The seed for all of the node's random draws (`SQUALL_SEED`, in decimal or `0x`-prefixed
+    /// hex). Defaults to the current time.
     pub seed: u64,
-    /// Whether remarks of the node go to stderr (`SQUALL_NOTES=1`).
+    /// Whether the node's notes are written to stderr (`SQUALL_NOTES=1`).
     pub notes: bool,
-    /// Whether the harness tells the time (`SQUALL_TIMER=1`); see [`ToldTime`](crate::ToldTime).
+    /// Whether the harness provides the time (`SQUALL_TIMER=1`); see [`ToldTime`](crate::ToldTime).
     pub timer: bool,
 }
 
 impl Options {
-    /// As the environment says.
+    /// Reads the options from environment variables.
     ///
     /// # Errors
-    /// [`ServeError::Environment`] if the seed is no number.
+    /// Returns [`ServeError::Environment`] if the seed is not a number.
     pub fn from_environment() -> Result<Self, ServeError> {
         let seed = match env::var("SQUALL_SEED") {
             Ok(text) => parse_seed(&text).ok_or(ServeError::Environment { seed: text })?,
@@ -49,23 +49,23 @@ fn parse_seed(text: &str) -> Option<u64> {
     }
 }
 
-/// Nanoseconds since 1970.
+/// Returns the current time in nanoseconds since 1970.
 #[allow(clippy::disallowed_methods, reason = "this is where the wall clock is read")]
 pub(crate) fn time_of_day() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Why a process ended before its input did.
+/// An error that stops a process before the end of its input.
 #[derive(Debug)]
 pub enum ServeError {
-    /// The disk cannot be opened, or a sync failed: nothing that was held has left.
+    /// The disk could not be opened, or a sync failed. No held message has been sent.
     Disk(DiskError),
     /// Stdin or stdout failed.
     Pipe(io::Error),
-    /// `SQUALL_SEED` is no number.
+    /// `SQUALL_SEED` is not a number.
     Environment {
-        /// Its value.
+        /// The invalid value.
         seed: String,
     },
 }
@@ -74,9 +74,9 @@ impl fmt::Display for ServeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Disk(error) => write!(f, "{error}"),
-            Self::Pipe(error) => write!(f, "the pipe failed: {error}"),
+            Self::Pipe(error) => write!(f, "I/O error on stdin or stdout: {error}"),
             Self::Environment { seed } => {
-                write!(f, "SQUALL_SEED is neither a number nor 0x and hex digits: {seed}")
+                write!(f, "SQUALL_SEED is not a decimal or 0x-prefixed hex number: {seed}")
             }
         }
     }

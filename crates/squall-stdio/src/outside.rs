@@ -1,4 +1,4 @@
-//! The world around a process: its pipes and its clock.
+//! The environment of a process: its pipes and clocks.
 
 use std::fmt;
 use std::io::{self, Read, Write};
@@ -10,55 +10,55 @@ use squall_node::Instant;
 
 use crate::options::time_of_day;
 
-/// What the process needs from outside.
+/// The I/O and clocks that a process needs.
 pub trait Outside {
-    /// Nanoseconds since the process began, never backwards.
+    /// Returns the monotonic time in nanoseconds since the process started.
     fn now(&self) -> Instant;
 
-    /// Nanoseconds since 1970.
+    /// Returns the wall-clock time in nanoseconds since 1970.
     fn wall(&self) -> u64;
 
-    /// Waits for input, no longer than `until`, and appends what there is. Says whether more may
-    /// come.
+    /// Waits until input arrives or the deadline `until` passes, and appends the available bytes to
+    /// `into`. Returns `false` at the end of the input.
     ///
     /// # Errors
-    /// If the input fails; the process then ends.
+    /// Returns an error if reading fails. The process then exits.
     fn wait(&mut self, until: Option<Instant>, into: &mut Vec<u8>) -> io::Result<bool>;
 
-    /// Writes whole lines. Empty at the end of a turn that said nothing.
+    /// Writes complete lines. `lines` is empty if the turn produced no output.
     ///
     /// # Errors
-    /// If nobody listens any more; the process then ends.
+    /// Returns an error if the output is closed. The process then exits.
     fn say(&mut self, lines: &[u8]) -> io::Result<()>;
 
-    /// Tells people something.
+    /// Writes a diagnostic line.
     fn remark(&mut self, line: &str);
 }
 
-/// A piece of input. The reader waits while [`PIECES_MAX`] of them are unread.
+/// The size of one input chunk. The reader thread blocks while [`PIECES_MAX`] chunks are unread.
 const PIECE_BYTES: usize = 64 << 10;
 const PIECES_MAX: usize = 64;
-/// No more than this is taken in at one turn, so that timers have theirs.
+/// Maximum input per turn, so that timers are not starved.
 const TURN_BYTES_MAX: usize = 1 << 20;
 
-/// Stdin, stdout, stderr, and the clocks of the machine.
+/// Stdin, stdout, stderr and the system clocks.
 pub struct Stdio {
-    /// What a thread reads from stdin, from the first wait with a deadline on. The standard library
-    /// has no other way to end a wait for input.
+    /// Chunks from the thread that reads stdin, which is started by the first wait with a deadline.
+    /// The standard library has no other way to time out a read.
     input: Option<Receiver<io::Result<Vec<u8>>>>,
     buffer: Vec<u8>,
     began: Clock,
 }
 
 impl Stdio {
-    /// The pipes of this process, and a clock that begins now.
+    /// Creates a handle to this process's pipes, with a clock that starts now.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "this is where the clock is")]
+    #[allow(clippy::disallowed_methods, reason = "this is where the clock is read")]
     pub fn new() -> Self {
         Self { input: None, buffer: vec![0; PIECE_BYTES], began: Clock::now() }
     }
 
-    /// The first piece of a turn.
+    /// Waits for the first input chunk of a turn.
     fn first(&mut self, until: Option<Instant>) -> Option<io::Result<Vec<u8>>> {
         let Some(until) = until else {
             return Some(match &self.input {
@@ -75,13 +75,13 @@ impl Stdio {
     }
 }
 
-/// Waits for the next piece of stdin, which is empty at its end.
+/// Blocks until the next chunk of stdin is available. The chunk is empty at end of file.
 fn read_piece(buffer: &mut [u8]) -> io::Result<Vec<u8>> {
     io::stdin().read(buffer).map(|length| buffer[..length].to_vec())
 }
 
-/// Starts a thread that reads stdin to its end.
-#[allow(clippy::disallowed_methods, reason = "this is where the thread is")]
+/// Starts a thread that reads stdin until end of file.
+#[allow(clippy::disallowed_methods, reason = "this is where the reader thread is spawned")]
 fn read_beside() -> Receiver<io::Result<Vec<u8>>> {
     let (sender, input) = mpsc::sync_channel(PIECES_MAX);
     thread::spawn(move || {
@@ -147,7 +147,7 @@ impl Outside for Stdio {
     }
 
     fn remark(&mut self, line: &str) {
-        // Where people cannot be told anything, there is nobody to tell that.
+        // If stderr fails, there is nowhere to report the error.
         drop(writeln!(io::stderr(), "{line}"));
     }
 }

@@ -1,4 +1,4 @@
-//! One process: lines in, lines out. It does no I/O but the disk's.
+//! A node process that turns input lines into output lines. Its only I/O is disk access.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use squall_wire::{BINARY_NAME, Line, decode_binary, parse_line, write_binary, wr
 
 use crate::{Options, Outside, ServeError, remark};
 
-/// The services that a node may ask without having met them.
+/// The services that a node can address without first receiving a message from them.
 const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
-/// Messages that came before `init` and wait for it. Further ones are lost, as on a network.
+/// Maximum number of messages buffered before `init`. Further ones are dropped, as on a network.
 const EARLY_MAX: usize = 1 << 16;
-/// Domain of everything that the process draws.
+/// The domain of all random draws in the process.
 const DOMAIN_STDIO: u64 = 0x7374_6469_6f5f_6e6f;
 
-/// The disk of a process, whatever it is made of.
+/// The disk of a process, backed by files or memory.
 pub(crate) trait Storage: Disk {
-    /// Counts a life of the process, from 0.
+    /// Records a new incarnation and returns its number, starting at 0.
     fn count_life(&mut self) -> Result<u32, DiskError>;
 
-    /// Makes durable what was written so far.
+    /// Makes all writes so far durable.
     fn sync(&mut self) -> Result<(), DiskError>;
 }
 
@@ -48,18 +48,18 @@ pub(crate) struct Process<N: Node, F> {
     /// Whether the disk outlives the process.
     is_durable: bool,
     life: Option<Life<N>>,
-    /// Lines that came before `init`.
+    /// Lines that arrived before `init`.
     early: Vec<Vec<u8>>,
     fx: Effects,
     out: Vec<u8>,
     body: Vec<u8>,
-    /// The last position that a sync was asked for and not yet done.
+    /// The position of the latest sync that has been requested but not yet performed.
     sync: Option<Position>,
     failure: Option<DiskError>,
     has_warned: bool,
 }
 
-/// A node that knows who it is.
+/// An initialized node.
 struct Life<N: Node> {
     driver: Driver<N>,
     name: String,
@@ -86,22 +86,22 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         }
     }
 
-    /// When the next timer is due.
+    /// Returns the deadline of the next timer.
     pub(crate) fn next_due(&self) -> Option<Instant> {
         self.life.as_ref().and_then(|life| life.timers.next_due())
     }
 
-    /// Everything that has been said since the last [`Process::clear`].
+    /// Returns the output produced since the last [`Process::clear`].
     pub(crate) fn lines(&self) -> &[u8] {
         &self.out
     }
 
-    /// What was said has left.
+    /// Clears the output after it has been written.
     pub(crate) fn clear(&mut self) {
         self.out.clear();
     }
 
-    /// Takes in one line, which may hold several messages if newlines are missing.
+    /// Handles one line, which may contain several messages if newlines are missing.
     pub(crate) fn take_line(&mut self, outside: &mut dyn Outside, line: &[u8]) {
         let mut rest = line.trim_ascii();
         while !rest.is_empty() {
@@ -118,7 +118,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         }
     }
 
-    /// Timers that are due by now.
+    /// Fires all timers that are due.
     pub(crate) fn fire_timers(&mut self, outside: &mut dyn Outside) {
         let now = outside.now();
         while let Some(token) = self.life.as_mut().and_then(|life| life.timers.pop(now)) {
@@ -126,15 +126,15 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         }
     }
 
-    /// The input has ended.
+    /// Stops the node at the end of the input.
     pub(crate) fn stop(&mut self, outside: &mut dyn Outside) {
         self.step(outside, DriverInput::Stop);
     }
 
-    /// Ends a turn: syncs as long as somebody waits for it.
+    /// Ends a turn, syncing until the driver requests no further sync.
     ///
     /// # Errors
-    /// If a sync failed; the node has halted.
+    /// Returns an error if a sync failed. The node has then halted.
     pub(crate) fn end_turn(&mut self, outside: &mut dyn Outside) -> Result<(), ServeError> {
         loop {
             if let Some(life) = &mut self.life {
@@ -163,7 +163,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
                 write_node_line(&mut kept, &line.src, &line.dest, line.body.as_bytes());
                 self.early.push(kept);
             }
-            (None, false) => outside.remark("a message before init was lost: there are too many"),
+            (None, false) => outside.remark("dropped a message: too many arrived before init"),
             (Some(life), true) => {
                 let name = life.name.clone();
                 let text = "this node has been initialised".to_owned();
@@ -173,7 +173,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         }
     }
 
-    /// The first message makes the node.
+    /// Creates the node from the `init` message.
     fn init(&mut self, outside: &mut dyn Outside, line: &Line<'_>) {
         let init: Init<'_> = match serde_json::from_str(line.body) {
             Ok(init) => init,
@@ -201,7 +201,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
     }
 
     fn begin(&mut self, init: &Init<'_>) -> Result<Life<N>, DiskError> {
-        // What is gone with the process has had no former life.
+        // With an in-memory disk, there is never a previous incarnation.
         let incarnation = if self.is_durable { self.disk.count_life()? } else { 0 };
         let mut roster = Roster::new();
         let mut members: Vec<_> = init.node_ids.iter().map(|name| roster.add(name)).collect();
@@ -237,12 +237,12 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
                 let arrival = Arrival { name, form: Form::Binary, body, ..arrival };
                 self.step(outside, DriverInput::Message(arrival));
             }
-            // Broken ones are refused by the node, which has no such word.
+            // A malformed binary message is passed on as is, and rejected as an unknown type.
             Some(Err(_)) | None => self.step(outside, DriverInput::Message(arrival)),
         }
     }
 
-    /// Answers for a node that cannot.
+    /// Sends an error reply on the node's behalf.
     fn refuse(&mut self, name: &str, line: &Line<'_>, refusal: Refusal) {
         let Some(reply_to) = line.head.msg_id.number() else { return };
         let mut error = Vec::new();
@@ -252,7 +252,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         write_node_line(&mut self.out, name, &line.src, &self.body);
     }
 
-    /// Hands one input to the node and does what it asks for.
+    /// Passes one input to the node and executes its effects.
     fn step(&mut self, outside: &mut dyn Outside, input: DriverInput<'_>) {
         let Some(life) = &mut self.life else { return };
         life.events += 1;
@@ -277,11 +277,11 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
                     outside.remark(&remark::note(name, &fields));
                 }
                 Effect::Check { check: Check::Violated, name } => {
-                    outside.remark(&format!("always is not: {name}"));
+                    outside.remark(&format!("assertion violated: {name}"));
                 }
                 Effect::Undecodable { from, name, error } => {
                     let from = life.driver.name(from).unwrap_or_default();
-                    outside.remark(&format!("no message {name:?} from {from}: {error}"));
+                    outside.remark(&format!("cannot decode message {name:?} from {from}: {error}"));
                 }
                 Effect::Halt { reason } => outside.remark(&format!("halted: {reason}")),
                 Effect::Note { .. }
@@ -296,7 +296,8 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
 
     fn warn_once(&mut self, outside: &mut dyn Outside) {
         if !self.is_durable && !std::mem::replace(&mut self.has_warned, true) {
-            outside.remark("SQUALL_DATA is not set: what is written lasts as long as the process");
+            outside
+                .remark("SQUALL_DATA is not set: written data will be lost when the process exits");
         }
     }
 }

@@ -1,8 +1,8 @@
-//! What people read on stderr.
+//! Diagnostic output on stderr.
 
 use squall_node::{View, quoted};
 
-/// A remark of the node as a line: `{"note":"elected","term":4}`.
+/// Formats a node's note as a line: `{"note":"elected","term":4}`.
 pub(crate) fn note(name: &str, fields: &View) -> String {
     let mut line = format!("{{\"note\":{}", quoted(name));
     if fields.names().next().is_some() {

@@ -1,6 +1,7 @@
-//! Time as the harness tells it: by its service `timer`, which `SQUALL_TIMER=1` announces.
+//! Time provided by the harness through its `timer` service, which `SQUALL_TIMER=1` announces.
 //!
-//! The process waits for messages only. One of them says that it is time, and each says which.
+//! The process waits only for messages. Every message carries the current time, and a reply from
+//! the service acts as a wake-up.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -15,23 +16,23 @@ use crate::Outside;
 
 const HELLO: &[u8] = br#"{"type":"hello","v":1,"msg_id":0}"#;
 
-/// An outside in which time is what the harness tells.
+/// An [`Outside`] that takes its time from the harness.
 pub struct ToldTime<O> {
     outside: O,
-    /// Who we are, once somebody has said so.
+    /// This node's name, taken from the first message that it receives.
     me: Option<String>,
-    /// Whole lines, and the beginning of the next one.
+    /// Buffered input: complete lines, followed by the start of the next one.
     bytes: Vec<u8>,
-    /// What was told first, and last, in ms.
+    /// The first and the latest time received from the harness, in ms.
     told_ms: Option<(u64, u64)>,
-    /// By then the service says something, in answer to this request.
+    /// The time of the pending wake-up, and the id of the request for it.
     wake: Option<(Instant, u64)>,
     requests: u64,
-    /// Where the harness wants to know when a turn is over: how many lines were read.
+    /// The number of lines read, if the harness needs to be notified at the end of each turn.
     turns: Option<u64>,
 }
 
-/// A line, as far as it matters here.
+/// The fields of an input line that are relevant to timekeeping.
 #[derive(Deserialize)]
 struct Heard<'l> {
     #[serde(borrow)]
@@ -49,14 +50,14 @@ struct Answer {
 }
 
 impl<O: Outside> ToldTime<O> {
-    /// Another time in this outside.
+    /// Wraps `outside`, replacing its monotonic clock with the harness's.
     #[must_use]
     pub fn new(outside: O) -> Self {
         let bytes = Vec::new();
         Self { outside, me: None, bytes, told_ms: None, wake: None, requests: 0, turns: None }
     }
 
-    /// Says when each turn is over, so that time can be virtual.
+    /// Enables reporting the end of each turn, which virtual time requires.
     #[must_use]
     pub fn saying_turns(mut self) -> Self {
         self.turns = Some(0);
@@ -69,7 +70,7 @@ impl<O: Outside> ToldTime<O> {
         self.outside.say(&line)
     }
 
-    /// Asks to be woken, unless that will happen anyway.
+    /// Requests a wake-up at `until`, unless one is already due by then.
     fn sleep(&mut self, until: Instant) -> io::Result<()> {
         if self.wake.is_some_and(|(wake, _)| wake <= until) {
             return Ok(());
@@ -81,10 +82,10 @@ impl<O: Outside> ToldTime<O> {
         self.ask(format!("{{\"type\":\"sleep\",\"ms\":{ms},\"msg_id\":{id}}}").as_bytes())
     }
 
-    /// Takes what is about time from a line, and hands on the rest of it.
+    /// Extracts the time from a line, and forwards the line unless it is from the `timer` service.
     fn hear(&mut self, line: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
         let Ok(heard) = serde_json::from_slice::<Heard<'_>>(line) else {
-            // Whoever reads it will say what is wrong with it.
+            // The parser downstream will report the error.
             into.extend_from_slice(line);
             return Ok(());
         };
@@ -98,7 +99,7 @@ impl<O: Outside> ToldTime<O> {
         if heard.src != "timer" {
             write_node_line(into, &heard.src, &heard.dest, heard.body.get().as_bytes());
         } else if let Ok(answer) = serde_json::from_str::<Answer>(heard.body.get()) {
-            // What an earlier request has replaced wakes nobody.
+            // A reply to a superseded request does not clear the pending wake-up.
             self.wake = self.wake.filter(|(_, id)| answer.in_reply_to != Some(*id));
         }
         Ok(())

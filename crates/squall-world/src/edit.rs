@@ -1,75 +1,76 @@
-//! Edits of a plan: what is done to single messages.
+//! Plan edits, which change the fate of individual messages.
 //!
-//! A message is named by its link, its name and its count there, as people do: "the third
-//! `append` from n1 to n2". In a run that was changed elsewhere that is still the same message.
+//! A message is identified by its link, its name and its count on that link, as in "the third
+//! `append` from n1 to n2". This still identifies the same message when the run is changed
+//! elsewhere.
 
 use serde::{Deserialize, Serialize};
 
 use crate::plan::check_actor;
 
-/// A change of one message.
+/// A change to one message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Edit {
-    /// It is lost.
+    /// The message is dropped when it is sent.
     Drop(Which),
-    /// It is under way for longer.
+    /// The message is delayed.
     Delay(Longer),
-    /// From a moment on it waits, until it is delivered or the cluster heals.
+    /// From the given time, the message is held until an edit delivers it or the cluster heals.
     Hold(Touched),
-    /// It arrives at a moment: earlier than it would have, or after it has waited.
+    /// The message is delivered at the given time, either early or after being held.
     Deliver(Touched),
-    /// At a moment it is sent again, and takes as long as the first time.
+    /// The message is sent again at the given time, with the same latency as the original.
     Repeat(Touched),
-    /// It is lost at a moment.
+    /// The message is dropped at the given time.
     Lose(Touched),
 }
 
-/// One message of a run that is under way, and the moment at which something is done to it.
+/// An in-flight message, and the time at which an edit applies to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Touched {
-    /// As in [`Which`].
+    /// The sender; see [`Which`].
     pub from: String,
-    /// As in [`Which`].
+    /// The recipient; see [`Which`].
     pub to: String,
-    /// As in [`Which`].
+    /// The message name; see [`Which`].
     pub name: String,
-    /// As in [`Which`].
+    /// The message's count on its link; see [`Which`].
     pub k: u64,
-    /// The moment, µs after the begin of the main phase. If the message is not under way then,
-    /// nothing happens.
+    /// The time of the edit, in µs after the start of the main phase. The edit has no effect if the
+    /// message is not in flight at that time.
     pub at_us: u64,
 }
 
-/// One message of a run.
+/// A reference to one message in a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Which {
-    /// Its sender.
+    /// The sender.
     pub from: String,
-    /// Its receiver.
+    /// The recipient.
     pub to: String,
-    /// Its name.
+    /// The message name.
     pub name: String,
-    /// How many messages of this name went from this sender to this receiver before: `link` in the
-    /// trace.
+    /// The number of earlier messages with the same name, sender and recipient. This is `link` in
+    /// the trace.
     pub k: u64,
 }
 
-/// One message of a run, and how much longer it is under way.
+/// A reference to one message in a run, and its extra delay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Longer {
-    /// As in [`Which`].
+    /// The sender; see [`Which`].
     pub from: String,
-    /// As in [`Which`].
+    /// The recipient; see [`Which`].
     pub to: String,
-    /// As in [`Which`].
+    /// The message name; see [`Which`].
     pub name: String,
-    /// As in [`Which`].
+    /// The message's count on its link; see [`Which`].
     pub k: u64,
-    /// How much longer, µs.
+    /// The extra delay in µs.
     pub by_us: u64,
 }
 
@@ -83,19 +84,20 @@ pub(crate) struct Leaving<'a> {
 }
 
 impl Edit {
-    /// Whether it is about this message.
+    /// Returns `true` if this edit refers to `message`.
     pub(crate) fn is_about(&self, message: Leaving<'_>) -> bool {
         self.named() == message
     }
 
-    /// Looks whether there can be such a message.
+    /// Checks that the message's sender and recipient can exist.
     pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
         let Leaving { from, to, .. } = self.named();
         check_actor(from, nodes)?;
         check_actor(to, nodes)
     }
 
-    /// When something is done to a message that is under way, µs after the begin of the main phase.
+    /// Returns the time at which the edit applies to an in-flight message, in µs after the start of
+    /// the main phase.
     pub(crate) const fn at_us(&self) -> Option<u64> {
         match self {
             Self::Drop(_) | Self::Delay(_) => None,

@@ -1,4 +1,4 @@
-//! What travels between actors.
+//! Messages in transit between actors.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,39 +8,38 @@ use squall_node::{ActorId, Bytes, Form, Lineage, hash_text};
 
 use crate::journal::NameText;
 
-/// A name of messages, as a small number. Only the World makes them; draws use the hash of the
-/// text, since the numbers depend on who spoke first.
+/// An interned message name. Only the World creates symbols. Random draws use the hash of the name
+/// instead, because symbol numbers depend on the order in which names first appear.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Symbol(u32);
 
-/// How many different names of messages a run may use. Names beyond it are all called `other`.
+/// Maximum number of distinct message names in a run. Any further names are replaced by `other`.
 pub const SYMBOLS_MAX: usize = 10_000;
 
-/// A message in the network. The bytes in the World are the bytes on the wire; the ids beside
-/// them are a parsed copy.
+/// A message in the network. The body holds the exact wire bytes; the id fields are parsed copies.
 #[derive(Clone, Debug)]
 pub struct Envelope {
-    /// Network-wide counter from 0, as Maelstrom's `id`.
+    /// A network-wide counter starting at 0, like Maelstrom's `id`.
     pub id: u64,
-    /// Who says it.
+    /// The sender.
     pub src: ActorId,
-    /// Whom it is for.
+    /// The recipient.
     pub dest: ActorId,
-    /// The key of every draw about this message.
+    /// The key for all random draws about this message.
     pub lineage: Lineage,
-    /// Its own id, if it is a request.
+    /// The message's id, if it is a request.
     pub msg_id: Option<u64>,
-    /// The id it answers.
+    /// The id of the request that this message replies to.
     pub in_reply_to: Option<u64>,
-    /// Its name: `type` of a JSON body, `Wire::name` of a binary one.
+    /// The message name: the `type` of a JSON body, or the `Wire::name` of a binary one.
     pub name: Symbol,
-    /// The form of the body.
+    /// The encoding of the body.
     pub form: Form,
     /// The body.
     pub body: Bytes,
 }
 
-/// A name of messages, and what is needed of it again and again.
+/// A message name, with its cached hash and trace text.
 #[derive(Clone, Debug)]
 struct Text {
     text: Arc<str>,
@@ -48,17 +47,18 @@ struct Text {
     line: NameText,
 }
 
-/// The names of messages.
+/// The table of interned message names.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Symbols {
     texts: Vec<Text>,
     numbers: BTreeMap<Arc<str>, Symbol>,
-    /// Where the texts of recent static names lie, so that most look-ups compare two words.
+    /// The addresses and lengths of recently used static names, so that most lookups only compare
+    /// two words.
     recent: [Option<(usize, usize, Symbol)>; 8],
 }
 
 impl Symbols {
-    #[allow(clippy::ptr_arg, reason = "only a static text has an address that stands for it")]
+    #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
     pub(crate) fn of(&mut self, text: &Cow<'static, str>) -> Symbol {
         let Cow::Borrowed(fixed) = text else { return self.intern(text) };
         let place = (fixed.as_ptr() as usize, fixed.len());

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::host::{Op, Stage};
 
-/// The buffer is handed on once it holds this much.
+/// The buffer is written to the sink once it reaches this size.
 const BUFFER_BYTES: usize = 1 << 16;
 
 /// Writes the trace, line by line. Without a sink it only numbers the lines.
@@ -20,7 +20,7 @@ const BUFFER_BYTES: usize = 1 << 16;
 pub(crate) struct Journal {
     sink: Option<Box<dyn Write>>,
     buffer: Vec<u8>,
-    /// The time of the last message as its line has it.
+    /// The cached, formatted `t` field of the previous line.
     time: Vec<u8>,
     time_ns: u64,
     lines: u64,
@@ -35,12 +35,12 @@ impl Journal {
         journal
     }
 
-    /// Goes on with this trace in another sink, whose first line is the next one.
+    /// Continues the trace in another sink, starting with the next line.
     pub(crate) fn go_on(&mut self, sink: Box<dyn Write>) {
         self.sink = Some(sink);
     }
 
-    /// The same numbers, without a sink.
+    /// Returns a journal with the same line count but no sink.
     pub(crate) fn silent(&self) -> Self {
         Self { lines: self.lines, ..Self::default() }
     }
@@ -49,12 +49,12 @@ impl Journal {
         self.sink.is_some()
     }
 
-    /// The number that the next line will have.
+    /// Returns the number of the next line.
     pub(crate) const fn next(&self) -> u64 {
         self.lines
     }
 
-    /// Writes a line. Its number must be the next one.
+    /// Writes a line, which must have the next line number.
     pub(crate) fn line(&mut self, line: &Line<'_>) {
         debug_assert_eq!(line.e, self.lines, "lines are numbered without gaps");
         self.lines += 1;
@@ -64,13 +64,14 @@ impl Journal {
         }
     }
 
-    /// Counts a line that nobody reads.
+    /// Advances the line number without writing a line.
     pub(crate) const fn skip(&mut self) {
         self.lines += 1;
     }
 
-    /// Writes the line of a message that is sent. Messages are most of a trace: their lines are
-    /// put together from parts, and a test holds them equal to what [`Line`] gives.
+    /// Writes the line for a sent message. Messages make up most of a trace, so their lines are
+    /// assembled from precomputed parts. A test checks that the result matches the serialization of
+    /// [`Line`].
     pub(crate) fn sent(&mut self, sent: &Sent<'_>) {
         self.begin_line(sent.e, sent.t);
         let out = &mut self.buffer;
@@ -109,8 +110,8 @@ impl Journal {
         self.end_line();
     }
 
-    /// Writes the line of a message that is handed over: its number, time, receiver, and the
-    /// number of the line of its send.
+    /// Writes the line for a delivered message: its line number, time and recipient, and the line
+    /// number of the send.
     pub(crate) fn received(&mut self, (e, t): (u64, u64), dest: &ActorText, of: u64) {
         self.begin_line(e, t);
         number(&mut self.buffer, &dest.recv, of);
@@ -118,8 +119,8 @@ impl Journal {
         self.end_line();
     }
 
-    /// Writes the line of a timer that has run out: its name, and the number of the event that
-    /// has armed it.
+    /// Writes the line for a timer that fired, with its name and the number of the event that armed
+    /// it.
     pub(crate) fn timer(
         &mut self,
         (e, t): (u64, u64),
@@ -141,7 +142,8 @@ impl Journal {
         self.end_line();
     }
 
-    /// Writes the line of an operation's begin or end. There are as many as messages.
+    /// Writes the line for the invocation or completion of an operation. These lines are as
+    /// frequent as messages.
     pub(crate) fn operation(&mut self, (e, t): (u64, u64), done: &Done<'_>) {
         self.begin_line(e, t);
         let (out, op) = (&mut self.buffer, done.op);
@@ -181,7 +183,8 @@ impl Journal {
         self.end_line();
     }
 
-    /// Writes number and time of a line. Many lines have the time of the one before.
+    /// Writes a line's number and time. The formatted time is cached, because consecutive lines
+    /// often share it.
     fn begin_line(&mut self, e: u64, t: u64) {
         self.lines += 1;
         if self.time.is_empty() || self.time_ns != t {
@@ -200,7 +203,7 @@ impl Journal {
         }
     }
 
-    /// Writes what is left, and tells the first error there was.
+    /// Flushes the remaining output and returns the first write error, if any.
     pub(crate) fn close(&mut self) -> Option<io::Error> {
         self.hand_on();
         if let Some(sink) = &mut self.sink
@@ -211,7 +214,7 @@ impl Journal {
         self.error.take()
     }
 
-    /// Whether writing has failed. The run goes on; its end tells.
+    /// Returns `true` if a write has failed. The error itself is reported at the end of the run.
     pub(crate) const fn has_failed(&self) -> bool {
         self.error.is_some()
     }
@@ -220,7 +223,7 @@ impl Journal {
         serde_json::to_writer(&mut self.buffer, value).expect("writing to memory cannot fail");
     }
 
-    /// Gives the sink what was written so far.
+    /// Writes the buffered output to the sink.
     pub(crate) fn hand_on(&mut self) {
         if let Some(sink) = &mut self.sink
             && self.error.is_none()
@@ -238,7 +241,7 @@ impl fmt::Debug for Journal {
     }
 }
 
-/// The parts of lines that an actor's name is in.
+/// Precomputed line fragments that contain an actor's name.
 #[derive(Clone, Debug)]
 pub(crate) struct ActorText {
     send: Box<[u8]>,
@@ -257,13 +260,13 @@ impl ActorText {
         }
     }
 
-    /// The name, as JSON.
+    /// Returns the name as a JSON string.
     fn name(&self) -> &[u8] {
         &self.to[b",\"to\":".len()..self.to.len() - b",\"id\":".len()]
     }
 }
 
-/// The part of a line that a message's name is in.
+/// A precomputed line fragment that contains a message name.
 #[derive(Clone, Debug)]
 pub(crate) struct NameText(Arc<str>);
 
@@ -273,7 +276,7 @@ impl NameText {
     }
 }
 
-/// The line of a message that is sent.
+/// The fields of the line for a sent message.
 #[derive(Debug)]
 pub(crate) struct Sent<'a> {
     pub(crate) e: u64,
@@ -290,12 +293,12 @@ pub(crate) struct Sent<'a> {
     pub(crate) fate: Option<&'static str>,
     pub(crate) copy: Option<u64>,
     pub(crate) held_from: Option<u64>,
-    /// What a person reads of a binary body.
+    /// A human-readable description of a binary body.
     pub(crate) text: Option<String>,
     pub(crate) body: (Form, &'a [u8]),
 }
 
-/// The line of an operation that begins or ends.
+/// The fields of the line for an operation's invocation or completion.
 #[derive(Debug)]
 pub(crate) struct Done<'a> {
     pub(crate) client: &'a ActorText,
@@ -311,7 +314,7 @@ fn number(out: &mut Vec<u8>, key: &[u8], n: u64) {
     out.extend_from_slice(digits.format(n).as_bytes());
 }
 
-/// Ends a line with a message body, byte for byte, or as `{"b64":…}`.
+/// Ends a line with a message body, either verbatim or as `{"b64":…}`.
 fn body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
     match form {
         Form::Json => {
@@ -324,14 +327,14 @@ fn body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
             let from = out.len();
             out.resize(from + bytes.len().div_ceil(3) * 4, 0);
             let written = STANDARD.encode_slice(bytes, &mut out[from..]);
-            debug_assert!(written.is_ok(), "four letters for each three bytes");
+            debug_assert!(written.is_ok(), "base64 needs four characters for every three bytes");
             out.extend_from_slice(b"\"}}");
         }
     }
 }
 
-/// A 64-bit hash over everything that happened, in order. It contains neither line numbers nor
-/// causes, so that observing a run does not change it.
+/// A 64-bit hash of all events, in order. It covers neither line numbers nor causes, so observing a
+/// run does not change it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rolling(u64);
 
@@ -340,7 +343,7 @@ impl Rolling {
         self.0 = multiply(self.0.rotate_left(5) ^ word ^ ODD[0], ODD[1]);
     }
 
-    /// Folds three words at once. Only the last step waits for what was folded before.
+    /// Folds in three words at once. Only the last step depends on the previous hash value.
     pub(crate) const fn fold_all(&mut self, [a, b, c]: [u64; 3]) {
         self.fold(multiply(a ^ ODD[2], b ^ ODD[1]) ^ c);
     }
@@ -356,7 +359,7 @@ impl Rolling {
 
 const ODD: [u64; 3] = [0x9E37_79B9_7F4A_7C15, 0xC2B2_AE3D_27D4_EB4F, 0x1656_67B1_9E37_79F9];
 
-/// Both halves of the product, one over the other.
+/// Returns the XOR of the two halves of the 128-bit product.
 #[allow(clippy::cast_possible_truncation, reason = "the two halves of a 64 by 64 bit product")]
 const fn multiply(a: u64, b: u64) -> u64 {
     let product = a as u128 * b as u128;
@@ -420,7 +423,7 @@ mod tests {
         assert_eq!(text.lines().count(), stages.len());
     }
 
-    /// What the fast way writes is what `Line` would.
+    /// The fast path writes the same bytes as serializing a `Line`.
     #[test]
     fn lines_of_messages_are_those_of_the_format() {
         let kept = Kept::default();

@@ -1,25 +1,26 @@
-//! The World: a whole distributed system inside one loop, with a seed.
+//! The World: a whole distributed system, simulated in one seeded event loop.
 //!
-//! Everything in a run is an actor in one [`World`]: nodes, services, clients, faults. The World
-//! alone knows time, order, chance, the network and the disks. It reads a [`Plan`] and writes a
-//! trace; the same plan gives the same bytes.
+//! Everything in a run is an actor in one [`World`]: nodes, services, clients and faults. The World
+//! alone controls time, event order, randomness, the network and the disks. It reads a [`Plan`] and
+//! writes a trace; the same plan produces the same bytes.
 //!
-//! - Two clocks: virtual time jumps to the next event, wall time is slept. The loop is the same.
+//! - Two clocks share one loop: virtual time jumps to the next event, and wall time sleeps until it
+//!   is due.
 //! - Two kinds of [`Host`]: [`InProcess`] nodes, and processes that speak JSON lines. They may be
 //!   mixed in one cluster.
-//! - One hook at send and one at delivery; every fault acts there, and nothing else in the engine
-//!   knows a fault.
+//! - Faults act through two hooks, one at send and one at delivery. The rest of the engine is
+//!   unaware of them.
 //!
 //! # What this does not do
 //!
-//! - It judges nothing: checkers know histories only.
-//! - It does not know what clients say: a workload is a host like any other.
-//! - The engine has no thread, lock or global: parallelism is over runs, never inside one. What is
-//!   outside of it has three of them, each for a reason. [`Processes`] has one thread, which reads
-//!   from all of them, and shares pipes and inboxes with the World's thread behind locks. A
-//!   [`Doorbell`] is a channel, since that thread and Ctrl-C ring it. And while an embedded node's
-//!   own code runs, its thread is marked in a thread-local, so that a panic hook can ask
-//!   [`is_in_node`].
+//! - It gives no verdict. That is the job of the checkers, which see only histories.
+//! - It does not interpret client messages: a workload is a host like any other.
+//! - The engine has no threads, locks or globals: runs execute in parallel with each other, but
+//!   never internally. There are three exceptions outside the engine. [`Processes`] has one thread
+//!   that reads from all child processes, and shares pipes and inboxes with the World's thread
+//!   behind locks. A [`Doorbell`] is a channel, because that thread and the Ctrl-C handler ring it.
+//!   Finally, a thread-local flag is set while a built-in node's own code runs, so that a panic
+//!   hook can call [`is_in_node`].
 
 mod edit;
 mod plan;

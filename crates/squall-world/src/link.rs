@@ -1,4 +1,4 @@
-//! How long a message is on its way.
+//! Message latency.
 
 use serde::{Deserialize, Serialize};
 use squall_node::{Lineage, draw_key, scale, word};
@@ -11,7 +11,7 @@ pub enum Shape {
     Constant,
     /// Uniform from 0 to twice the mean.
     Uniform,
-    /// Exponential.
+    /// Exponentially distributed.
     Exponential,
 }
 
@@ -19,7 +19,7 @@ impl Shape {
     /// All shapes, for help texts.
     pub const ALL: [Self; 3] = [Self::Constant, Self::Uniform, Self::Exponential];
 
-    /// Its name on the command line.
+    /// Returns the shape's name on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -30,12 +30,12 @@ impl Shape {
     }
 }
 
-/// One-way delay between two servers. Clients' messages have none.
+/// The one-way delay between two servers. Client messages have no delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Latency {
-    /// Mean, ns.
+    /// The mean delay in ns.
     pub mean_ns: u64,
-    /// Shape.
+    /// The shape of the distribution.
     pub shape: Shape,
 }
 
@@ -43,7 +43,7 @@ const DOMAIN_LINK: u64 = 0x6c69_6e6b_0000_0001;
 const LANE_DELAY: u64 = 0;
 
 impl Latency {
-    /// The delay of the message of this lineage.
+    /// Returns the delay of the message with this lineage.
     #[must_use]
     #[inline]
     pub fn draw(self, seed: u64, lineage: Lineage) -> u64 {
@@ -66,9 +66,9 @@ impl Latency {
 /// ln 2 in units of 2^-32.
 const LN2: u64 = 2_977_044_472;
 
-/// An exponentially distributed number with this mean, by integers only: with u = m · 2^-k and
-/// m in [1, 2), −ln u = k · ln 2 − ln m. `ln m` comes from the series of 2·artanh((m−1)/(m+1)),
-/// whose first five terms are exact to 2^-21 on that range.
+/// Returns an exponentially distributed number with this mean, using only integer arithmetic. With
+/// u = m · 2^-k and m in [1, 2), −ln u = k · ln 2 − ln m. `ln m` comes from the series for
+/// 2·artanh((m−1)/(m+1)), whose first five terms are accurate to 2^-21 on that range.
 fn exponential(bits: u64, mean: u64) -> u64 {
     let u = bits | 1;
     let k = u64::from(u.leading_zeros()) + 1;
@@ -98,7 +98,7 @@ mod tests {
         let draws: Vec<u64> = (0..n).map(|i| exponential(word(7, i, 0), mean)).collect();
         let average = draws.iter().sum::<u64>() / n;
         assert!(average.abs_diff(mean) < mean / 100, "the mean is {average}");
-        // A share of e^-1 lies above the mean, e^-3 above three times the mean.
+        // A fraction e^-1 of the draws exceeds the mean, and e^-3 exceeds three times the mean.
         let above = |t: u64| draws.iter().filter(|&&d| d > t).count() as u64 * 10_000 / n;
         assert!(above(mean).abs_diff(3_679) < 60, "{}", above(mean));
         assert!(above(3 * mean).abs_diff(498) < 25, "{}", above(3 * mean));

@@ -1,33 +1,35 @@
-//! The event queue: what happens next.
+//! The event queue.
 //!
-//! - Order is by time, then by the sequence number given when an event is scheduled, so that
-//!   removing one event leaves the relative order of all others as it was.
-//! - Nothing is ever removed from the middle: an event that has lost its meaning is recognised
-//!   when it comes up.
+//! - Events are ordered by time, then by a sequence number assigned when they are scheduled, so
+//!   removing one event does not change the relative order of the others.
+//! - Events are never removed from the middle: an obsolete event is recognized when it is popped.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
-/// Events in order of time. What is ordered are small keys; the events lie still in a slab.
+/// Events ordered by time. Only small keys are sorted; the events themselves stay in place in a
+/// slab.
 #[derive(Clone, Debug)]
 pub(crate) struct Queue<E> {
-    /// Keys in their order: many events are scheduled in the order in which they are due, and need
-    /// no search for their place.
+    /// Keys that were pushed in sorted order. Many events are scheduled in the order in which they
+    /// are due, and so can bypass the heap.
     line: VecDeque<Key>,
-    /// The other keys.
+    /// Keys that were pushed out of order.
     heap: BinaryHeap<Reverse<Key>>,
     slab: Vec<Option<E>>,
     free: Vec<u32>,
     scheduled: u64,
-    /// The numbers that are kept free for a plan that is edited while it runs: the next, the last.
+    /// The next and the last of the sequence numbers reserved for events that are added to the plan
+    /// during the run.
     kept_free: Option<(u64, u64)>,
 }
 
-/// So many numbers are kept free. What is planned after that comes in the order of its slots.
+/// Number of reserved sequence numbers. Once they run out, further planned events with equal times
+/// are ordered by slot.
 const KEPT_FREE: u64 = 1 << 20;
 
-/// Where an event lies that was popped and is not over. Only a copy of the whole queue has the same
-/// slot.
+/// The slab index of an event that has been popped but not yet released. It is valid only in this
+/// queue or a clone of it.
 #[derive(Clone, Debug)]
 pub(crate) struct Slot(u32);
 
@@ -47,14 +49,15 @@ impl<E> Queue<E> {
         self.push_with(time_ns, || event);
     }
 
-    /// Everything that the plan has was scheduled. What is added to it later takes numbers that are
-    /// kept free here: at one moment it comes in the same order as if it had been there before.
+    /// Reserves sequence numbers after all of the plan's events have been scheduled. Events added
+    /// to the plan later use them, so that ties are broken as if those events had been in the plan
+    /// from the start.
     pub(crate) fn keep_free(&mut self) {
         self.kept_free = Some((self.scheduled, self.scheduled + KEPT_FREE - 1));
         self.scheduled += KEPT_FREE;
     }
 
-    /// Schedules what the plan says, before [`Queue::keep_free`] or after it.
+    /// Schedules an event from the plan, either before or after [`Queue::keep_free`].
     pub(crate) fn push_planned(&mut self, time_ns: u64, event: E) {
         let Some((next, last)) = self.kept_free else { return self.push(time_ns, event) };
         self.kept_free = Some(((next + 1).min(last), last));
@@ -63,7 +66,7 @@ impl<E> Queue<E> {
         self.scheduled = scheduled;
     }
 
-    /// As [`Queue::push`], and the event is put together where it will lie.
+    /// Like [`Queue::push`], but constructs the event in place.
     #[inline(always)]
     pub(crate) fn push_with(&mut self, time_ns: u64, event: impl FnOnce() -> E) {
         let slot = self.free.pop().unwrap_or_else(|| self.grow());
@@ -95,7 +98,7 @@ impl<E> Queue<E> {
         Some(key.time_ns())
     }
 
-    /// Takes the next event off the queue. It lies still until [`Queue::release`].
+    /// Pops the next event. It stays in its slot until [`Queue::release`].
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(u64, Slot)> {
         let heap = self.heap.peek().map(|Reverse(key)| key);
@@ -104,19 +107,19 @@ impl<E> Queue<E> {
         Some((key.time_ns(), Slot(key.slot())))
     }
 
-    /// The event in a slot that was popped and not released.
+    /// Returns the event in a slot that has been popped but not released.
     #[inline(always)]
     pub(crate) fn event(&self, slot: &Slot) -> &E {
         self.slab[slot.0 as usize].as_ref().expect("a slot holds its event until it is released")
     }
 
-    /// The same event, to be changed.
+    /// Returns a mutable reference to the event in a slot that has been popped but not released.
     #[inline(always)]
     pub(crate) fn event_mut(&mut self, slot: &Slot) -> &mut E {
         self.slab[slot.0 as usize].as_mut().expect("a slot holds its event until it is released")
     }
 
-    /// The event is over.
+    /// Drops the event and frees its slot.
     #[allow(clippy::needless_pass_by_value, reason = "a slot is released once")]
     #[inline(always)]
     pub(crate) fn release(&mut self, slot: Slot) {
@@ -124,25 +127,28 @@ impl<E> Queue<E> {
         self.free.push(slot.0);
     }
 
-    /// How many events are scheduled, or popped and not over.
+    /// Returns the number of events that are scheduled, or popped but not yet released.
     pub(crate) fn len(&self) -> usize {
         self.slab.len() - self.free.len()
     }
 }
 
-/// Time, sequence number and slot in one number, so that one comparison orders two events: 64,
-/// 38 and 26 bits.
+/// The time (64 bits), sequence number (38 bits) and slot (26 bits), packed so that one comparison
+/// orders two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key(u128);
 
 const SLOT_BITS: u32 = 26;
-/// No queue can hold more events.
+/// Maximum number of events in a queue.
 pub(crate) const SLOTS_MAX: usize = 1 << SLOT_BITS;
 const SEQUENCE_BITS: u32 = 64 - SLOT_BITS;
 
 impl Key {
     fn new(time_ns: u64, sequence: u64, slot: u32) -> Self {
-        assert!(sequence >> SEQUENCE_BITS == 0 && slot >> SLOT_BITS == 0, "a queue within bounds");
+        assert!(
+            sequence >> SEQUENCE_BITS == 0 && slot >> SLOT_BITS == 0,
+            "the sequence number or slot overflows the queue key"
+        );
         Self(u128::from(time_ns) << 64 | u128::from(sequence << SLOT_BITS | u64::from(slot)))
     }
 

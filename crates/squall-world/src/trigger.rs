@@ -1,52 +1,54 @@
-//! Triggers: what a fault waits for, if it has no time of its own.
+//! Triggers, which start a fault on an event instead of at a fixed time.
 //!
-//! They name what happens as people do, by names of actors, messages, notes and files, and by
-//! counts; never by numbers of events, which move with every change of a run.
+//! A trigger identifies its event by a count and by the names of actors, messages, notes and files.
+//! It never uses event numbers, which shift whenever a run changes.
 
 use serde::{Deserialize, Serialize};
 
 use crate::plan::check_actor;
 
-/// What a fault waits for: the n-th time that something happens after the main phase has begun.
+/// The condition that starts a fault: the n-th occurrence of an event after the start of the main
+/// phase.
 ///
-/// Exactly one of the first six says what; the others say where and which.
+/// Exactly one of the first six fields selects the kind of event. The remaining fields narrow the
+/// match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Trigger {
-    /// A message of this name leaves its sender, whatever becomes of it then.
+    /// A message with this name is sent, whether or not it arrives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<String>,
-    /// A message of this name is handed to its receiver.
+    /// A message with this name is delivered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<String>,
-    /// A node tells a note of this name.
+    /// A node emits a note with this name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// A built-in node writes to its file of this name, or any node writes to
-    /// [`Trigger::ANY_FILE`].
+    /// A built-in node writes to the file with this name. With [`Trigger::ANY_FILE`], any node's
+    /// write to any file matches.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write: Option<String>,
-    /// This embedded node begins a sync.
+    /// This built-in node starts a sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_start: Option<String>,
-    /// A sync of this embedded node is done.
+    /// This built-in node completes a sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_end: Option<String>,
-    /// Only messages of this sender.
+    /// Matches only messages from this sender.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Only messages to this receiver.
+    /// Matches only messages to this recipient.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Only notes and writes of this node.
+    /// Matches only notes and writes by this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Which of those that match, from 1. The first, if it is not said.
+    /// The match that fires the trigger, counting from 1. Defaults to the first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nth: Option<u64>,
 }
 
-/// Something that a trigger may wait for.
+/// An event that a trigger can match.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Happening<'a> {
     Sent { name: &'a str, from: &'a str, to: &'a str },
@@ -61,7 +63,7 @@ impl Trigger {
     /// The value of `write` that matches every file.
     pub const ANY_FILE: &'static str = "*";
 
-    /// Whether this is what it waits for, the count aside.
+    /// Returns `true` if the event matches this trigger, ignoring `nth`.
     pub(crate) fn matches(&self, happening: Happening<'_>) -> bool {
         let is = |wanted: &Option<String>, found: &str| wanted.as_deref() == Some(found);
         let may_be = |wanted: &Option<String>, found: &str| wanted.is_none() || is(wanted, found);
@@ -82,7 +84,7 @@ impl Trigger {
         }
     }
 
-    /// Looks whether it can ever match.
+    /// Checks that the trigger is valid and can match.
     pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
         let messages = [("sent", &self.sent), ("received", &self.received)];
         let marks = [("note", &self.note), ("write", &self.write)];
@@ -93,7 +95,7 @@ impl Trigger {
             let got = if said.is_empty() { "none of them".to_owned() } else { said.join(" and ") };
             return Err(format!(
                 "\"when\" needs exactly one of sent, received, note, write, sync_start and \
-                 sync_end, and has {got}"
+                 sync_end, but has {got}"
             ));
         };
         let is_message = messages.iter().any(|(known, _)| *known == what);
@@ -101,12 +103,12 @@ impl Trigger {
         for (word, name) in [("from", &self.from), ("to", &self.to)] {
             let Some(name) = name else { continue };
             if !is_message {
-                return Err(format!("{word:?} applies to messages only, not to {what:?}"));
+                return Err(format!("{word:?} applies only to messages, not to {what:?}"));
             }
             check_actor(name, nodes)?;
         }
         if self.node.is_some() && (is_message || is_sync) {
-            return Err(format!("\"node\" applies to notes and writes only, not to {what:?}"));
+            return Err(format!("\"node\" applies only to notes and writes, not to {what:?}"));
         }
         let of_node = [&self.node, &self.sync_start, &self.sync_end];
         for name in of_node.into_iter().flatten() {

@@ -1,4 +1,4 @@
-//! The two clocks, and the doorbell that processes ring.
+//! The virtual and wall clocks, and the doorbell that wakes the event loop.
 
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -6,7 +6,8 @@ use std::time;
 
 use crate::plan::ClockKind;
 
-/// What a host rings when it has something to say. Cheap to clone, can be sent to other threads.
+/// A handle that wakes the event loop, for example when a host has output. It is cheap to clone and
+/// can be sent to other threads.
 #[derive(Clone, Debug)]
 pub struct Doorbell(Sender<Visitor>);
 
@@ -17,18 +18,18 @@ enum Visitor {
     Stop,
 }
 
-/// What woke the loop.
+/// The reason that the event loop woke up.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ring {
-    /// The next event is due; it is now this time.
+    /// The next event is due. Holds the current time.
     Due(u64),
-    /// A host has something to say; it is now this time.
+    /// A host has output. Holds the current time and the host's index.
     Host(u64, usize),
-    /// Whoever runs the World has something to do with it; it is now this time.
+    /// The World's caller needs control back. Holds the current time.
     Caller(u64),
-    /// Somebody asked the run to stop.
+    /// The run was asked to stop.
     Stop,
-    /// Nothing will ever happen again.
+    /// No events remain, and none can arrive.
     Nothing,
 }
 
@@ -43,18 +44,18 @@ impl Visitor {
 }
 
 impl Doorbell {
-    /// One that nobody hears.
+    /// Returns a doorbell that is not connected to any event loop.
     pub(crate) fn deaf() -> Self {
         Self(channel().0)
     }
 
-    /// The host at this place has something to say.
+    /// Signals that the host at index `place` has output.
     pub fn ring(&self, place: usize) {
-        // Nobody listens once the run is over; then there is nothing to tell.
+        // Sending fails once the run is over, which is harmless.
         self.0.send(Visitor::Host(place)).ok();
     }
 
-    /// Lets [`World::turn`](crate::World::turn) return, though nothing is due yet.
+    /// Makes [`World::turn`](crate::World::turn) return even though no event is due.
     pub fn call(&self) {
         self.0.send(Visitor::Caller).ok();
     }
@@ -65,14 +66,15 @@ impl Doorbell {
     }
 }
 
-/// Where virtual wall clocks begin: 2026-01-01T00:00:00Z, in ns since 1970.
+/// The initial wall-clock time in a virtual run: 2026-01-01T00:00:00Z, in ns since 1970.
 const VIRTUAL_EPOCH_NS: u64 = 1_767_225_600_000_000_000;
 
-/// Virtual time jumps to the next event; wall time is slept until it is due or somebody rings.
+/// The clock of a run. In virtual time it jumps to the next event; in wall time it sleeps until the
+/// event is due or the doorbell rings.
 #[derive(Debug)]
 pub(crate) struct Clock {
     start: Option<time::Instant>,
-    /// What wall clocks show at the start, ns since 1970.
+    /// The wall-clock time at the start of the run, in ns since 1970.
     epoch_ns: u64,
     visitors: Receiver<Visitor>,
     doorbell: Sender<Visitor>,
@@ -80,9 +82,10 @@ pub(crate) struct Clock {
     due_in_a_row: u32,
 }
 
-/// So many events that are due go before a host that rings. A host says at most as many lines at
-/// a time, so a process that speaks without end fills no queue here: what it has said is
-/// handed on before it is heard again. Nor can events that are due keep a process from being heard.
+/// Maximum number of due events that are handled before a waiting host is served. A host returns at
+/// most this many lines at a time, so a process that prints endlessly cannot fill the queue: its
+/// messages are delivered before it is read again. The limit also keeps due events from starving a
+/// process.
 const DUE_IN_A_ROW_MAX: u32 = 4_096;
 
 impl Clock {
@@ -104,7 +107,7 @@ impl Clock {
         Doorbell(self.doorbell.clone())
     }
 
-    /// What wall clocks show so long after the start, ns since 1970.
+    /// Returns the wall-clock time at `now` ns into the run, in ns since 1970.
     pub(crate) fn wall_ns(&self, now: u64) -> u64 {
         self.epoch_ns.saturating_add(now)
     }
@@ -134,12 +137,12 @@ impl Clock {
         }
     }
 
-    /// Whether time is virtual: it jumps to the next event.
+    /// Returns `true` if time is virtual.
     pub(crate) const fn is_virtual(&self) -> bool {
         self.start.is_none()
     }
 
-    /// Whether somebody has asked a run in virtual time to stop.
+    /// Returns `true` if a run in virtual time has been asked to stop.
     #[inline(always)]
     pub(crate) fn is_stopped(&mut self) -> bool {
         self.asked = self.asked.wrapping_add(1);

@@ -1,4 +1,4 @@
-//! The call table: requests, retries, answers, quorums.
+//! The call table: requests, retries, replies and quorums.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -12,11 +12,11 @@ use crate::{
     QuorumOutcome, QuorumResult, Refusal, Wire, code, scan_error,
 };
 
-/// Number of a call within one life.
+/// The id of a call, unique within one incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CallId(u64);
 
-/// Answers to older attempts than the last so many count as late.
+/// Number of recent message ids that a call remembers. Replies to older ones count as late.
 const ATTEMPTS_REMEMBERED_MAX: usize = 256;
 
 /// An open call.
@@ -25,7 +25,7 @@ pub(super) struct Call<P, M> {
     pending: P,
     draft: Draft,
     policy: Policy,
-    /// What the first attempt waited for, and every later one still waits for.
+    /// The position that must be durable before any attempt is sent.
     position: Option<Position>,
     attempts: u32,
     msg_ids: Vec<u64>,
@@ -34,7 +34,7 @@ pub(super) struct Call<P, M> {
     whom: Whom<M>,
 }
 
-/// Who is asked.
+/// The recipients of a call.
 #[derive(Clone)]
 enum Whom<M> {
     One(ActorId),
@@ -46,7 +46,7 @@ enum Whom<M> {
 struct Round<M> {
     peers: Vec<ActorId>,
     quorum: Quorum,
-    /// Whether the caller's own word is still to be counted.
+    /// Whether the caller's own vote has yet to be counted.
     awaits_self: bool,
     counts: Option<fn(&M) -> bool>,
     answers: Vec<(ActorId, M)>,
@@ -119,7 +119,7 @@ impl<N: Node> Core<N> {
         self.attempt(id, fx);
     }
 
-    /// Makes the next attempt of a call: to one, or to all that have not answered yet.
+    /// Starts the next attempt of a call, addressed to every recipient that has not replied yet.
     pub(super) fn attempt(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         call.attempts = call.attempts.saturating_add(1);
@@ -168,7 +168,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// The time of an attempt is over: try again after a pause, or give up.
+    /// Handles the timeout of an attempt: retries after a backoff, or gives up.
     pub(super) fn attempt_over(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let policy = call.policy;
@@ -190,7 +190,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// An answer came.
+    /// Handles a reply.
     #[inline(never)]
     pub(super) fn answer(&mut self, msg_id: u64, arrival: &Arrival<'_>, fx: &mut Effects) {
         let from = arrival.from;
@@ -223,7 +223,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// Ends the part of a step in which handlers ran: fresh calls learn what they wait for.
+    /// Runs after a handler returns, and records the position that each new call must wait for.
     #[inline(always)]
     pub(super) fn settle(&mut self) {
         if !self.fresh.is_empty() {
@@ -241,7 +241,7 @@ impl<N: Node> Core<N> {
         self.count_self();
     }
 
-    /// Counts this node in every quorum call whose step is durable by now.
+    /// Adds this node's vote to every quorum call whose step is now durable.
     pub(super) fn count_self(&mut self) {
         let (me, durable) = (self.me, self.durable);
         let mut changed = Vec::new();
@@ -261,7 +261,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// Ends a quorum call that is decided.
+    /// Ends a quorum call if its outcome is decided.
     fn judge(&mut self, id: CallId) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let Whom::Many(round) = &call.whom else { return };
@@ -272,7 +272,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// Closes a call and hands its end to the node.
+    /// Closes a call and queues its result for the node.
     fn finish(
         &mut self,
         id: CallId,
@@ -298,7 +298,7 @@ impl<N: Node> Core<N> {
 }
 
 impl<M> Round<M> {
-    /// Takes the first word of a peer.
+    /// Records a peer's first reply.
     fn hear(&mut self, from: ActorId, said: Result<M, CallError>) {
         let refused = |code, text: &str| Refusal { code, text: text.into() };
         match said {

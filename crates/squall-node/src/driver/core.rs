@@ -1,4 +1,4 @@
-//! The state behind the verbs: identity, positions, held outputs, and how a message leaves.
+//! The state behind the context: identity, write positions, held messages and the send path.
 
 use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,16 +19,16 @@ use crate::{
     splice_ids, word,
 };
 
-/// What an output waits for that does not wait for all writes up to the end of its step.
+/// The release condition of a message that does not wait for all writes up to the end of its step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gate {
-    /// Nothing.
+    /// Send immediately.
     Now,
-    /// The writes up to here.
+    /// Send once the writes up to this position are durable.
     After(Position),
 }
 
-/// An output that waits for a sync.
+/// A message that is waiting for a sync.
 #[derive(Clone)]
 pub(crate) struct Held {
     position: Position,
@@ -43,9 +43,9 @@ const TAG_SYNC: u64 = 0x7379_6e63_0000_0000;
 
 /// Invariants:
 /// - `durable <= written`; `syncing` lies between them.
-/// - A held output has a position above `durable`.
+/// - A held message has a position above `durable`.
 /// - Every id in `by_msg` belongs to a call in `calls`.
-/// - A timer in `timers` whose token is not in `due` has run out.
+/// - A timer in `timers` whose token is not in `due` has expired.
 pub(crate) struct Core<N: Node> {
     pub(crate) me: ActorId,
     pub(crate) roster: Arc<Roster>,
@@ -58,14 +58,14 @@ pub(crate) struct Core<N: Node> {
     armed: u64,
     buggified: BTreeMap<&'static str, u64>,
     names: NameHash,
-    /// Why the node stops at the end of this step.
+    /// The reason for halting, if the node halts at the end of this step.
     pub(crate) halting: Option<String>,
-    /// Goals that were told to exist.
+    /// The goals that have already been declared to the runtime.
     pub(crate) goals: BTreeSet<&'static str>,
     said: Vec<(ActorId, u64, u64)>,
-    /// Place of the first effect of this step that may wait for a sync.
+    /// The index of the first effect of this step that may have to wait for a sync.
     first: usize,
-    /// Places of messages that do not wait for all writes.
+    /// The indices and gates of the messages that do not wait for all writes.
     gated: Vec<(usize, Gate)>,
 
     pub(crate) written: Position,
@@ -82,18 +82,18 @@ pub(crate) struct Core<N: Node> {
     pub(super) msg_ids: u64,
     pub(super) call_ids: u64,
     pub(super) calls: Rows<CallId, Call<N::Pending, N::Message>>,
-    /// Those that ask several nodes.
+    /// The open quorum calls.
     pub(super) quorums: BTreeSet<CallId>,
     pub(super) by_msg: BTreeMap<u64, CallId>,
     pub(super) fresh: Vec<CallId>,
 
     pub(super) ready: VecDeque<Input<N>>,
     scratch: Vec<u8>,
-    /// Whether the last message was a long one.
+    /// Whether the previous message was too large for a recycled buffer.
     said_much: bool,
 }
 
-/// Where the generators of one step come from: one for each time a node asks.
+/// The source of a step's random number generators. Each request from the node gets a new one.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Draws {
     pub(crate) lineage: u64,
@@ -107,7 +107,7 @@ impl Draws {
     }
 }
 
-/// The hash of the last static name: a node says the same few names again and again.
+/// A cache of the hash of the last static name, since a node sends the same few names repeatedly.
 #[derive(Clone, Copy, Default)]
 struct NameHash {
     place: (usize, usize),
@@ -115,7 +115,7 @@ struct NameHash {
 }
 
 impl NameHash {
-    #[allow(clippy::ptr_arg, reason = "only a static text has an address that stands for it")]
+    #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
     #[inline(always)]
     fn hash(&mut self, name: &Cow<'static, str>) -> u64 {
         let Cow::Borrowed(fixed) = name else { return hash_text(name) };
@@ -127,12 +127,12 @@ impl NameHash {
     }
 }
 
-/// A body that is not yet bound to a receiver.
+/// An encoded message that has no recipient yet.
 #[derive(Clone, Default)]
 pub(super) struct Draft {
     pub(super) name: Cow<'static, str>,
     pub(super) form: Form,
-    /// Without ids.
+    /// The body, without message ids.
     pub(super) body: Vec<u8>,
 }
 
@@ -166,7 +166,7 @@ impl<N: Node> Core<N> {
             tokens: 0,
             timers: BTreeMap::new(),
             due: Rows::new(),
-            // Ids of different lives must not meet: an answer to an earlier life would match.
+            // Incarnations use disjoint ids, so that a reply to an earlier one cannot match a call.
             msg_ids: (u64::from(incarnation) << 32).max(1),
             call_ids: 0,
             calls: Rows::new(),
@@ -179,10 +179,13 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// Begins a step whose first effect has this place.
+    /// Begins a step whose first effect will have index `first`.
     pub(super) fn begin(&mut self, at: Moment, first: usize) {
-        debug_assert!(self.ready.is_empty(), "a step ends with nothing left to handle");
-        debug_assert!(self.gated.is_empty(), "a step ends with every output left or held");
+        debug_assert!(self.ready.is_empty(), "the previous step left inputs unhandled");
+        debug_assert!(
+            self.gated.is_empty(),
+            "the previous step left messages neither sent nor held"
+        );
         (self.at, self.first) = (at, first);
         self.draws.set(0);
         self.armed = 0;
@@ -206,7 +209,7 @@ impl<N: Node> Core<N> {
 
     pub(crate) fn buggify(&mut self, name: &'static str) -> bool {
         let Some(seed) = self.rules.buggify else { return false };
-        // Counts begin again with each life, which is to see other draws than the one before.
+        // Counts restart in each incarnation, so include it in the key to get different draws.
         let life = u64::from(self.incarnation) << 32 | u64::from(self.me.0);
         let site = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), life);
         let count = self.buggified.entry(name).or_insert(0);
@@ -217,7 +220,7 @@ impl<N: Node> Core<N> {
 
     // ---- disk positions and the release rule ----
 
-    /// A disk with unsynced writes of the former life counts them as the first write of this one.
+    /// Counts any unsynced writes of the previous incarnation as the first write of this one.
     pub(super) fn adopt(&mut self, is_dirty: bool) {
         if is_dirty {
             self.written = Position(1);
@@ -228,7 +231,7 @@ impl<N: Node> Core<N> {
         self.tell = true;
     }
 
-    /// Ends a step: what need not wait stays among the effects, the rest is held.
+    /// Ends a step: messages that must wait for a sync are held, and the rest stay in `fx`.
     #[inline(always)]
     pub(super) fn end(&mut self, fx: &mut Effects) {
         if self.written > self.durable {
@@ -265,7 +268,7 @@ impl<N: Node> Core<N> {
         }
     }
 
-    /// Nothing that was said and has not left ever will.
+    /// Discards all messages that have not been sent yet.
     pub(super) fn silence(&mut self) {
         self.held.clear();
         self.gated.clear();
@@ -283,9 +286,10 @@ impl<N: Node> Core<N> {
         Effect::Sync { upto, lineage: self.at.lineage.child(TAG_SYNC ^ u64::from(self.me.0)) }
     }
 
-    /// A sync has ended: everything that waited for it leaves, in the order in which it was said.
+    /// Handles a completed sync: releases the messages that were waiting for it, in their original
+    /// order.
     pub(super) fn synced(&mut self, upto: Position, fx: &mut Effects) {
-        debug_assert!(upto <= self.written, "no sync covers writes to come");
+        debug_assert!(upto <= self.written, "a sync cannot cover future writes");
         self.syncing = None;
         self.durable = self.durable.max(upto);
         let durable = self.durable;
@@ -303,7 +307,7 @@ impl<N: Node> Core<N> {
         self.count_self();
     }
 
-    // ---- how a message leaves ----
+    // ---- sending messages ----
 
     pub(crate) fn say(
         &mut self,
@@ -315,8 +319,8 @@ impl<N: Node> Core<N> {
     ) {
         let (ids, form) = ((None, in_reply_to), message.form());
         let mut body = fx.buffer();
-        // Ids are put into a copy. What would let a small buffer grow again and again is written
-        // into one that has grown, too.
+        // Encode into the scratch buffer and copy if ids must be spliced in, or if a small buffer
+        // would otherwise have to grow repeatedly.
         let has_ids = form == Form::Json && in_reply_to.is_some();
         if has_ids || self.said_much || body.capacity() == 0 {
             self.scratch.clear();
@@ -344,7 +348,7 @@ impl<N: Node> Core<N> {
         self.leave((to.actor, gate), ids, ("error".into(), form), body, fx);
     }
 
-    /// A message joins the effects. Its body has the ids in it, if it is JSON.
+    /// Adds a message to the effects. A JSON body must already contain the ids.
     #[inline(always)]
     pub(super) fn leave(
         &mut self,
@@ -367,7 +371,7 @@ impl<N: Node> Core<N> {
         (message.cause, message.lineage) = (self.at.event, lineage);
     }
 
-    /// A message of an inner node leaves as it is, and now.
+    /// Sends an inner node's message immediately and unchanged.
     pub(super) fn pass_on(&mut self, mut message: Outgoing, fx: &mut Effects) {
         self.gated.push((fx.list.len(), Gate::Now));
         let name_hash = self.names.hash(&message.name);
@@ -376,8 +380,8 @@ impl<N: Node> Core<N> {
         fx.list.push(Effect::Send(message));
     }
 
-    /// The lineage of a message: that of the step, the receiver, the hash of its name, and how
-    /// many of this name to this receiver the step has said before.
+    /// Derives a message's lineage from the step's lineage, the recipient, the hash of the message
+    /// name, and the number of earlier messages in this step with the same name and recipient.
     #[inline(always)]
     fn descend(&mut self, to: ActorId, name: u64) -> Lineage {
         let ordinal = match self.said.iter_mut().find(|(a, n, _)| (*a, *n) == (to, name)) {
@@ -401,14 +405,14 @@ impl<N: Node> Core<N> {
     }
 }
 
-/// Copies a body into an empty buffer: JSON gets the ids as its first keys.
+/// Copies a body into an empty buffer. A JSON body gets the ids as its first keys.
 pub(super) fn with_ids(
     body: &[u8],
     form: Form,
     ids: (Option<u64>, Option<u64>),
     out: &mut Vec<u8>,
 ) {
-    /// Maximum bytes of both ids and their keys.
+    /// Maximum size in bytes of both ids and their keys.
     const IDS_BYTES_MAX: usize = 66;
     match form {
         Form::Json if ids != (None, None) => {

@@ -1,9 +1,10 @@
-//! The only implementation of the contract, without any I/O.
+//! The only implementation of the node contract. It performs no I/O.
 //!
-//! A runtime calls [`Driver::step`] with each input and [`Driver::flush`] at the end of a turn
-//! (a World: after every step; a process: after all lines that were waiting), and interprets the
-//! [`Effects`]. Everything that the contract promises happens in between: the call table, quorum
-//! calls, timers with generations, positions, held outputs, the release rule, refusals.
+//! A runtime calls [`Driver::step`] with each input and [`Driver::flush`] at the end of a turn, and
+//! executes the resulting [`Effects`]. In the World a turn is one step; in a process it covers all
+//! pending lines. The driver provides everything that the contract guarantees: the call table,
+//! quorum calls, timers with generations, write positions, held messages, the release rule and
+//! error replies.
 
 mod calls;
 mod core;
@@ -23,55 +24,57 @@ use crate::{
     Node, PeerHint, Position, Refusal, Roster, Sender, View, Wire, WireError, code,
 };
 
-/// When, why, and under which key a step happens.
+/// The time, cause and random key of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     /// The node's monotonic clock.
     pub now: Instant,
-    /// The node's wall clock, nanoseconds since 1970.
+    /// The node's wall clock, in nanoseconds since 1970.
     pub wall: u64,
-    /// The number of the event that is being handled; it is the cause of what the step says.
+    /// The number of the event being handled, which is the cause of the messages that the step
+    /// sends.
     pub event: EventNo,
-    /// The key of all draws of the step.
+    /// The key for all random draws in the step.
     pub lineage: Lineage,
 }
 
-/// What a runtime hands back when a timer is due. Opaque; a token of an earlier life or of a
-/// replaced timer is stale.
+/// An opaque value that a runtime returns to the driver when a timer is due. The token of a
+/// replaced timer or an earlier incarnation is stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
-/// A message as it came in.
+/// An incoming message, before decoding.
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival<'a> {
-    /// Who sent it.
+    /// The sender.
     pub from: ActorId,
-    /// Its own id.
+    /// The message's id.
     pub msg_id: Option<u64>,
-    /// The id it answers. What is no integer on the wire is `None` here and never matches.
+    /// The id that this message replies to. A non-integer id on the wire becomes `None` and never
+    /// matches a call.
     pub in_reply_to: Option<u64>,
-    /// Its name.
+    /// The message's name.
     pub name: &'a str,
-    /// The form of its body.
+    /// The encoding of the body.
     pub form: Form,
-    /// Its body.
+    /// The encoded body.
     pub body: &'a [u8],
 }
 
 /// An input as the runtime sees it.
 #[derive(Debug)]
 pub enum DriverInput<'a> {
-    /// A life begins.
+    /// An incarnation begins.
     Start,
     /// A message was delivered.
     Message(Arrival<'a>),
     /// A timer is due.
     Timer(Token),
-    /// The sync that was asked for has ended well.
+    /// The requested sync succeeded.
     Synced(Position),
-    /// The sync that was asked for has failed.
+    /// The requested sync failed.
     SyncFailed,
-    /// The disk tells something.
+    /// The disk reports an event.
     Disk(DiskEvent),
     /// A peer seems to be gone.
     PeerGone {
@@ -80,30 +83,31 @@ pub enum DriverInput<'a> {
         /// The reason.
         hint: PeerHint,
     },
-    /// The node is asked to end.
+    /// The node is asked to shut down.
     Stop,
 }
 
-/// What became of an input.
+/// The result of passing an input to the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stepped {
-    /// It was taken in, whether or not the node's handler had to be called for it.
+    /// The input was processed, whether or not that involved calling the node's handler.
     Taken,
-    /// It came too late to mean anything: a replaced timer, a node that has halted. It counts
-    /// as not having happened.
+    /// The input was ignored, because its timer had been replaced or the node had halted. It is
+    /// treated as if it never happened.
     Stale,
 }
 
-/// Laws that a run may switch off on purpose, to show that its tests have teeth.
+/// Switches with which a run deliberately misbehaves, to show that its tests can detect bugs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Rules {
-    /// Breaks the release rule: outputs leave at the end of their step while the sync goes on.
+    /// Violates the release rule: messages are sent at the end of their step, while the sync is
+    /// still in progress.
     pub release_before_sync: bool,
-    /// Key of `buggify`; `None` outside a World, where it never fires.
+    /// The key for `buggify`. It is `None` outside a World, where `buggify` never fires.
     pub buggify: Option<u64>,
 }
 
-/// A node and everything the contract promises it.
+/// A node, together with the state that implements the node contract for it.
 pub struct Driver<N: Node> {
     core: Core<N>,
     node: N,
@@ -112,17 +116,18 @@ pub struct Driver<N: Node> {
 }
 
 impl<N: Node> Driver<N> {
-    /// A driver for one life of a node. `members` are all server nodes by ascending id.
+    /// Creates a driver for one incarnation of a node. `members` must list all server nodes in
+    /// ascending id order.
     ///
     /// # Panics
-    /// If the members are not in ascending order.
+    /// Panics if the members are not in ascending order.
     #[must_use]
     pub fn new(node: N, identity: Identity, rules: Rules) -> Self {
-        assert!(identity.members.is_sorted(), "members come by ascending id");
+        assert!(identity.members.is_sorted(), "members must be sorted by id");
         Self { core: Core::new(identity, rules), node, shown: View::default(), halted: false }
     }
 
-    /// Hands one input to the node and appends what it asks for to `fx`.
+    /// Passes one input to the node and appends the requested effects to `fx`.
     #[inline(always)]
     pub fn step(
         &mut self,
@@ -136,7 +141,7 @@ impl<N: Node> Driver<N> {
         }
         let before = fx.list.len();
         self.core.begin(at, before);
-        // Most inputs are these. A message is read where it lies.
+        // Fast path for the most common inputs. A message is read in place.
         let stepped = match input {
             DriverInput::Message(ref arrival) => {
                 self.message(arrival, disk, fx);
@@ -152,7 +157,7 @@ impl<N: Node> Driver<N> {
         stepped
     }
 
-    /// Does the same with a message that was never bytes.
+    /// Like `step`, but for a message that needs no decoding.
     fn hear(
         &mut self,
         at: Moment,
@@ -170,7 +175,7 @@ impl<N: Node> Driver<N> {
         Stepped::Taken
     }
 
-    /// Ends a step whose first effect has this place.
+    /// Ends a step whose first effect has index `before`.
     #[inline(always)]
     fn end(&mut self, before: usize, disk: &mut dyn Disk, fx: &mut Effects) {
         while let Some(input) = self.core.ready.pop_front() {
@@ -182,37 +187,37 @@ impl<N: Node> Driver<N> {
         self.core.end(fx);
     }
 
-    /// Ends a turn: asks for a sync if there are writes without one and none is under way.
+    /// Ends a turn: requests a sync if there are unsynced writes and no sync is in progress.
     pub fn flush(&mut self, fx: &mut Effects) {
         if !self.halted {
             self.core.flush(fx);
         }
     }
 
-    /// The node, for those who look at it from outside.
+    /// Returns the node, for inspection.
     #[must_use]
     pub fn node(&self) -> &N {
         &self.node
     }
 
-    /// The node, for changes that need no effects.
+    /// Returns the node mutably, for changes that need no effects.
     pub fn node_mut(&mut self) -> &mut N {
         &mut self.node
     }
 
-    /// How many outputs wait for a sync.
+    /// Returns the number of messages that are waiting for a sync.
     #[must_use]
     pub fn held_count(&self) -> usize {
         self.core.held.len()
     }
 
-    /// How many calls are open, those of quorums counted once.
+    /// Returns the number of open calls. A quorum call counts as one.
     #[must_use]
     pub fn calls_count(&self) -> usize {
         self.core.calls.len()
     }
 
-    /// Learns the name of an actor that speaks for the first time.
+    /// Returns the id of the actor with this name, adding it to the roster if it is new.
     pub fn meet(&mut self, name: &str) -> ActorId {
         match self.core.roster.id(name) {
             Some(id) => id,
@@ -220,7 +225,7 @@ impl<N: Node> Driver<N> {
         }
     }
 
-    /// The name of an actor.
+    /// Returns the name of an actor.
     #[must_use]
     pub fn name(&self, actor: ActorId) -> Option<&str> {
         self.core.roster.name(actor)
@@ -232,21 +237,22 @@ impl<N: Node> Driver<N> {
         self.core.settle();
     }
 
-    /// What an input means to the node: something to handle now, perhaps, and perhaps more that
-    /// is ready after it.
+    /// Dispatches a runtime input. This may call the node's handler and queue further inputs for
+    /// it.
     #[inline(never)]
     fn take(&mut self, input: DriverInput<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
         match input {
             DriverInput::Message(arrival) => self.message(&arrival, disk, fx),
-            // A new life. What the former one left unsynced counts as its first write.
+            // Unsynced writes of the previous incarnation count as the first write of this one.
             DriverInput::Start => {
                 self.core.adopt(disk.is_dirty());
                 self.handle(Input::Start, disk, fx);
             }
             DriverInput::Timer(token) => return self.timer(token, disk, fx),
-            // The disk caught up: outputs leave, quorums may now count this node.
+            // Release held messages, and count this node in quorum calls that were waiting for the
+            // sync.
             DriverInput::Synced(upto) => self.core.synced(upto, fx),
-            // The disk failed: nothing held may ever leave, since it may rest on lost writes.
+            // Held messages must never be sent, because they may depend on lost writes.
             DriverInput::SyncFailed => {
                 self.core.halting = Some("a sync of the disk failed".into());
             }
@@ -259,7 +265,7 @@ impl<N: Node> Driver<N> {
         Stepped::Taken
     }
 
-    /// A timer is due, unless it was replaced, disarmed, or its call has ended.
+    /// Fires a timer, unless it was replaced or disarmed, or its call has ended.
     #[inline(always)]
     fn timer(&mut self, token: Token, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
         match self.core.due.remove(&token) {
@@ -270,7 +276,7 @@ impl<N: Node> Driver<N> {
         Stepped::Taken
     }
 
-    /// The node stops: neither what waits nor what this step has said may ever leave.
+    /// Halts the node, discarding both held messages and the messages of this step.
     #[cold]
     fn halt(&mut self, before: usize, fx: &mut Effects) {
         let Some(reason) = self.core.halting.take() else { return };
@@ -281,7 +287,7 @@ impl<N: Node> Driver<N> {
         fx.list.push(Effect::Halt { reason });
     }
 
-    /// A message came: an answer to a call of ours, or a word of the node's language.
+    /// Handles an incoming message: either a reply to a call, or a message for the node's handler.
     #[inline(always)]
     fn message(&mut self, arrival: &Arrival<'_>, disk: &mut dyn Disk, fx: &mut Effects) {
         if let Some(id) = arrival.in_reply_to {
@@ -296,7 +302,7 @@ impl<N: Node> Driver<N> {
         }
     }
 
-    /// Bytes that are no word of ours: whoever waits for an answer gets a definite error.
+    /// Handles an undecodable message. If the sender expects a reply, it gets a definite error.
     fn not_ours(&mut self, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) {
         if arrival.msg_id.is_some() {
             let code = match error {
@@ -311,14 +317,14 @@ impl<N: Node> Driver<N> {
         fx.list.push(Effect::Undecodable { from: arrival.from, name, error });
     }
 
-    /// The named values of the node as they are now.
+    /// Returns the node's current named values.
     pub fn view(&self) -> View {
         let mut view = View::default();
         self.node.view(&mut view);
         view
     }
 
-    /// Tells the named values that changed or have gone.
+    /// Reports the named values that have changed or been removed.
     fn show(&mut self, fx: &mut Effects) {
         let view = self.view();
         if view == self.shown {
@@ -335,16 +341,16 @@ impl<N: Node> Driver<N> {
     }
 }
 
-/// Who a node is in its cluster.
+/// A node's identity within its cluster.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The node.
+    /// The node's own id.
     pub me: ActorId,
-    /// The names that it knows.
+    /// The actor names that the node knows.
     pub roster: Arc<Roster>,
-    /// All server nodes by ascending id.
+    /// All server nodes, in ascending id order.
     pub members: Arc<[ActorId]>,
-    /// Which life this is, from 0.
+    /// The incarnation number, starting at 0.
     pub incarnation: u32,
 }
 

@@ -1,8 +1,8 @@
-//! Nodes inside a node.
+//! Nodes nested inside another node.
 //!
-//! A node may be made of several smaller ones, such as the groups over which a store spreads its
-//! keys. They share its life, its files and its connections, and are promised everything that a
-//! node alone is promised.
+//! A node may consist of several inner nodes, such as the groups across which a store shards its
+//! keys. They share the host's incarnation, files and connections, and get the same guarantees as a
+//! standalone node.
 
 use alloc::format;
 use alloc::string::String;
@@ -17,33 +17,35 @@ use crate::{
     Position, Record, Rules, Sender, View,
 };
 
-/// A node that has others inside.
+/// A node that hosts inner nodes.
 pub trait Nests: Node {
-    /// The timer that stands for one of the inner node with this number.
+    /// Returns the host timer that represents a timer of inner node `number`.
     fn timer(number: u16, token: Token) -> Self::Timer;
 
-    /// What carries a message to the inner node with this number at another member.
+    /// Wraps a message for delivery to inner node `number` on another member.
     fn between(number: u16, message: &Outgoing) -> Self::Message;
 }
 
-/// A node inside another one.
+/// A node hosted inside another node.
 pub struct Nested<N: Node> {
     driver: Driver<N>,
     number: u16,
-    /// The names of its files begin with this.
+    /// The prefix of the inner node's file names.
     prefix: String,
-    /// How many steps it has done. Their draws must differ, also within one step of its host.
+    /// The number of steps so far. It gives each step different draws, even within one step of the
+    /// host.
     steps: u64,
-    /// What it waits for: how far its host must be durable, and how far it is itself then.
+    /// The pending sync: the host position that must become durable, and the corresponding inner
+    /// position.
     syncing: Option<(Position, Position)>,
-    /// What it has answered to its host.
+    /// The inner node's replies to its host.
     answers: Vec<Outgoing>,
     fx: Effects,
 }
 
 impl<N: Node> Nested<N> {
-    /// The inner node with this number. It may have other members than its host: those that have
-    /// one with the same number. Names are those that the host knows.
+    /// Creates inner node `number`. Its members are the nodes that host an inner node with the same
+    /// number, and may differ from the host's members. It shares the host's roster of names.
     #[must_use]
     pub fn new(node: N, number: u16, identity: Identity) -> Self {
         let driver = Driver::new(node, identity, Rules::default());
@@ -51,23 +53,23 @@ impl<N: Node> Nested<N> {
         Self { driver, number, prefix, steps: 0, syncing: None, answers: Vec::new(), fx }
     }
 
-    /// What it has answered to its host since this was asked last.
+    /// Takes the replies that the inner node has sent to its host since the last call.
     pub fn take_answers(&mut self) -> Vec<Outgoing> {
         mem::take(&mut self.answers)
     }
 
-    /// The node itself, for those who look at it from outside.
+    /// Returns the inner node, for inspection.
     #[must_use]
     pub fn node(&self) -> &N {
         self.driver.node()
     }
 
-    /// The node, for changes that need no effects.
+    /// Returns the inner node mutably, for changes that need no effects.
     pub fn node_mut(&mut self) -> &mut N {
         self.driver.node_mut()
     }
 
-    /// Its named values.
+    /// Returns the inner node's named values.
     #[must_use]
     pub fn view(&self) -> View {
         self.driver.view()
@@ -76,38 +78,38 @@ impl<N: Node> Nested<N> {
 
 /// Inner nodes.
 impl<O: Nests> Ctx<'_, O> {
-    /// Begins the life of an inner node.
+    /// Starts an inner node.
     pub fn start_inner<N: Node>(&mut self, inner: &mut Nested<N>) {
         self.step_inner(inner, DriverInput::Start);
     }
 
-    /// Ends it.
+    /// Stops an inner node.
     pub fn stop_inner<N: Node>(&mut self, inner: &mut Nested<N>) {
         self.step_inner(inner, DriverInput::Stop);
     }
 
-    /// A message for an inner node has come, as [`Nests::between`] has carried it.
+    /// Delivers to an inner node a message that was wrapped by [`Nests::between`].
     pub fn hear_inner<N: Node>(&mut self, inner: &mut Nested<N>, arrival: Arrival<'_>) {
         self.step_inner(inner, DriverInput::Message(arrival));
     }
 
-    /// Somebody asks an inner node, which answers by itself.
+    /// Passes a request to an inner node, which replies directly to the sender.
     pub fn ask_inner<N: Node>(&mut self, inner: &mut Nested<N>, from: Sender, body: N::Message) {
         self.run_inner(inner, |driver, at, disk, fx| driver.hear(at, (from, body), disk, fx));
     }
 
-    /// A timer of an inner node is due.
+    /// Fires a timer of an inner node.
     pub fn ring_inner<N: Node>(&mut self, inner: &mut Nested<N>, token: Token) {
         self.step_inner(inner, DriverInput::Timer(token));
     }
 
-    /// A peer, or a client, seems to be gone.
+    /// Notifies an inner node that a peer or client seems to be gone.
     pub fn miss_inner<N: Node>(&mut self, inner: &mut Nested<N>, peer: ActorId, hint: PeerHint) {
         self.step_inner(inner, DriverInput::PeerGone { peer, hint });
     }
 
-    /// Tells an inner node what is durable by now. Each must be told at every
-    /// [`Input::Synced`](crate::Input::Synced).
+    /// Notifies an inner node of the writes that are now durable. Call this for every inner node on
+    /// each [`Input::Synced`](crate::Input::Synced).
     pub fn sync_inner<N: Node>(&mut self, inner: &mut Nested<N>) {
         if let Some((_, upto)) = inner.syncing.take_if(|(host, _)| *host <= self.core.durable) {
             self.step_inner(inner, DriverInput::Synced(upto));
@@ -130,7 +132,7 @@ impl<O: Nests> Ctx<'_, O> {
         fx.clear();
         (fx.observing, fx.agreeing) = (self.fx.observing, self.fx.agreeing);
         let mut disk = Part { disk: self.disk, prefix, writes: 0 };
-        // It knows whom its host knows.
+        // Lend the host's roster to the inner node.
         mem::swap(&mut self.core.roster, &mut driver.core.roster);
         act(driver, at, &mut disk, fx);
         driver.flush(fx);
@@ -145,7 +147,7 @@ impl<O: Nests> Ctx<'_, O> {
                     Some(_) => answers.push(message),
                     None => self.core.pass_on(message, self.fx),
                 },
-                // What it waits for was its own matter.
+                // The inner driver has already applied the release rule.
                 Effect::Send(message) if members.contains(&message.to) => {
                     let carrier = O::between(*number, &message);
                     self.send_after(Position(0), message.to, &carrier);
@@ -157,7 +159,7 @@ impl<O: Nests> Ctx<'_, O> {
                     self.core.tell_when_durable();
                 }
                 Effect::Halt { reason } => self.halt(reason),
-                // Its host shows what it wants of it.
+                // The host decides which of the inner node's values to expose.
                 Effect::View(_) => {}
                 Effect::Wrote { file, bytes, .. } => {
                     let (file, position) = (format!("{prefix}{file}"), self.core.written);
@@ -170,16 +172,16 @@ impl<O: Nests> Ctx<'_, O> {
                 other => self.fx.list.push(other),
             }
         }
-        // Whatever a former life has left may be durable already.
+        // Writes left by a previous incarnation may already be durable.
         self.sync_inner(inner);
     }
 }
 
-/// The files of an inner node among those of its host.
+/// An inner node's share of its host's disk.
 struct Part<'d> {
     disk: &'d mut dyn Disk,
     prefix: &'d str,
-    /// How many writes there were.
+    /// The number of successful writes.
     writes: u64,
 }
 

@@ -1,12 +1,12 @@
-//! A map whose keys are handed out in growing order, such as tokens and numbers of calls.
+//! A map whose keys are inserted in increasing order, such as tokens and call ids.
 //!
-//! A [`BTreeMap`](alloc::collections::BTreeMap) would do, but it is compiled anew for each type of
-//! node: that was a sixteenth of all that the compiler made of the embedded nodes.
+//! A [`BTreeMap`](alloc::collections::BTreeMap) would work, but it is instantiated for each node
+//! type, which accounted for a sixteenth of the code generated for the built-in nodes.
 
 use alloc::vec::Vec;
 
-/// Rows in the order of their keys. What is taken out leaves an empty row behind, until half of the
-/// rows are empty: so each operation takes `log n` steps, spread over all.
+/// Rows sorted by key. Removal leaves an empty row behind, and the vector is compacted once half of
+/// the rows are empty, so each operation takes amortized `log n` time.
 #[derive(Clone)]
 pub(super) struct Rows<K, V> {
     rows: Vec<(K, Option<V>)>,
@@ -18,12 +18,12 @@ impl<K: Ord, V> Rows<K, V> {
         Self { rows: Vec::new(), empty: 0 }
     }
 
-    /// How many there are.
+    /// Returns the number of entries.
     pub(super) const fn len(&self) -> usize {
         self.rows.len() - self.empty
     }
 
-    /// How many rows there are, with the empty ones.
+    /// Returns the number of rows, including empty ones.
     pub(super) const fn places(&self) -> usize {
         self.rows.len()
     }
@@ -32,9 +32,9 @@ impl<K: Ord, V> Rows<K, V> {
         self.rows.binary_search_by(|(other, _)| other.cmp(key)).ok()
     }
 
-    /// Adds a row. No key before was as high.
+    /// Adds a row. `key` must be greater than all previous keys.
     pub(super) fn push(&mut self, key: K, value: V) {
-        debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < key), "keys only grow");
+        debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < key), "keys must increase");
         self.rows.push((key, Some(value)));
     }
 

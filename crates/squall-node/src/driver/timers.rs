@@ -1,4 +1,4 @@
-//! Timers: the value is the key, the token is the generation.
+//! Timers. The node's timer value is the key, and the token is its generation.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,20 +8,20 @@ use super::calls::CallId;
 use super::core::Core;
 use crate::{Duration, Effect, Effects, Input, Node};
 
-/// What a token stands for.
+/// The meaning of a timer token.
 #[derive(Clone, Copy)]
 pub(super) enum Due<T> {
-    /// A timer of the node.
+    /// A timer armed by the node.
     Timer(T),
-    /// The current attempt of a call has had its time.
+    /// The current attempt of a call has timed out.
     Attempt(CallId),
-    /// The pause before the next attempt of a call is over.
+    /// The backoff before the next attempt of a call has elapsed.
     Retry(CallId),
-    /// A call may send a second copy.
+    /// A call may send its hedged second copy.
     Hedge(CallId),
 }
 
-/// So many timers that have run out are always remembered.
+/// Number of expired timers that may accumulate without triggering a cleanup.
 const RUN_OUT_MAX: usize = 16;
 
 impl<N: Node> Core<N> {
@@ -54,7 +54,7 @@ impl<N: Node> Core<N> {
         token
     }
 
-    /// The time of a call is over, or that of a pause.
+    /// Handles an expired timeout, backoff or hedge delay.
     #[inline(never)]
     pub(super) fn go_on(&mut self, due: Due<N::Timer>, fx: &mut Effects) {
         match due {

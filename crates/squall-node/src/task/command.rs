@@ -1,4 +1,4 @@
-//! What a task asks for while it is polled, carried out right after.
+//! Commands that a task issues while it is being polled. They are executed right after the poll.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -10,7 +10,7 @@ use crate::{
     Sender, View,
 };
 
-/// A verb and its arguments.
+/// A context method and its arguments.
 pub(crate) enum Command<M> {
     Send(ActorId, M),
     SendEarly(ActorId, M),
@@ -29,7 +29,7 @@ pub(crate) enum Command<M> {
     Reached { name: &'static str },
 }
 
-/// A verb of the disk.
+/// A disk operation.
 pub(crate) enum DiskCommand {
     Put { cell: String, value: Vec<u8> },
     Get { cell: String },
@@ -39,7 +39,7 @@ pub(crate) enum DiskCommand {
     Compact { log: String, index: u64 },
 }
 
-/// The end of an operation.
+/// The result of an operation.
 pub(crate) enum Done<M> {
     Slept,
     Reply(Outcome<M>),
@@ -51,7 +51,7 @@ pub(crate) enum Done<M> {
 }
 
 impl<M> Command<M> {
-    /// Does it. Disk verbs are done at once and give their result.
+    /// Executes the command. Disk operations complete immediately and return their result.
     pub(crate) fn carry_out<A>(self, ctx: &mut Ctx<'_, Async<A>>) -> Option<(OpId, Done<M>)>
     where
         A: AsyncNode<Message = M>,

@@ -1,4 +1,4 @@
-//! The context of a task: the same verbs, those that wait as futures.
+//! The context of a task. It mirrors `Ctx`, but operations that wait return futures.
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -19,23 +19,23 @@ use crate::{
     Random, Roster, Sender, View,
 };
 
-/// What a task may ask for and know. A cheap handle: clone it freely.
+/// A task's interface to its runtime. This handle is cheap to clone.
 pub struct Cx<A: AsyncNode>(Rc<RefCell<Shared<A>>>);
 
-/// A record of a log, with its payload.
+/// A log record that owns its payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
-    /// Place in the log, from 1.
+    /// The index in the log, starting at 1.
     pub index: u64,
-    /// A number of the node's own.
+    /// A node-defined number, such as a Raft term.
     pub term: u64,
-    /// A mark of the node's own.
+    /// A node-defined tag.
     pub kind: u8,
-    /// The record itself.
+    /// The contents of the record.
     pub payload: Vec<u8>,
 }
 
-/// What tasks know of where they are, copied from the context before each poll.
+/// A snapshot of the context for tasks to read, refreshed before each poll.
 #[derive(Default)]
 pub(crate) struct Here {
     me: Option<ActorId>,
@@ -72,52 +72,52 @@ impl<A: AsyncNode> Cx<A> {
         Self(shared)
     }
 
-    /// Looks at and changes the node's state.
+    /// Calls `look` with mutable access to the node's state.
     ///
     /// # Panics
-    /// If `look` itself uses this context.
+    /// Panics if `look` itself uses this context.
     pub fn with<T>(&self, look: impl FnOnce(&mut A) -> T) -> T {
         look(&mut self.0.borrow_mut().state)
     }
 
-    /// This node.
+    /// Returns this node's id.
     #[must_use]
     pub fn me(&self) -> ActorId {
         self.0.borrow().here.me.expect("a task runs only within a step")
     }
 
-    /// All server nodes of the cluster, this one included, by ascending id.
+    /// Returns all server nodes in the cluster, including this one, in ascending id order.
     #[must_use]
     pub fn members(&self) -> Arc<[ActorId]> {
         let shared = self.0.borrow();
         shared.here.members.clone().expect("a task runs only within a step")
     }
 
-    /// The actor of a name: a node or a service.
+    /// Returns the id of the node or service with this name.
     #[must_use]
     pub fn actor(&self, name: &str) -> Option<ActorId> {
         self.0.borrow().here.roster.as_ref().and_then(|roster| roster.id(name))
     }
 
-    /// Which life this is, from 0.
+    /// Returns the incarnation number, starting at 0.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
         self.0.borrow().here.incarnation
     }
 
-    /// The node's own monotonic clock.
+    /// Returns the time on the node's monotonic clock.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.0.borrow().here.now
     }
 
-    /// The node's wall clock: nanoseconds since 1970.
+    /// Returns the node's wall-clock time in nanoseconds since 1970.
     #[must_use]
     pub fn wall(&self) -> u64 {
         self.0.borrow().here.wall
     }
 
-    /// A generator of its own for each call, as [`Ctx::random`].
+    /// Returns a new random number generator on each call, like [`Ctx::random`].
     #[must_use]
     pub fn random(&self) -> Random {
         let draws = &mut self.0.borrow_mut().here.draws;
@@ -125,69 +125,69 @@ impl<A: AsyncNode> Cx<A> {
         Draws { next: draws.next - 1, ..*draws }.random()
     }
 
-    /// How far the node had written when this task was polled.
+    /// Returns the node's write position at the time this task was polled.
     #[must_use]
     pub fn position(&self) -> Position {
         self.0.borrow().here.written
     }
 
-    /// How far its writes were durable when this task was polled.
+    /// Returns the node's durable position at the time this task was polled.
     #[must_use]
     pub fn durable(&self) -> Position {
         self.0.borrow().here.durable
     }
 
-    /// As [`Ctx::send`].
+    /// See [`Ctx::send`].
     pub fn send(&self, to: ActorId, message: A::Message) {
         self.command(Command::Send(to, message));
     }
 
-    /// As [`Ctx::send_early`], without the news of durability.
+    /// Like [`Ctx::send_early`], but without the durability notification.
     pub fn send_early(&self, to: ActorId, message: A::Message) {
         self.command(Command::SendEarly(to, message));
     }
 
-    /// As [`Ctx::send_after`].
+    /// See [`Ctx::send_after`].
     pub fn send_after(&self, position: Position, to: ActorId, message: A::Message) {
         self.command(Command::SendAfter(position, to, message));
     }
 
-    /// As [`Ctx::reply`].
+    /// See [`Ctx::reply`].
     pub fn reply(&self, to: Sender, message: A::Message) {
         self.command(Command::Reply(to, message));
     }
 
-    /// As [`Ctx::reply_after`].
+    /// See [`Ctx::reply_after`].
     pub fn reply_after(&self, position: Position, to: Sender, message: A::Message) {
         self.command(Command::ReplyAfter(position, to, message));
     }
 
-    /// As [`Ctx::refuse`].
+    /// See [`Ctx::refuse`].
     pub fn refuse(&self, to: Sender, code: u64, text: impl Into<String>) {
         self.command(Command::Refuse(to, code, text.into()));
     }
 
-    /// As [`Ctx::halt`].
+    /// See [`Ctx::halt`].
     pub fn halt(&self, reason: impl Into<String>) {
         self.command(Command::Halt(reason.into()));
     }
 
-    /// As [`Ctx::always`].
+    /// See [`Ctx::always`].
     pub fn always(&self, condition: bool, name: &'static str) {
         self.command(Command::Always { condition, name });
     }
 
-    /// As [`Ctx::sometimes`].
+    /// See [`Ctx::sometimes`].
     pub fn sometimes(&self, condition: bool, name: &'static str) {
         self.command(Command::Sometimes { condition, name });
     }
 
-    /// As [`Ctx::reached`].
+    /// See [`Ctx::reached`].
     pub fn reached(&self, name: &'static str) {
         self.command(Command::Reached { name });
     }
 
-    /// As [`Ctx::note`].
+    /// See [`Ctx::note`].
     pub fn note(&self, name: &'static str, fields: impl FnOnce(&mut View)) {
         let mut view = View::default();
         if self.0.borrow().here.observing {
@@ -196,7 +196,7 @@ impl<A: AsyncNode> Cx<A> {
         self.command(Command::Note { name, fields: view });
     }
 
-    /// Asks `to` and waits for the end of the call.
+    /// Sends a request to `to` and waits for the result.
     pub fn call(
         &self,
         to: ActorId,
@@ -212,7 +212,7 @@ impl<A: AsyncNode> Cx<A> {
         )
     }
 
-    /// Asks all `peers` and waits until the need is met, or cannot be.
+    /// Sends a request to all `peers` and waits until `need` is met or can no longer be met.
     pub fn call_quorum(
         &self,
         peers: &[ActorId],
@@ -230,7 +230,7 @@ impl<A: AsyncNode> Cx<A> {
         )
     }
 
-    /// Waits this long on the node's own clock.
+    /// Waits for the given duration, measured on the node's clock.
     pub fn sleep(&self, after: Duration) -> impl Future<Output = ()> + use<A> {
         self.ask(
             |op| Command::Sleep { op, after },
@@ -238,12 +238,12 @@ impl<A: AsyncNode> Cx<A> {
         )
     }
 
-    /// Runs a task beside this one.
+    /// Spawns a task that runs concurrently with this one.
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.0.borrow_mut().spawned.push(Box::pin(task));
     }
 
-    /// As [`Files::put`](crate::Files::put); resolves within the same step.
+    /// Like [`Files::put`](crate::Files::put). The future resolves within the same step.
     pub fn put(
         &self,
         cell: &str,
@@ -252,7 +252,7 @@ impl<A: AsyncNode> Cx<A> {
         self.write(DiskCommand::Put { cell: cell.into(), value: value.into() })
     }
 
-    /// As [`Files::get`](crate::Files::get); resolves within the same step.
+    /// Like [`Files::get`](crate::Files::get). The future resolves within the same step.
     pub fn get(
         &self,
         cell: &str,
@@ -263,7 +263,7 @@ impl<A: AsyncNode> Cx<A> {
         })
     }
 
-    /// As [`Files::append`](crate::Files::append); resolves within the same step.
+    /// Like [`Files::append`](crate::Files::append). The future resolves within the same step.
     pub fn append(
         &self,
         log: &str,
@@ -278,7 +278,7 @@ impl<A: AsyncNode> Cx<A> {
         })
     }
 
-    /// As [`Files::truncate_from`](crate::Files::truncate_from).
+    /// See [`Files::truncate_from`](crate::Files::truncate_from).
     pub fn truncate_from(
         &self,
         log: &str,
@@ -287,7 +287,7 @@ impl<A: AsyncNode> Cx<A> {
         self.write(DiskCommand::TruncateFrom { log: log.into(), index })
     }
 
-    /// As [`Files::compact`](crate::Files::compact).
+    /// See [`Files::compact`](crate::Files::compact).
     pub fn compact(
         &self,
         log: &str,
@@ -296,7 +296,7 @@ impl<A: AsyncNode> Cx<A> {
         self.write(DiskCommand::Compact { log: log.into(), index })
     }
 
-    /// As [`Files::read_all`](crate::Files::read_all); resolves within the same step.
+    /// Like [`Files::read_all`](crate::Files::read_all). The future resolves within the same step.
     pub fn read_all(
         &self,
         log: &str,
@@ -331,7 +331,7 @@ impl<A: AsyncNode> Cx<A> {
             shared.op_ids += 1;
             let op = shared.op_ids;
             let running = shared.running;
-            // Known as waited for from now on: the answer may come in this very step.
+            // Register the waiter now, because the result may arrive within this step.
             shared.waiting.insert(op, running);
             op
         };
@@ -344,7 +344,7 @@ impl<A: AsyncNode> Cx<A> {
     }
 }
 
-/// Waits for the end of one operation.
+/// A future for the result of one operation.
 struct Wait<A: AsyncNode, T> {
     shared: Rc<RefCell<Shared<A>>>,
     op: OpId,
@@ -369,8 +369,8 @@ impl<A: AsyncNode, T> Future for Wait<A, T> {
 
 impl<A: AsyncNode, T> Drop for Wait<A, T> {
     fn drop(&mut self) {
-        // Not reachable only if a future is dropped inside `Cx::with`; its end is then ignored
-        // when it comes.
+        // The borrow fails only if the future is dropped inside `Cx::with`. Its result is then
+        // ignored when it arrives.
         if let Ok(mut shared) = self.shared.try_borrow_mut() {
             shared.waiting.remove(&self.op);
             shared.done.remove(&self.op);

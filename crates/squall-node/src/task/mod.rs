@@ -1,14 +1,14 @@
-//! The `async` style: `let v = kv.read(k).await?` inside a node.
+//! The `async` API, which lets a node write `let v = kv.read(k).await?`.
 //!
-//! [`Async`] makes a [`Node`] of a type that handles each message by a future. The futures sit
-//! in a table and are polled only by the inputs of their node, in ascending order of the task,
-//! with a waker that does nothing. There is no other source of progress, so a node in this style
-//! is as deterministic as one in handler style and says the same messages.
+//! [`Async`] turns a type that handles each message with a future into a [`Node`]. The futures are
+//! stored in a table and polled only when their node receives an input, in ascending task order and
+//! with a no-op waker. Nothing else drives them, so an `async` node is as deterministic as a
+//! handler-style node and sends the same messages.
 //!
-//! State is reached only through [`Cx::with`], so that no borrow lives across an `.await`. Disk
-//! verbs are awaited, and resolve inside the same step.
+//! State is accessible only through [`Cx::with`], so that no borrow lives across an `.await`. Disk
+//! operations are awaited, and resolve within the same step.
 //!
-//! A node in this style can be replayed from the start but not cloned, and is not `Send`.
+//! An `async` node can be replayed from the start, but it cannot be cloned and is not `Send`.
 
 mod command;
 mod cx;
@@ -29,10 +29,11 @@ use crate::{Ctx, Input, Node, Sender, View, Wire};
 
 /// A node whose handlers are futures. Implementors may write `async fn`.
 pub trait AsyncNode: Sized + 'static {
-    /// What it says and understands.
+    /// The type of the messages that the node sends and receives.
     type Message: Wire + Clone + fmt::Debug + 'static;
 
-    /// Begins every life. Messages that come before it has ended are handled beside it.
+    /// Runs at the start of every incarnation. Messages that arrive before it finishes are handled
+    /// concurrently.
     fn start(cx: Cx<Self>) -> impl Future<Output = ()> + 'static {
         drop(cx);
         async {}
@@ -45,25 +46,26 @@ pub trait AsyncNode: Sized + 'static {
         body: Self::Message,
     ) -> impl Future<Output = ()> + 'static;
 
-    /// Writes a few named values that tell the node's state.
+    /// Writes a few named values that describe the node's state.
     fn view(&self, out: &mut View) {
         let _: &mut View = out;
     }
 }
 
-/// Number of an operation that a task waits for.
+/// The id of an operation that a task is waiting for.
 pub(crate) type OpId = u64;
 type TaskId = u64;
 type Task = Pin<Box<dyn Future<Output = ()>>>;
 
-/// A node in `async` style, as a [`Node`].
+/// An adapter that implements [`Node`] for an `async` node.
 pub struct Async<A: AsyncNode> {
     shared: Rc<RefCell<Shared<A>>>,
     tasks: BTreeMap<TaskId, Task>,
     task_ids: TaskId,
 }
 
-/// What the node and its tasks share. It is borrowed only within one verb.
+/// State shared between the node and its tasks. It is never borrowed for longer than one method
+/// call.
 pub(crate) struct Shared<A: AsyncNode> {
     pub(crate) state: A,
     pub(crate) here: cx::Here,
@@ -72,14 +74,14 @@ pub(crate) struct Shared<A: AsyncNode> {
     pub(crate) spawned: Vec<Task>,
     pub(crate) done: BTreeMap<OpId, Done<A::Message>>,
     pub(crate) running: TaskId,
-    /// Which task waits for which operation; a future that is dropped leaves.
+    /// The task that is waiting for each operation. Dropping a future removes its entry.
     pub(crate) waiting: BTreeMap<OpId, TaskId>,
-    /// Tasks to poll, since something they wait for has ended.
+    /// Tasks to poll, because an operation that they were waiting for has completed.
     pub(crate) woken: BTreeSet<TaskId>,
 }
 
 impl<A: AsyncNode> Async<A> {
-    /// A node that begins with this state.
+    /// Creates a node with this initial state.
     #[must_use]
     pub fn new(state: A) -> Self {
         let shared = Shared {
@@ -102,7 +104,8 @@ impl<A: AsyncNode> Async<A> {
         self.task_ids
     }
 
-    /// Polls a task, and then whatever its commands have completed, until nothing moves.
+    /// Polls a task, then every task that is woken or spawned as a result, until none can make
+    /// progress.
     fn run(&mut self, first: TaskId, ctx: &mut Ctx<'_, Self>) {
         let mut next = Some(first);
         while let Some(id) = next {
@@ -139,7 +142,7 @@ impl<A: AsyncNode> Async<A> {
         }
     }
 
-    /// An operation has ended: its task goes on, unless nobody waits for it any more.
+    /// Completes an operation and resumes the task that is waiting for it, if any.
     fn complete(&mut self, op: OpId, done: Done<A::Message>, ctx: &mut Ctx<'_, Self>) {
         self.shared.borrow_mut().wake(op, done);
         let woken = self.shared.borrow_mut().woken.pop_first();
@@ -150,7 +153,7 @@ impl<A: AsyncNode> Async<A> {
 }
 
 impl<A: AsyncNode> Shared<A> {
-    /// Keeps the end of an operation for the task that waits for it, if one still does.
+    /// Stores the result of an operation and wakes the task that is waiting for it, if any.
     fn wake(&mut self, op: OpId, done: Done<A::Message>) {
         if let Some(&task) = self.waiting.get(&op) {
             self.done.insert(op, done);

@@ -1,8 +1,8 @@
-//! `clock-skew`: clocks of some nodes are wrong for a time.
+//! `clock-skew`: temporarily skews the clocks of some nodes.
 //!
-//! A wall clock is off by something between a millisecond and an hour, or both clocks are too fast
-//! or too slow, or all of this. What a node does after a time-out, and what it thinks of time
-//! stamps and leases, must not rest on that.
+//! The wall clock is offset by between a millisecond and an hour, or both clocks run too fast or
+//! too slow, or both happen at once. A node's timeouts, timestamps and leases must remain safe
+//! regardless.
 
 use serde_json::{Value, json};
 use squall_node::Random;
@@ -11,7 +11,7 @@ use super::{Act, Fault, Finder, actors, some};
 
 pub(super) const CLOCK_SKEW: Fault = Fault {
     name: "clock-skew",
-    help: "wall clocks are off by up to an hour, and clocks run up to a tenth too fast or slow",
+    help: "shifts wall clocks by up to an hour, and makes clocks run up to 10% fast or slow",
     ops: ("skew-clocks", "reset-clocks"),
     ended: "clocks-reset",
     begins_at_once: true,
@@ -21,12 +21,12 @@ pub(super) const CLOCK_SKEW: Fault = Fault {
     kind: |words| words["kind"].as_str().unwrap_or("clock-skew").to_owned(),
 };
 
-/// What is wrong with the clocks of a node.
+/// The skew of a node's clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Skew {
-    /// By how much the wall clock is ahead.
+    /// The amount by which the wall clock is ahead.
     pub offset_us: i64,
-    /// By how many millionths both clocks are too fast.
+    /// The rate at which both clocks run fast, in parts per million.
     pub rate_ppm: i64,
 }
 
@@ -36,7 +36,7 @@ const RATE_MAX_PPM: i64 = 500_000;
 fn draw(random: &mut Random, nodes: &[String]) -> Value {
     let (_, targets) = some(random, nodes);
     let sign = |random: &mut Random| if random.below(2) == 0 { 1 } else { -1 };
-    // Every size is as likely: 1 ms, 10 ms, … up to an hour.
+    // Each order of magnitude is equally likely: 1 ms, 10 ms, … up to an hour.
     let size = 10_i64.pow(u32::try_from(random.below(7)).unwrap_or(0));
     let offset = sign(random) * size * 1_000 * i64::try_from(random.range(1..4)).unwrap_or(1);
     let rate = sign(random) * i64::try_from(random.range(100..100_000)).unwrap_or(0);

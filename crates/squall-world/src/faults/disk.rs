@@ -1,9 +1,10 @@
-//! `disk` and its kin: disks of embedded nodes that are slow, fail, are full, or lie.
+//! `disk` and related faults, which make the disks of built-in nodes slow, failing, full or
+//! corrupt.
 //!
-//! `disk` draws what a correct node survives on all machines at once. The others damage bytes that
-//! were durable, of a minority: such a node must notice, and may only stop. What is wrong is over
-//! when the fault ends; a node that has stopped for it starts again then. What a loss of power does
-//! to a disk belongs to `kill`.
+//! `disk` draws only failures that a correct node survives even if they hit all machines at once.
+//! The other faults corrupt durable data on a minority of nodes; an affected node must detect this,
+//! and may only halt. The disk recovers when the fault ends, and a node that halted because of it
+//! is then restarted. The effect of a power loss on a disk is part of `kill`.
 
 use serde_json::{Value, json};
 use squall_disk::Harm;
@@ -13,7 +14,7 @@ use super::{Act, DiskTrouble, Fault, Finder, actors, shuffled, some};
 
 pub(super) const DISK: Fault = Fault {
     name: "disk",
-    help: "makes disks slow, stalled, failing or full, or lets them return parts of reads",
+    help: "makes disks slow, stalled, failing or full, or makes them return short reads",
     words: &["kind", "nodes", "by_us", "bytes"],
     draw,
     load,
@@ -22,41 +23,41 @@ pub(super) const DISK: Fault = Fault {
 
 pub(super) const LATENT: Fault = Fault {
     name: "disk-latent",
-    help: "makes a sector of a minority's disks unreadable",
+    help: "makes a disk sector unreadable on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Unreadable),
     ..TROUBLE
 };
 
 pub(super) const ROT: Fault = Fault {
     name: "disk-rot",
-    help: "flips a bit of a minority's disks",
+    help: "flips a bit on the disks of a minority of nodes",
     load: |words, of| damage(words, of, Harm::Rotten),
     ..TROUBLE
 };
 
 pub(super) const MISDIRECT: Fault = Fault {
     name: "disk-misdirect",
-    help: "sends a write of a minority's disks to the wrong sector",
+    help: "sends a write to the wrong sector on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Misdirected),
     ..TROUBLE
 };
 
 pub(super) const META: Fault = Fault {
     name: "disk-meta",
-    help: "erases the first sector of a file on a minority's disks",
+    help: "erases the first sector of a file on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Headless),
     ..TROUBLE
 };
 
 impl Fault {
-    /// Whether it strikes simulated disks, which only embedded nodes have.
+    /// Returns `true` if the fault affects simulated disks, which only built-in nodes have.
     #[must_use]
     pub fn needs_simulated_disk(&self) -> bool {
         self.ops == TROUBLE.ops
     }
 }
 
-/// What all of them have in common.
+/// The defaults shared by all disk faults.
 const TROUBLE: Fault = Fault {
     name: "",
     help: "",
@@ -74,7 +75,7 @@ const TROUBLE: Fault = Fault {
     kind: |words| words["kind"].as_str().unwrap_or("disk").to_owned(),
 };
 
-/// A disk that is full still takes this much, at most.
+/// Maximum free space left on a disk that is made full.
 const LEFT_BYTES_MAX: u64 = 20_000;
 
 fn draw(random: &mut Random, nodes: &[String]) -> Value {
@@ -104,7 +105,8 @@ fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
         Some("short") => DiskTrouble::Harm(Harm::ShortReads),
         Some("full") => {
             let left = words["bytes"].as_u64();
-            let left = left.ok_or("a disk that is \"full\" needs \"bytes\": how many are left")?;
+            let left =
+                left.ok_or("a \"full\" disk needs \"bytes\", the free space that remains")?;
             DiskTrouble::Harm(Harm::Full(left))
         }
         _ => {

@@ -1,7 +1,7 @@
-//! `drop`, `dup`, `delay` and `reorder`: the network does to single messages what networks do.
+//! `drop`, `dup`, `delay` and `reorder`: network faults that affect individual messages.
 //!
-//! Each strikes a share of the messages that its nodes send to other nodes, or get from them. What
-//! clients and services say is left alone.
+//! Each fault affects a fraction of the messages that its nodes exchange with other nodes. Messages
+//! to and from clients and services are not affected.
 
 use serde_json::{Value, json};
 use squall_node::Random;
@@ -12,7 +12,7 @@ const MS: u64 = 1_000;
 
 pub(super) const DROP: Fault = Fault {
     name: "drop",
-    help: "loses some messages between nodes",
+    help: "drops some messages between nodes",
     ops: ("start-drop", "stop-drop"),
     words: &["kind", "nodes", "ppm"],
     draw: |random, nodes| struck(random, nodes, None),
@@ -22,10 +22,10 @@ pub(super) const DROP: Fault = Fault {
 
 pub(super) const DUP: Fault = Fault {
     name: "dup",
-    help: "delivers some messages between nodes twice, the second time later",
+    help: "duplicates some messages between nodes; the copy arrives later",
     ops: ("start-dup", "stop-dup"),
     draw: |random, nodes| {
-        // Most copies come soon, some when everybody has forgotten the first.
+        // Most copies arrive soon, but some arrive long after the original has been forgotten.
         let late = if random.below(8) == 0 { [1_000 * MS, 60_000 * MS] } else { [MS, 300 * MS] };
         struck(random, nodes, Some(late))
     },
@@ -35,7 +35,7 @@ pub(super) const DUP: Fault = Fault {
 
 pub(super) const DELAY: Fault = Fault {
     name: "delay",
-    help: "makes all messages between nodes late",
+    help: "delays all messages between nodes",
     ops: ("start-delay", "stop-delay"),
     draw: |random, nodes| {
         let mean = random.pick(&[5, 20, 100, 400]).copied().unwrap_or(5) * MS;
@@ -50,7 +50,7 @@ pub(super) const DELAY: Fault = Fault {
 
 pub(super) const REORDER: Fault = Fault {
     name: "reorder",
-    help: "makes some messages between nodes so late that later ones come first",
+    help: "delays some messages between nodes so that later ones overtake them",
     ops: ("start-reorder", "stop-reorder"),
     draw: |random, nodes| struck(random, nodes, Some([20 * MS, 220 * MS])),
     load: |words, of| load(words, of, Trouble::Delay),
@@ -59,7 +59,7 @@ pub(super) const REORDER: Fault = Fault {
 
 const ALL_PPM: u64 = 1_000_000;
 
-/// What all of them have in common.
+/// The defaults shared by all four faults.
 const DISTURBANCE: Fault = Fault {
     name: "",
     help: "",
@@ -72,7 +72,8 @@ const DISTURBANCE: Fault = Fault {
     kind: |words| words["kind"].as_str().unwrap_or("all").to_owned(),
 };
 
-/// Half of them strike everybody. The share is 5 to 45 in 100.
+/// Draws the affected nodes (all of them, half of the time) and the affected fraction of messages
+/// (5% to 45%).
 fn struck(random: &mut Random, nodes: &[String], by_us: Option<[u64; 2]>) -> Value {
     let ppm = random.pick(&[50_000, 100_000, 200_000, 300_000, 450_000]).copied();
     let (kind, targets) =
@@ -86,7 +87,7 @@ fn struck(random: &mut Random, nodes: &[String], by_us: Option<[u64; 2]>) -> Val
 
 fn load(words: &Value, of: Finder<'_>, trouble: Trouble) -> Result<Act, String> {
     let ppm = words["ppm"].as_u64().filter(|&ppm| ppm <= ALL_PPM);
-    let ppm = ppm.ok_or("\"ppm\" says how many of a million messages are struck")?;
+    let ppm = ppm.ok_or("\"ppm\" must be the number of affected messages per million")?;
     let by_ns = match (trouble, &words["by_us"]) {
         (Trouble::Loss, _) => [0, 0],
         (_, by_us) => super::span_ns(by_us).map_err(|why| format!("\"by_us\" {why}"))?,

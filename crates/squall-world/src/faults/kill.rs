@@ -1,10 +1,11 @@
-//! `kill`: nodes die at once, with or without power loss, and come back when the event ends.
+//! `kill`: kills nodes instantly, with or without power loss, and restarts them when the event
+//! ends.
 //!
-//! Power is lost by embedded nodes only. A process keeps its files in the system, which goes on: no
-//! kill makes it forget what was not synced.
+//! Only built-in nodes can lose power. A process's files are held by the operating system, which
+//! keeps running, so a kill never loses its unsynced writes.
 //!
-//! A node that has ended by itself stays down, unless the words say `"revives":true`: then it is
-//! started like the others when the event ends.
+//! A node that exited on its own stays down, unless the event has `"revives":true`. In that case it
+//! is restarted with the others when the event ends.
 
 use serde_json::{Value, json};
 use squall_node::Random;
@@ -13,7 +14,7 @@ use super::{Act, Fault, Finder, actors, some};
 
 pub(super) const KILL: Fault = Fault {
     name: "kill",
-    help: "kills nodes, embedded ones with or without power loss, and starts them again",
+    help: "kills nodes (built-in ones with or without power loss) and restarts them",
     ops: ("kill", "start"),
     ended: "started",
     begins_at_once: false,

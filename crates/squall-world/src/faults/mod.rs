@@ -1,8 +1,8 @@
-//! Faults: what the plan may do to a run.
+//! The faults that a plan can inject into a run.
 //!
-//! A kind of fault is one file and one line in [`FAULTS`]. It draws its events when the plan is
-//! made, and translates an event of a plan into an [`Act`] when the run begins. The engine knows
-//! acts only, and applies them at its hooks; nothing else in the engine knows a fault.
+//! Each kind of fault is one file and one entry in [`FAULTS`]. It draws its events when the plan is
+//! generated, and translates each plan event into an [`Act`] when the run starts. The engine sees
+//! only acts, and applies them at its hooks; the rest of the engine is unaware of faults.
 
 mod clock;
 mod disk;
@@ -43,115 +43,116 @@ pub const FAULTS: &[Fault] = &[
     torn_write::TORN_WRITE,
 ];
 
-/// Finds the actor of a name.
+/// A function that looks up an actor by name.
 pub type Finder<'a> = &'a dyn Fn(&str) -> Option<ActorId>;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Fault {
-    /// Its name on the command line and in plans.
+    /// The fault's name on the command line and in plans.
     pub name: &'static str,
-    /// One line for the help.
+    /// A one-line description for the help text.
     pub help: &'static str,
-    /// Names of its begin and its end in a history.
+    /// The names of the operations that start and end the fault in a history.
     pub ops: (&'static str, &'static str),
-    /// What the history says once it is over.
+    /// The value recorded in the history when the fault ends.
     pub ended: &'static str,
-    /// Whether it may be the first thing that happens. What takes nodes away may not: if all are
-    /// gone from the start, there is nothing to judge.
+    /// Whether the fault may begin at the very start of a run. Faults that take nodes away may not,
+    /// because a run in which all nodes are gone from the start has nothing to check.
     pub begins_at_once: bool,
-    /// The words of a plan's event of this kind.
+    /// The keys that a plan event of this kind may have.
     pub words: &'static [&'static str],
-    /// Draws one event: the words of the plan about it. `nodes` are names in order.
+    /// Draws the parameters of one plan event. `nodes` lists the node names in order.
     pub draw: fn(&mut Random, nodes: &[String]) -> Value,
-    /// Reads these words again.
+    /// Parses the parameters of a plan event into an [`Act`].
     pub load: fn(&Value, Finder<'_>) -> Result<Act, String>,
-    /// How the history tells its begin: a keyword, or a map for some.
+    /// Describes the start of an event for the history: a keyword or, for some faults, a map.
     pub kind: fn(&Value) -> String,
 }
 
-/// What the engine can do to a run. Each act lasts from the begin of its event to its end.
+/// An action that the engine can apply to a run. Each act lasts from the start of its event to the
+/// end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// Messages on these directed links are lost when they fall due.
+    /// Messages on these directed links are dropped when they are due for delivery.
     Cut(Vec<(ActorId, ActorId)>),
-    /// These nodes are down; with power loss, their disks forget.
+    /// These nodes are down. With power loss, their disks can lose unsynced writes.
     Down {
-        /// Which nodes.
+        /// The affected nodes.
         nodes: Vec<ActorId>,
-        /// Whether power is lost. Of nodes without a disk of ours nothing is.
+        /// Whether power is lost. This has no effect on nodes without a simulated disk.
         power: bool,
     },
-    /// These nodes stand still.
+    /// These nodes are paused.
     Pause(Vec<ActorId>),
-    /// The network loses, repeats or delays messages.
+    /// The network drops, duplicates or delays messages.
     Disturb(Disturbance),
-    /// Clocks are wrong, of nodes whose clocks are ours.
+    /// The clocks of these nodes are skewed, if the World controls them.
     Skew {
-        /// Whose clocks.
+        /// The affected nodes.
         nodes: Vec<ActorId>,
-        /// By how much.
+        /// The amount of skew.
         skew: Skew,
     },
-    /// Something is wrong with the disks of these nodes, if they are disks of ours.
+    /// The disks of these nodes misbehave, if they are simulated.
     Disk {
-        /// Whose disks.
+        /// The affected nodes.
         nodes: Vec<ActorId>,
-        /// What it is.
+        /// The kind of failure.
         trouble: DiskTrouble,
     },
 }
 
-/// What can be wrong with a disk.
+/// A way in which a disk can misbehave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskTrouble {
-    /// Syncs and reads take longer: by the least and the greatest of these times, ns.
+    /// Syncs and reads take longer. Holds the minimum and maximum extra time in ns.
     Slow([u64; 2]),
-    /// No sync and no read ends before the trouble does.
+    /// No sync or read completes until the fault ends.
     Stall,
-    /// What it does is wrong.
+    /// Operations fail or give wrong results.
     Harm(Harm),
 }
 
 impl DiskTrouble {
-    /// Whether it gives a node reason to stop. Of a disk that lies a node knows nothing; one that
-    /// is slow, or reads in parts, is no reason. One that is full can be: a node that cannot keep
-    /// what it must promise next has nothing left to do.
+    /// Returns `true` if this failure is a valid reason for a node to halt. A node cannot detect
+    /// lying syncs, and slow operations or short reads are not a reason. A full disk can be one,
+    /// because a node that cannot persist its next promise cannot make progress.
     pub(crate) const fn may_stop(self) -> bool {
         let Self::Harm(harm) = self else { return false };
         !matches!(harm, Harm::LyingSyncs | Harm::ShortReads)
     }
 }
 
-/// What the network does to single messages between nodes.
+/// A network fault that affects individual messages between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disturbance {
-    /// What it does.
+    /// The effect on an affected message.
     pub trouble: Trouble,
-    /// Whose messages: those that one of these sends or gets.
+    /// The nodes whose incoming and outgoing messages can be affected.
     pub nodes: Vec<ActorId>,
-    /// How many of a million of them.
+    /// The fraction of messages affected, in parts per million.
     pub ppm: u64,
-    /// The least and the greatest time by which a message, or its copy, is late.
+    /// The minimum and maximum extra delay of a message or its copy.
     pub by_ns: [u64; 2],
 }
 
-/// What can happen to a message on its way.
+/// The effect of a network fault on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// It is lost.
+    /// The message is dropped.
     Loss,
-    /// It comes again.
+    /// The message is duplicated.
     Copy,
-    /// It comes later.
+    /// The message is delayed.
     Delay,
 }
 
 const DOMAIN_DISTURB: u64 = 0x6469_7374_7572_0001;
 
 impl Disturbance {
-    /// By how much the message of this lineage, or its copy, is late; `None` if it is left alone.
-    /// Each fault draws for itself.
+    /// Returns the extra delay of the message with this lineage, or of its copy. Returns `None` if
+    /// the message is not affected. Each fault draws independently.
     pub(crate) fn strikes(
         &self,
         (seed, fault): (u64, u64),
@@ -169,8 +170,8 @@ impl Disturbance {
 }
 
 impl Fault {
-    /// Draws one event as [`Fault::draw`] does, but for a ring of three nodes, which would leave
-    /// nobody who can exchange messages with anybody: there, only one link is cut.
+    /// Draws one event like [`Fault::draw`], except that a ring of three nodes has only one link
+    /// cut. The full ring would leave no pair of nodes able to exchange messages.
     #[must_use]
     pub fn draw_fair(&self, random: &mut Random, nodes: &[String]) -> Value {
         let words = (self.draw)(random, nodes);
@@ -179,7 +180,8 @@ impl Fault {
 }
 
 impl Act {
-    /// Whether it strikes anybody: a third of three nodes less one is none.
+    /// Returns `true` if the act affects any node. It may not: "less than a third" of three nodes
+    /// is zero nodes.
     #[must_use]
     pub fn strikes(&self) -> bool {
         match self {
@@ -192,8 +194,9 @@ impl Act {
         }
     }
 
-    /// The nodes of a cluster of this size that cannot serve clients while the fault lasts: they
-    /// are down or stopped, or cannot exchange messages with a majority, themselves included.
+    /// Returns the nodes that cannot serve clients while the fault lasts, in a cluster of this
+    /// size. These are the nodes that are down or stopped, or that cannot exchange messages with a
+    /// majority (counting themselves).
     #[must_use]
     pub fn disabled(&self, cluster_size: usize) -> Vec<ActorId> {
         match self {
@@ -213,16 +216,16 @@ impl Act {
     }
 }
 
-/// The kind of fault of this name.
+/// Looks up a kind of fault by name.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Fault> {
     FAULTS.iter().find(|fault| fault.name == name)
 }
 
-/// The kinds of faults of a list of names with commas, each once.
+/// Parses a comma-separated list of fault names, ignoring duplicates.
 ///
 /// # Errors
-/// The first name that is none.
+/// Returns the first unknown name.
 pub fn find_all(names: &str) -> Result<Vec<&'static Fault>, &str> {
     let mut faults: Vec<&'static Fault> = Vec::new();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
@@ -234,27 +237,27 @@ pub fn find_all(names: &str) -> Result<Vec<&'static Fault>, &str> {
     Ok(faults)
 }
 
-/// The actors of a list of names in a plan.
+/// Resolves a list of node names in a plan.
 fn actors(value: &Value, of: Finder<'_>) -> Result<Vec<ActorId>, String> {
     let names = value.as_array().ok_or_else(|| format!("expected a list of nodes, got {value}"))?;
     let actor = |name: &Value| {
-        let name =
-            name.as_str().ok_or_else(|| format!("expected the name of a node, got {name}"))?;
+        let name = name.as_str().ok_or_else(|| format!("expected a node name, got {name}"))?;
         of(name).ok_or_else(|| format!("there is no node {name}"))
     };
     names.iter().map(actor).collect()
 }
 
-/// Least and greatest of some time, from a pair of µs.
+/// Parses a `[min, max]` pair in µs and converts it to ns.
 fn span_ns(value: &Value) -> Result<[u64; 2], String> {
     let pair: Option<[u64; 2]> = serde_json::from_value(value.clone()).ok();
     let span = pair.filter(|[min, max]| min <= max && *max <= TIME_MAX_US);
-    let span = span.ok_or_else(|| format!("needs two times in µs, the shorter first, not {value}"));
+    let span =
+        span.ok_or_else(|| format!("must be two durations in µs, shortest first, not {value}"));
     span.map(|span| span.map(|us| us * 1_000))
 }
 
-/// Nodes as Maelstrom draws them: a random non-empty subset, one, a third, a minority, a majority,
-/// or all; and what that is called.
+/// Draws a set of nodes as Maelstrom does: a random non-empty subset, one, a third, a minority, a
+/// majority, or all. Returns the name of the choice and the nodes.
 fn some(random: &mut Random, nodes: &[String]) -> (&'static str, Vec<String>) {
     let all = shuffled(random, nodes);
     let n = all.len();
@@ -272,7 +275,7 @@ fn some(random: &mut Random, nodes: &[String]) -> (&'static str, Vec<String>) {
     (kind, targets)
 }
 
-/// The nodes in a drawn order.
+/// Returns the nodes in random order.
 fn shuffled(random: &mut Random, nodes: &[String]) -> Vec<String> {
     let mut nodes = nodes.to_vec();
     random.shuffle(&mut nodes);

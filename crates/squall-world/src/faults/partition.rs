@@ -1,4 +1,4 @@
-//! `partition`: the four kinds of Maelstrom, drawn uniformly.
+//! `partition`: one of Maelstrom's four kinds of partition, chosen uniformly.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::{Act, Fault, Finder, actors, shuffled};
 
 pub(super) const PARTITION: Fault = Fault {
     name: "partition",
-    help: "cuts the network in two, or so that every node sees a different majority",
+    help: "splits the network in two, or so that each node sees a different majority",
     ops: ("start-partition", "stop-partition"),
     ended: "network-healed",
     begins_at_once: true,
@@ -33,11 +33,12 @@ fn draw(random: &mut Random, nodes: &[String]) -> Value {
     }
 }
 
-/// What a ring is called in plans and histories.
+/// The name of a ring partition in plans and histories.
 pub(super) const RING: &str = "majorities-ring";
 
-/// The ring of three nodes with one link cut in both directions, and the others whole. Each node
-/// still sees a majority, and no two see the same one. `None` if these words are no such ring.
+/// Replaces a ring of three nodes with a partition that cuts one link in both directions and leaves
+/// the others intact. Each node still sees a majority, and no two see the same one. Returns `None`
+/// if `words` does not describe such a ring.
 pub(super) fn open_ring(random: &mut Random, words: &Value) -> Option<Value> {
     let blocked = words["blocked"].as_object().filter(|blocked| blocked.len() == 3)?;
     let links: Vec<_> = blocked.iter().filter(|_| words["kind"] == RING).collect();
@@ -46,11 +47,11 @@ pub(super) fn open_ring(random: &mut Random, words: &Value) -> Option<Value> {
     Some(json!({ "kind": RING, "blocked": { *node: [other], other: [node] } }))
 }
 
-/// For each node the nodes that it does not hear: every node sees a majority, and for up to five
-/// nodes no two see the same.
+/// Returns, for each node, the nodes from which it cannot receive. Every node sees a majority, and
+/// with up to five nodes no two see the same one.
 ///
-/// Up to five nodes stand in a ring, and each keeps the window of a majority around it. Larger
-/// clusters grow a graph by joining the least connected nodes until each sees a majority.
+/// Up to five nodes are arranged in a ring, and each sees a majority-sized window around itself.
+/// For larger clusters, the least connected nodes are linked until each sees a majority.
 pub(super) fn ring(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
     let n = order.len();
     let majority = n / 2 + 1;

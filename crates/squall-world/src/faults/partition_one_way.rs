@@ -1,4 +1,4 @@
-//! `partition-one-way`: the shapes of a partition, in one direction only.
+//! `partition-one-way`: partitions that block traffic in one direction only.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::{Fault, partition, shuffled};
 
 pub(super) const PARTITION_ONE_WAY: Fault = Fault {
     name: "partition-one-way",
-    help: "cuts one direction: some nodes cannot hear the others, or cannot be heard by them",
+    help: "cuts one direction: some nodes cannot send to the others, or cannot receive",
     ops: ("start-partition-one-way", "stop-partition-one-way"),
     ended: "network-healed",
     begins_at_once: true,

@@ -1,14 +1,15 @@
-//! `partition-ring` and `partition-bridge`: cuts after which every node still sees a majority, or
-//! one node still sees all. Nobody is alone, and yet they do not agree on who is there.
+//! `partition-ring` and `partition-bridge`: partitions in which every node still sees a majority,
+//! or one node still sees all others. No node is isolated, yet the nodes disagree about which peers
+//! are reachable.
 
 use serde_json::json;
 
 use super::{Fault, partition, shuffled};
 
-/// Every node sees a majority, and no two the same one.
+/// Every node sees a majority, and no two nodes see the same one.
 pub(super) const PARTITION_RING: Fault = Fault {
     name: "partition-ring",
-    help: "every node sees a different majority",
+    help: "cuts links so that each node sees a different majority",
     ops: ("start-partition-ring", "stop-partition-ring"),
     draw: |random, nodes| {
         let all = shuffled(random, nodes);
@@ -17,10 +18,10 @@ pub(super) const PARTITION_RING: Fault = Fault {
     ..partition::PARTITION
 };
 
-/// Two halves that hear nothing of each other, and a node that hears both.
+/// Two halves that cannot reach each other, and one node that can reach both.
 pub(super) const PARTITION_BRIDGE: Fault = Fault {
     name: "partition-bridge",
-    help: "cuts the network in two halves and leaves one node that sees both",
+    help: "splits the network into two halves, with one node that sees both",
     ops: ("start-partition-bridge", "stop-partition-bridge"),
     draw: |random, nodes| {
         let all = shuffled(random, nodes);

@@ -1,7 +1,7 @@
-//! `pause`: nodes stand still for a time, and go on where they were.
+//! `pause`: suspends nodes for a while, then resumes them where they left off.
 //!
-//! Messages and timers wait for them; what their disk was doing it finishes. To the others a node
-//! that is paused looks like one that is dead, until it comes back and knows nothing of it.
+//! Messages and timers wait for a paused node, while disk operations in progress still complete. To
+//! its peers the node appears dead, and it resumes without knowing that it was paused.
 
 use serde_json::{Value, json};
 use squall_node::Random;

@@ -20,7 +20,7 @@ pub(super) const TORN_WRITE: Fault = Fault {
 };
 
 impl Fault {
-    /// Whether events of this fault wait for a write and leave it half done.
+    /// Returns `true` if events of this fault wait for a write and leave it incomplete.
     #[must_use]
     pub fn tears_writes(&self) -> bool {
         self.name == TORN_WRITE.name

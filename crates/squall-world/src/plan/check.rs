@@ -1,18 +1,18 @@
-//! Whether a plan can be run: what its types cannot say.
+//! Plan validation: the constraints that the types cannot express.
 
 use std::collections::BTreeSet;
 
 use super::{Begin, EventPlan, OpsPlan, Plan, PlanError, node_id};
 use crate::edit::Edit;
 
-/// No time of a plan is longer, µs: a hundred years. Sums of a few of these are times still.
+/// Maximum time in a plan, in µs: a hundred years. The sum of a few such times does not overflow.
 pub(crate) const TIME_MAX_US: u64 = 100 * 31_557_600 * 1_000_000;
 
 /// Maximum number of nodes in a plan.
 const NODES_MAX: usize = 10_000;
 
 impl Plan {
-    /// Looks whether it can be run.
+    /// Checks that the plan can be run.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         if self.nodes.is_empty() {
             return Err(PlanError("the plan has no nodes: \"nodes\" is empty".to_owned()));
@@ -25,18 +25,20 @@ impl Plan {
         for name in &self.nodes {
             check_node_name(name).map_err(PlanError)?;
             if !names.insert(name) {
-                return Err(PlanError(format!("the plan names the node {name} twice")));
+                return Err(PlanError(format!("the plan lists node {name} twice")));
             }
         }
         let mut ids = BTreeSet::new();
         if let Some(event) = self.events.iter().find(|event| !ids.insert(event.id)) {
             let id = event.id;
-            return Err(PlanError(format!("the plan has two events with the id {id}")));
+            return Err(PlanError(format!("the plan has two events with id {id}")));
         }
         let slots = self.ops.to.saturating_sub(self.ops.from);
         if slots > OpsPlan::SLOTS_MAX {
             let most = OpsPlan::SLOTS_MAX;
-            return Err(PlanError(format!("the plan has {slots} slots in ops, at most {most}")));
+            return Err(PlanError(format!(
+                "the plan has {slots} slots in ops; the limit is {most}"
+            )));
         }
         self.check_times()?;
         let node = |name: &str| node_id(&self.nodes, name);
@@ -96,7 +98,7 @@ fn check_time(what: &str, us: u64) -> Result<(), PlanError> {
     if us <= TIME_MAX_US {
         return Ok(());
     }
-    Err(PlanError(format!("{what} is longer than a hundred years, {TIME_MAX_US} µs")))
+    Err(PlanError(format!("{what} is longer than a hundred years ({TIME_MAX_US} µs)")))
 }
 
 impl EventPlan {
@@ -110,13 +112,13 @@ impl EventPlan {
     }
 }
 
-/// No node has a longer name.
+/// Maximum length of a node name.
 const NAME_BYTES_MAX: usize = 100;
 
-/// Names that services have, now or later.
+/// Names that are reserved for current or future services.
 const SERVICES: [&str; 5] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso", "timer"];
 
-/// Whether somebody in a run can have this name: a node, a client or a service.
+/// Checks that `name` can refer to an actor in the run: a node, a client or a service.
 pub(crate) fn check_actor(name: &str, nodes: &[String]) -> Result<(), String> {
     let number = name.strip_prefix('c').filter(|digits| !digits.is_empty());
     let is_client = number.is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_digit()));
@@ -125,21 +127,22 @@ pub(crate) fn check_actor(name: &str, nodes: &[String]) -> Result<(), String> {
     }
     let (nodes, services) = (nodes.join(", "), SERVICES.join(", "));
     Err(format!(
-        "there is no {name:?}: the nodes are {nodes}; the clients c0, c1 and so on; the services \
-         {services}"
+        "unknown actor {name:?}: the nodes are {nodes}; the clients are c0, c1 and so on; the \
+         services are {services}"
     ))
 }
 
-/// Whether a node may be called so.
+/// Checks that `name` is a valid node name.
 ///
 /// # Errors
-/// Why not.
+/// Returns a message that explains why the name is invalid.
 pub fn check_node_name(name: &str) -> Result<(), String> {
     let is_odd = |c: char| c.is_control() || c.is_whitespace() || c == '/' || c == '\\';
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(is_odd) {
         return Err(format!(
-            "a node cannot be called {name:?}: its log and its folder have that name, so it must \
-             be a file name of at most {NAME_BYTES_MAX} bytes, without spaces or slashes"
+            "a node cannot be called {name:?}: its log and directory are named after it, so the \
+             name must be a file name of at most {NAME_BYTES_MAX} bytes, without spaces or \
+             slashes"
         ));
     }
     if name.starts_with(['.', '-']) {
@@ -149,8 +152,8 @@ pub fn check_node_name(name: &str) -> Result<(), String> {
     }
     if name.starts_with('c') || SERVICES.contains(&name) || name == "nemesis" {
         return Err(format!(
-            "a node cannot be called {name}: that is the name of a client, a service or squall's \
-             own"
+            "a node cannot be called {name}: the name is reserved for a client, a service or \
+             squall itself"
         ));
     }
     Ok(())

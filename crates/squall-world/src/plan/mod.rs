@@ -1,7 +1,7 @@
-//! The plan: what a run reads. `seed → generator → plan → run`.
+//! The plan, which is the complete input of a run: `seed → generator → plan → run`.
 //!
-//! The run reads the plan only. Plans can be edited, compared and shrunk, and survive changes of
-//! the generator. Integers only; unknown fields are errors, never ignored.
+//! A run reads only its plan. Plans can be edited, compared and shrunk, and remain valid when the
+//! generator changes. All numbers are integers, and unknown fields are errors.
 
 mod check;
 mod twins;
@@ -22,77 +22,77 @@ use crate::trigger::Trigger;
 pub use self::check::check_node_name;
 pub(crate) use self::check::{TIME_MAX_US, check_actor};
 
-/// Version of the functions that make a plan of a seed.
+/// The version of the functions that generate a plan from a seed.
 ///
 /// | version | new |
 /// |---|---|
 /// | 1 | |
-/// | 2 | a schedule of faults for runs without an interval; embedded nodes that recover faster |
+/// | 2 | a fault schedule for runs without an interval; built-in nodes that recover faster |
 ///
-/// Plans of earlier versions run as they always did: all draws of a run are the same, and nodes
-/// behave as they did then.
+/// Plans from earlier versions still run as before: all draws are the same, and nodes keep their
+/// old behavior.
 pub const GENERATOR: u32 = 2;
 
-/// A whole run, before it happens.
+/// The complete description of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
     /// Always `squall-plan`.
     pub format: String,
-    /// Version of this format.
+    /// The version of the plan format.
     pub v: u32,
-    /// [`GENERATOR`] of the program that made it.
+    /// The [`GENERATOR`] version of the program that created the plan.
     pub generator: u32,
     /// The workload.
     pub workload: String,
-    /// The seed of all draws, `0x…`.
+    /// The seed for all random draws, written as `0x…`.
     #[serde(with = "hex")]
     pub seed: u64,
     /// `virtual` or `wall`.
     pub clock: ClockKind,
     /// Names of the server nodes, in order.
     pub nodes: Vec<String>,
-    /// What the workload and the nodes need to know, by name.
+    /// Named parameters for the workload and the nodes.
     #[serde(default)]
     pub knobs: BTreeMap<String, Value>,
-    /// How long messages take.
+    /// The network latency.
     pub network: NetworkPlan,
-    /// How long syncs and reads take.
+    /// The latency of disk syncs and reads.
     pub disk: DiskPlan,
-    /// How long the phases take.
+    /// The durations of the phases.
     pub phases: PhasesPlan,
-    /// The operations of the clients.
+    /// The clients' operations.
     pub ops: OpsPlan,
-    /// The faults, by begin.
+    /// The faults, ordered by start time.
     #[serde(default)]
     pub events: Vec<EventPlan>,
-    /// What is done to single messages.
+    /// Changes to individual messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<Edit>,
-    /// A law that this run breaks on purpose.
+    /// A guarantee of the World that this run deliberately violates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub law_breaker: Option<String>,
-    /// What this plan was kept for.
+    /// The expected outcome, if the plan was saved to reproduce one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<Expectation>,
 }
 
-/// How a kept plan must end.
+/// The expected outcome of a saved plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expectation {
-    /// The word of the verdict.
+    /// The expected verdict.
     pub verdict: String,
-    /// The promise that is broken, if one is.
+    /// The promise that is expected to be violated, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promise: Option<String>,
 }
 
-/// Which clock a run goes by.
+/// The clock that a run uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClockKind {
-    /// Jumps to the next event.
+    /// Virtual time, which jumps to the next event.
     Virtual,
     /// Real time.
     Wall,
@@ -102,9 +102,9 @@ pub enum ClockKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NetworkPlan {
-    /// Mean, µs.
+    /// The mean delay in µs.
     pub latency_us: u64,
-    /// Shape.
+    /// The shape of the distribution.
     pub dist: Shape,
 }
 
@@ -112,10 +112,11 @@ pub struct NetworkPlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskPlan {
-    /// Shortest and longest time of a sync, µs; uniform in between.
+    /// The minimum and maximum duration of a sync in µs. Durations are uniformly distributed.
     pub sync_us: [u64; 2],
-    /// Shortest and longest time of a read, µs; uniform in between. The step that reads takes so
-    /// long: what it says leaves then, and what comes for the node meanwhile waits.
+    /// The minimum and maximum duration of a read in µs. Durations are uniformly distributed. A
+    /// step lasts until its reads complete: its messages are sent then, and inputs for the node
+    /// queue up in the meantime.
     #[serde(default, skip_serializing_if = "takes_no_time")]
     pub read_us: [u64; 2],
 }
@@ -124,28 +125,29 @@ fn takes_no_time(range_us: &[u64; 2]) -> bool {
     range_us == &[0, 0]
 }
 
-/// Lengths of phases.
+/// The durations of a run's phases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PhasesPlan {
-    /// Operations and faults, ms, from the first operation.
+    /// The duration of the main phase (operations and faults) in ms, counted from the first
+    /// operation.
     pub main_ms: u64,
-    /// Time to recover once the faults are over, ms.
+    /// The time allowed for recovery after the faults end, in ms.
     pub recovery_ms: u64,
 }
 
-/// One global stream of operation slots. What a slot does is drawn by its number, so removing one
-/// leaves the others as they were; a removed slot still takes its gap.
+/// One global stream of operation slots. Each slot's operation is drawn from its number, so
+/// removing a slot leaves the others unchanged. A removed slot still takes up its gap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OpsPlan {
     /// First slot.
     pub from: u64,
-    /// The slot after the last one.
+    /// One past the last slot.
     pub to: u64,
-    /// Gaps are uniform from 0 to this, ns.
+    /// The maximum gap between slots in ns. Gaps are uniformly distributed from 0.
     pub gap_max_ns: u64,
-    /// Slots that are left out.
+    /// Slots that are skipped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<u64>,
     /// If not empty, only these slots are used.
@@ -154,10 +156,10 @@ pub struct OpsPlan {
 }
 
 impl OpsPlan {
-    /// No run has more operation slots.
+    /// Maximum number of operation slots in a run.
     pub const SLOTS_MAX: u64 = 20_000_000;
 
-    /// Whether a slot is used.
+    /// Returns `true` if the slot is used.
     #[must_use]
     pub fn has(&self, slot: u64) -> bool {
         (self.from..self.to).contains(&slot)
@@ -166,31 +168,33 @@ impl OpsPlan {
     }
 }
 
-/// A fault of a plan. It begins at a time or at a trigger, one of the two.
+/// A fault in a plan. It starts either at a fixed time or on a trigger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventPlan {
-    /// Stays the same through all edits.
+    /// An identifier that stays the same across edits.
     pub id: u64,
-    /// Begin, µs after that of the main phase; of one that waits for something, since when.
+    /// The start time, in µs after the start of the main phase. For a triggered fault, the time at
+    /// which the trigger is armed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_us: Option<u64>,
-    /// What it waits for.
+    /// The trigger that starts the fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<Trigger>,
-    /// How long after its trigger it begins, µs. With 0 it begins before anything else happens.
+    /// The delay from the trigger to the start of the fault, in µs. With 0, the fault starts before
+    /// any other event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_us: Option<u64>,
     /// The kind of fault.
     #[serde(rename = "do")]
     pub what: String,
-    /// Length, µs.
+    /// The duration in µs.
     pub for_us: u64,
-    /// The fault's own words.
+    /// The parameters specific to this kind of fault.
     #[serde(flatten)]
     pub words: Map<String, Value>,
 }
 
-/// Why a plan cannot be run. Exit code 65.
+/// The reason that a plan cannot be run. It results in exit code 65.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanError(pub String);
 
@@ -203,13 +207,13 @@ impl fmt::Display for PlanError {
 impl std::error::Error for PlanError {}
 
 impl Plan {
-    /// Reads a plan.
+    /// Parses and validates a plan.
     ///
     /// # Errors
-    /// If it is not of this format, of a newer version, or has a field or fault that is unknown.
+    /// Fails if the text is not a plan, is from a newer version, or has an unknown field or fault.
     pub fn parse(text: &str) -> Result<Self, PlanError> {
         let plan: Self = serde_json::from_str(text)
-            .map_err(|error| PlanError(format!("the plan cannot be read: {error}")))?;
+            .map_err(|error| PlanError(format!("cannot parse the plan: {error}")))?;
         if plan.format != "squall-plan" || plan.v != 1 {
             let (format, v) = (&plan.format, plan.v);
             return Err(PlanError(format!(
@@ -218,8 +222,8 @@ impl Plan {
         }
         if !(1..=GENERATOR).contains(&plan.generator) {
             return Err(PlanError(format!(
-                "the plan was made by generator {}, and this program knows 1 to {GENERATOR}: use a \
-                 newer version of squall",
+                "the plan was created by generator {}, but this version supports only 1 to \
+                 {GENERATOR}: use a newer version of squall",
                 plan.generator
             )));
         }
@@ -228,10 +232,10 @@ impl Plan {
         Ok(plan)
     }
 
-    /// The plan as text, indented for people.
+    /// Returns the plan as pretty-printed JSON.
     ///
     /// # Panics
-    /// Never: a plan is made of strings, integers and maps of them.
+    /// Never panics, because a plan consists only of strings, integers and maps of them.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = serde_json::to_string_pretty(self).expect("a plan is plain data");
@@ -239,54 +243,56 @@ impl Plan {
         text
     }
 
-    /// A number for the whole plan, equal for equal plans.
+    /// Returns a hash of the whole plan.
     ///
     /// # Panics
-    /// Never: a plan is made of strings, integers and maps of them.
+    /// Never panics, because a plan consists only of strings, integers and maps of them.
     #[must_use]
     pub fn digest(&self) -> u64 {
         xxh3_64(&serde_json::to_vec(self).expect("a plan is plain data"))
     }
 
-    /// A knob as a text.
+    /// Returns the value of a string knob.
     #[must_use]
     pub fn text_knob(&self, name: &str) -> Option<&str> {
         self.knobs.get(name).and_then(Value::as_str)
     }
 
-    /// A knob as a number.
+    /// Returns the value of a numeric knob.
     #[must_use]
     pub fn number_knob(&self, name: &str) -> Option<u64> {
         self.knobs.get(name).and_then(Value::as_u64)
     }
 }
 
-/// When a fault begins.
+/// The start condition of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Begin<'a> {
-    /// So many ns after the main phase.
+    /// At this many ns after the start of the main phase.
     At(u64),
-    /// So many ns after its trigger, which counts from a time on, ns after the main phase.
+    /// At a delay after a trigger fires.
     After {
-        /// What it waits for.
+        /// The trigger to wait for.
         trigger: &'a Trigger,
-        /// Since when, if not from the begin on. Then its length counts from here, and it begins at
-        /// the latest when half of that is over.
+        /// The time at which the trigger is armed, in ns after the start of the main phase; `None`
+        /// arms it immediately. If set, the fault's duration counts from this time, and the fault
+        /// starts no later than halfway through it.
         from_ns: Option<u64>,
-        /// How long after it.
+        /// The delay after the trigger fires.
         after_ns: u64,
     },
 }
 
 impl EventPlan {
-    /// Something that begins at this time and lasts so long, µs. What it is has to be said.
+    /// Creates an event with this start time and duration in µs. The caller must fill in the kind
+    /// of fault.
     #[must_use]
     pub fn at(at_us: u64, for_us: u64) -> Self {
         let (id, what, words) = (0, String::new(), Map::new());
         Self { id, at_us: Some(at_us), when: None, after_us: None, what, for_us, words }
     }
 
-    /// When it begins.
+    /// Returns the event's start condition.
     pub(crate) fn begin(&self) -> Result<Begin<'_>, PlanError> {
         let ns = |us: u64| us.saturating_mul(1_000);
         let wrong = |why: &str| Err(PlanError(format!("event {} of the plan: {why}", self.id)));
@@ -298,28 +304,28 @@ impl EventPlan {
                 after_ns: ns(after_us.unwrap_or(0)),
             }),
             (None, None, None) => wrong("it has neither \"at_us\" nor \"when\""),
-            (_, None, Some(_)) => wrong("\"after_us\" counts from \"when\", which is missing"),
+            (_, None, Some(_)) => wrong("\"after_us\" is relative to \"when\", which is missing"),
         }
     }
 
-    /// Whether it begins after a write.
+    /// Returns `true` if the event is triggered by a write.
     pub(crate) fn waits_for_write(&self) -> bool {
         self.when.as_ref().is_some_and(|when| when.write.is_some())
     }
 
-    /// What the engine has to do.
+    /// Translates the event into an [`Act`] for the engine.
     ///
     /// # Errors
-    /// If the kind, a word or a node is unknown.
+    /// Fails if the kind of fault, a key or a node is unknown.
     pub fn load(&self, of: &dyn Fn(&str) -> Option<ActorId>) -> Result<Act, PlanError> {
         let id = self.id;
         let fault = faults::find(&self.what).ok_or_else(|| {
-            PlanError(format!("event {id} of the plan: there is no fault {}", self.what))
+            PlanError(format!("event {id} of the plan: unknown fault {}", self.what))
         })?;
         if let Some(word) = self.words.keys().find(|word| !fault.words.contains(&word.as_str())) {
             let known = fault.words.join(", ");
             return Err(PlanError(format!(
-                "event {id} of the plan: {} has no key {word:?}, only {known}",
+                "event {id} of the plan: {} has no key {word:?}; its keys are {known}",
                 self.what
             )));
         }
@@ -328,7 +334,7 @@ impl EventPlan {
     }
 }
 
-/// A seed as `0x…` text: a JSON number would lose digits in other languages.
+/// Serializes a seed as a `0x…` string, because other languages would lose digits of a JSON number.
 mod hex {
     use serde::{Deserialize, Deserializer, Serializer};
 
@@ -346,14 +352,14 @@ mod hex {
     }
 }
 
-/// The id of a node: its place among the nodes of its plan.
+/// Returns the id of a node, which is its index among the plan's nodes.
 #[must_use]
 pub fn node_id(nodes: &[String], name: &str) -> Option<ActorId> {
     let at = nodes.iter().position(|node| node == name)?;
     u32::try_from(at).ok().map(ActorId)
 }
 
-/// Reads a seed: decimal or hexadecimal, with underscores.
+/// Parses a decimal or hexadecimal seed, ignoring underscores.
 #[must_use]
 pub fn parse_seed(text: &str) -> Option<u64> {
     let digits: String = text.chars().filter(|&c| c != '_').collect();

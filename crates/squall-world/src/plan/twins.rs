@@ -1,4 +1,4 @@
-//! A key that is there twice is an error everywhere in a plan, also in the parts that are maps.
+//! Rejects duplicate keys anywhere in a plan, including in the parts that are maps.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,14 +7,14 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 
 use super::PlanError;
 
-/// Refuses a text in which an object has a key twice.
+/// Returns an error if any object in `text` has a duplicate key.
 pub(super) fn refuse(text: &str) -> Result<(), PlanError> {
     serde_json::from_str(text)
         .map(|Unique| ())
-        .map_err(|error| PlanError(format!("the plan cannot be read: {error}")))
+        .map_err(|error| PlanError(format!("cannot parse the plan: {error}")))
 }
 
-/// A value without twins.
+/// A JSON value without duplicate keys.
 struct Unique;
 
 impl<'d> Deserialize<'d> for Unique {

@@ -1,7 +1,7 @@
-//! A World whose plan becomes longer while it runs: what people do by hand.
+//! Extends the plan of a running World, for interactive use.
 //!
-//! What is added takes its place in the queue as if it had been in the plan from the start. So a
-//! run that was steered by hand and a run of the plan that came of it have the same hash.
+//! Added events are queued as if they had been in the plan from the start. An interactive run and a
+//! replay of its final plan therefore have the same hash.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -15,14 +15,15 @@ use crate::host::Phase;
 use crate::plan::{Plan, PlanError};
 
 impl World {
-    /// Goes on with a plan that says more about what is still to come: further faults after those
-    /// that are known, earlier ends of these, and what the clients read in its knobs. What is due
-    /// at the present moment happens next.
+    /// Continues the run with an extended plan. The new plan may append faults, end existing faults
+    /// earlier, and change the knobs that the clients read. Events that are due at the current time
+    /// run next.
     ///
-    /// Edits of messages that have been sent already change nothing. For these, run the plan again.
+    /// Edits to messages that have already been sent have no effect. To apply those, rerun the
+    /// plan.
     ///
     /// # Errors
-    /// If it cannot be run, or is not the plan of this run with something added.
+    /// Fails if the plan is invalid or is not an extension of this run's plan.
     pub fn amend(&mut self, plan: &Arc<Plan>) -> Result<(), PlanError> {
         plan.check()?;
         let known = self.faults.len();
@@ -60,30 +61,32 @@ impl World {
         Ok(())
     }
 
-    /// When the main phase began, ns since the start: times of the plan count from there.
+    /// Returns the start of the main phase in ns since the start of the run. Times in the plan are
+    /// relative to it.
     #[must_use]
     pub fn main_ns(&self) -> Option<u64> {
         self.phase.map(|_| self.main_ns)
     }
 
-    /// Whether this edit of the plan has found its message.
+    /// Returns `true` if this edit of the plan has matched a message.
     #[must_use]
     pub fn has_edited(&self, edit: usize) -> bool {
         self.edits_met.get(edit) == Some(&true)
     }
 
-    /// Writes the trace of a copy to `sink`, from where the other World is in its own.
+    /// Makes a forked World write its trace to `sink`, continuing from the line that the original
+    /// had reached.
     pub fn record_on(&mut self, sink: Box<dyn Write>) {
         self.journal.go_on(sink);
         self.out.effects.observing = true;
     }
 
-    /// Gives the sink of the trace what has happened so far.
+    /// Writes the buffered trace to its sink.
     pub fn flush_trace(&mut self) {
         self.journal.hand_on();
     }
 
-    /// What is known of the run now, as if it had been interrupted.
+    /// Returns a report of the run so far, as if it had been interrupted now.
     #[must_use]
     pub fn so_far(&self) -> Report {
         let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));

@@ -1,5 +1,5 @@
-//! Reading from a disk takes time, and the step that reads takes it. Meanwhile its node is busy,
-//! and what comes for it waits in the node's inbox, in the order in which it came.
+//! Disk read latency. A step that reads from disk lasts until its reads complete. Meanwhile the
+//! node is busy, and its inputs queue up in its inbox in order of arrival.
 
 use squall_node::{ActorId, Effect, Lineage, Position, draw_key, scale, word};
 
@@ -10,8 +10,8 @@ use crate::trigger::Happening;
 const DOMAIN_READ: u64 = 0x7265_6164_0000_0001;
 
 impl World {
-    /// A step has read from its disk. What it has written, found wrong or remarked stands; what it
-    /// says leaves, and its sync begins, once the reads are over.
+    /// Charges a step for its disk reads. Its writes, findings and notes take effect now; its
+    /// messages and its sync are deferred until the reads complete.
     #[cold]
     pub(super) fn charge_reads(&mut self, id: ActorId, cause: u64) {
         let reads = std::mem::take(&mut self.out.effects.reads);
@@ -42,7 +42,7 @@ impl World {
         self.queue.push(free, Event::Read { actor: id, incarnation, effects, cause });
     }
 
-    /// The reads of a step are over.
+    /// Executes the deferred effects of a step whose reads have completed.
     #[cold]
     pub(super) fn has_read(&mut self, id: ActorId, slot: &Slot, cause: u64) {
         let Event::Read { effects, .. } = self.queue.event_mut(slot) else { return };
@@ -54,17 +54,18 @@ impl World {
         self.interpret(cause);
     }
 
-    /// A node that was busy takes in what has come meanwhile, until it is busy again.
+    /// Handles the inputs that queued up while a node was busy, until it becomes busy again.
     #[cold]
     pub(super) fn empty_inbox(&mut self, id: ActorId) {
         while self.end.is_none() && !self.actors[id.index()].is_busy {
             let Some(slot) = self.actors[id.index()].inbox.pop_front() else { return };
-            // Only a read that was over while its node was paused makes somebody free: this one.
+            // Only a read that completed during a pause can free a node here, and it frees this
+            // one.
             self.handle(slot, self.now);
         }
     }
 
-    /// Whoever is killed takes nothing in any more.
+    /// Discards a node's inbox and records its messages as lost.
     pub(super) fn lose_inbox(&mut self, id: ActorId, why: &'static str) {
         for slot in std::mem::take(&mut self.actors[id.index()].inbox) {
             if let Event::Deliver { envelope, sent, .. } = self.queue.event(&slot) {
@@ -76,8 +77,8 @@ impl World {
         }
     }
 
-    /// A sync is over while its node is busy: what it covers is durable now, and the node hears of
-    /// it later.
+    /// Handles a sync that completes while its node is busy. The writes become durable now, and the
+    /// node is notified later.
     #[cold]
     pub(super) fn sync_ends_behind(&mut self, id: ActorId, upto: Position, slot: &Slot) {
         let Some(host) = self.host_of(id) else { return };

@@ -1,4 +1,4 @@
-//! Disks in trouble, and nodes that stop for them.
+//! Disk faults, and the nodes that halt because of them.
 
 use squall_disk::Harm;
 use squall_history::trace::Role;
@@ -11,31 +11,32 @@ use crate::queue::Slot;
 
 const DOMAIN_HARM: u64 = 0x6861_726d_0000_0001;
 const DOMAIN_SLOW: u64 = 0x736c_6f77_0000_0001;
-/// What is wrong for the whole run comes from no fault of the plan.
+/// The fault index for a failure that lasts the whole run and belongs to no plan event.
 const LAW: usize = usize::MAX;
 
 impl World {
-    /// Something is wrong with the disks of all nodes for the whole run.
+    /// Applies a failure to the disks of all nodes for the whole run.
     pub fn harm_all(&mut self, harm: Harm) {
         for at in 0..self.actors.len() {
             if self.actors[at].role == Role::Node {
-                let id = ActorId(u32::try_from(at).expect("few actors"));
+                let id = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
                 self.disk_ails(id, (LAW, DiskTrouble::Harm(harm)), UNASKED);
             }
         }
     }
 
-    /// The logs of all nodes take what they read for what was written, for the whole run.
+    /// Disables checksum verification in the logs of all nodes for the whole run.
     pub fn ignore_checksums(&mut self) {
         self.hosts.iter_mut().for_each(|host| host.ignore_checksums());
     }
 
-    /// Whether this actor has a disk of ours: only that can be made to forget or to fail.
+    /// Returns `true` if the actor has a simulated disk. Only those can be made to fail or lose
+    /// data.
     pub(super) fn has_disk(&self, id: ActorId) -> bool {
         self.host_of(id).is_some_and(|host| self.hosts[host].has_disk())
     }
 
-    /// Something goes wrong with a disk.
+    /// Starts a disk failure on a node.
     pub(super) fn disk_ails(&mut self, id: ActorId, ill: (usize, DiskTrouble), cause: u64) {
         if !self.has_disk(id) {
             return;
@@ -55,8 +56,8 @@ impl World {
         self.actors[id.index()].may_stop |= trouble.may_stop();
     }
 
-    /// The trouble that a fault has made is over. What the disk was about to do it does now, and a
-    /// node that has stopped for it starts again.
+    /// Ends the disk failure caused by `fault`. Stalled operations complete now, and a node that
+    /// halted because of the failure is restarted.
     pub(super) fn disk_heals(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
         let before = actor.ills.len();
@@ -80,18 +81,18 @@ impl World {
         self.replace_node(id, cause);
     }
 
-    /// Whether nothing that the disk does ends at the moment.
+    /// Returns `true` if the node's disk is stalled.
     pub(super) fn is_stalled(&self, id: ActorId) -> bool {
         self.actors[id.index()].ills.iter().any(|(_, trouble)| *trouble == DiskTrouble::Stall)
     }
 
-    /// What the disk does ends when the trouble does.
+    /// Defers the completion of a disk operation until the stall ends.
     #[cold]
     pub(super) fn stall(&mut self, id: ActorId, slot: Slot) {
         self.actors[id.index()].stalled.push(slot);
     }
 
-    /// By how much a sync or the reads of a step take longer.
+    /// Returns the extra latency of a sync, or of the reads of one step.
     pub(super) fn slowness(&self, id: ActorId, lineage: Lineage) -> u64 {
         let by = |&(fault, trouble): &(usize, DiskTrouble)| {
             let DiskTrouble::Slow([min, max]) = trouble else { return 0 };
@@ -101,7 +102,8 @@ impl World {
         self.actors[id.index()].ills.iter().map(by).fold(0, u64::saturating_add)
     }
 
-    /// A node has stopped itself. If its disk gave it reason to, it is replaced once that is well.
+    /// Handles a node that halted itself. If a disk failure justified the halt, the node is
+    /// restarted once the disk recovers.
     pub(super) fn halted(&mut self, id: ActorId, reason: String, cause: u64) {
         let actor = &mut self.actors[id.index()];
         if !actor.may_stop {
@@ -112,7 +114,7 @@ impl World {
         self.queue.push(self.now, Event::Replace { actor: id, cause });
     }
 
-    /// Starts a node again that had stopped for its disk, if nothing else keeps it down.
+    /// Restarts a node that halted because of its disk, unless something else keeps it down.
     pub(super) fn replace_node(&mut self, id: ActorId, cause: u64) {
         let actor = &mut self.actors[id.index()];
         let is_well = !actor.ills.iter().any(|(_, trouble)| trouble.may_stop());

@@ -1,4 +1,4 @@
-//! Lives of nodes, and the faults of the plan.
+//! The node lifecycle, and the scheduling of the plan's faults.
 
 use serde_json::value::RawValue;
 use squall_history::trace::{Kind, Line, Role};
@@ -12,7 +12,7 @@ use crate::host::{Life, Notice};
 use crate::plan::Begin;
 
 impl World {
-    /// A life of a node or service begins.
+    /// Starts an incarnation of a node or service.
     pub(super) fn start(&mut self, id: ActorId, cause: Option<u64>) {
         let incarnation = self.actors[id.index()].incarnation;
         let key = draw_key(self.plan.seed, DOMAIN_START, u64::from(id.0), u64::from(incarnation));
@@ -28,7 +28,7 @@ impl World {
         actor.may_stop = actor.ills.iter().any(|(_, trouble)| trouble.may_stop());
         self.fold(5, id, 0);
         self.change(id, Life::Start { incarnation, key }, e, Lineage(key));
-        // It may have stopped itself at once.
+        // The node may have halted immediately.
         if cause.is_some() && self.actors[id.index()].state == State::Up {
             self.take_turn(id, Turn::Started);
             self.tell(id, Notice::Started, e, Lineage(key));
@@ -38,7 +38,7 @@ impl World {
         }
     }
 
-    /// A node dies at once.
+    /// Kills a node instantly.
     fn kill(&mut self, id: ActorId, power: bool, cause: u64) {
         let e = self.journal.next();
         let actor = &mut self.actors[id.index()];
@@ -53,7 +53,7 @@ impl World {
         self.tell(id, Notice::Killed, e, lineage);
     }
 
-    /// Nothing is left of the present life of a node but its disk.
+    /// Discards all state of a node's current incarnation except its disk.
     fn clear(&mut self, id: ActorId, power: bool, e: u64) -> Lineage {
         let actor = &mut self.actors[id.index()];
         (actor.state, actor.is_busy, actor.is_back) = (State::Down, false, false);
@@ -80,10 +80,10 @@ impl World {
         self.interpret(e);
     }
 
-    /// The run is over for all hosts.
+    /// Notifies all hosts that the run is over.
     pub(super) fn end_hosts(&mut self) {
         for id in 0..self.actors.len() {
-            let id = ActorId(u32::try_from(id).expect("few actors"));
+            let id = ActorId(u32::try_from(id).expect("fewer than 2^32 actors"));
             let actor = &self.actors[id.index()];
             if let Some(host) = actor.host.filter(|_| actor.role != Role::Client) {
                 let at = self.moment(self.journal.next(), Lineage::default());
@@ -94,8 +94,7 @@ impl World {
         }
     }
 
-    /// The main phase begins: the faults of the plan are timed from here, or wait for what happens
-    /// from here on.
+    /// Schedules the plan's faults and arms their triggers at the start of the main phase.
     pub(super) fn schedule_faults(&mut self) {
         self.main_ns = self.now;
         for fault in 0..self.faults.len() {
@@ -104,10 +103,10 @@ impl World {
         self.queue.keep_free();
     }
 
-    /// A fault of the plan gets its times, or waits for what happens.
+    /// Schedules one fault of the plan, or arms its trigger.
     pub(super) fn schedule_fault(&mut self, fault: usize) {
         let event = &self.plan.events[fault];
-        match event.begin().expect("the plan was looked at when the World was made") {
+        match event.begin().expect("the plan was validated when the World was created") {
             Begin::At(after_ns) => {
                 let begin = self.main_ns.saturating_add(after_ns);
                 self.queue.push_planned(begin, Event::FaultBegin { fault, cause: None });
@@ -123,7 +122,7 @@ impl World {
         }
     }
 
-    /// A fault that has a time ends when its length is over.
+    /// Schedules the end of a fault that has a fixed start time.
     pub(super) fn schedule_end(&mut self, fault: usize) {
         let event = &self.plan.events[fault];
         if let Ok(Begin::At(after_ns)) = event.begin() {
@@ -133,7 +132,7 @@ impl World {
         }
     }
 
-    /// From now on a fault waits for what lets it begin.
+    /// Arms a fault's trigger, and schedules the fault's latest start and its end.
     pub(super) fn fault_waits(&mut self, fault: usize) {
         if self.faults[fault].is_over {
             return;
@@ -148,7 +147,7 @@ impl World {
         }
     }
 
-    /// The cluster heals: what is in force ends, what was still to come does not.
+    /// Heals the cluster: ends all active faults and cancels those that have not started.
     pub(super) fn end_all_faults(&mut self) {
         self.triggers.disarm();
         for fault in 0..self.faults.len() {
@@ -159,7 +158,7 @@ impl World {
         }
     }
 
-    /// `cause` is the line of what it waited for, if it waited for something.
+    /// Starts a fault. `cause` is the trace line of the event that triggered it, if any.
     pub(super) fn fault_begins(&mut self, fault: usize, cause: Option<u64>) {
         if self.faults[fault].is_over || self.faults[fault].is_active {
             return;
@@ -181,7 +180,8 @@ impl World {
                 for node in nodes {
                     self.actors[node.index()].downs += 1;
                     let power = power && self.has_disk(node);
-                    // The power may go while the process is down already: its disk forgets too.
+                    // Power can fail while the node is already down, and its disk then loses
+                    // unsynced writes too.
                     let state = self.actors[node.index()].state;
                     if state == State::Up || (state == State::Down && power) {
                         self.kill(node, power, e);
@@ -251,8 +251,8 @@ impl World {
         }
     }
 
-    /// Whether an act strikes anybody now: a node that has ended by itself stays as it is, and only
-    /// one that runs can be paused.
+    /// Returns `true` if the act affects any node right now. A node that exited on its own cannot
+    /// be killed, and only a running node can be paused.
     fn strikes(&self, act: &Act) -> bool {
         let state = |node: &ActorId| self.actors[node.index()].state;
         act.strikes()

@@ -1,8 +1,9 @@
-//! The engine: one queue of events, one loop, for virtual and for wall time.
+//! The engine: one event queue and one loop, for both virtual and wall time.
 //!
-//! One event at a time: pop it, drop it if it has lost its meaning, hand it to the host of its
-//! actor, interpret what the host says *in the order in which it says it*, and fold both into the
-//! hash. The engine alone knows time, order, chance and the network.
+//! The loop handles one event at a time. It pops the event, drops it if it is obsolete, passes it
+//! to the host of its actor, executes the host's outputs *in the order in which they were
+//! produced*, and folds both into the hash. The engine alone controls time, event order, randomness
+//! and the network.
 
 mod amend;
 mod busy;
@@ -48,24 +49,26 @@ const DOMAIN_START: u64 = 0x7374_6172_7400_0001;
 const DOMAIN_FAULT: u64 = 0x6661_756c_7400_0001;
 const DOMAIN_POWER: u64 = 0x706f_7765_7200_0001;
 
-/// Where a run ends by force. Each bound has an end of its own.
+/// Limits at which a run is aborted. Each field documents what happens when its limit is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// Events of a run; reaching it is [`End::EventStorm`].
+    /// Maximum number of events in a run. Exceeding it ends the run with [`End::EventStorm`].
     pub events_max: u64,
-    /// Events at one instant of virtual time; reaching it is [`End::InstantStorm`].
+    /// Maximum number of events at one instant of virtual time. Exceeding it ends the run with
+    /// [`End::InstantStorm`].
     pub instant_events_max: u64,
-    /// Events that wait; reaching it is [`End::QueueFull`]. A small message that waits takes about
-    /// 200 bytes.
+    /// Maximum number of queued events. Exceeding it ends the run with [`End::QueueFull`]. A small
+    /// queued message takes about 200 bytes.
     pub queue_max: usize,
-    /// Bytes of the bodies of all messages on their way; reaching it is [`End::QueueFull`].
+    /// Maximum total size of the bodies of in-flight messages. Exceeding it ends the run with
+    /// [`End::QueueFull`].
     pub body_bytes_max: usize,
-    /// Messages on their way on one directed link; beyond it the newest is dropped.
+    /// Maximum number of in-flight messages on one directed link. Further messages are dropped.
     pub link_queue_max: u32,
 }
 
 impl Bounds {
-    /// For a run of the workbench. What waits takes less than 1 GB of memory.
+    /// The limits for a workbench run. The queue stays under 1 GB of memory.
     pub const WORKBENCH: Self = Self {
         events_max: 50_000_000,
         instant_events_max: 1_000_000,
@@ -73,119 +76,121 @@ impl Bounds {
         body_bytes_max: 256 << 20,
         link_queue_max: 1_000_000,
     };
-    /// For one of many short runs.
+    /// The limits for each of many short runs.
     pub const SWARM: Self = Self { events_max: 400_000, ..Self::WORKBENCH };
 }
 
-/// A queue is full long before its slots are used up, even by one step that schedules very much.
+/// The queue limit must be reached long before the slots run out, even if one step schedules many
+/// events.
 const _: () = assert!(Bounds::WORKBENCH.queue_max < SLOTS_MAX / 4);
 
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The clients were done.
+    /// The clients finished.
     Done,
-    /// Nothing was left to happen, and the clients were not done.
+    /// No events were left, but the clients had not finished.
     Quiet,
     /// Too many events.
     EventStorm,
-    /// Too many events at one instant of virtual time: two actors keep each other busy without
-    /// letting time pass.
+    /// Too many events occurred at one instant of virtual time, because two actors kept each other
+    /// busy without letting time advance.
     InstantStorm {
-        /// The two that handled most of them, with their counts.
+        /// The two actors that handled the most events, with their counts.
         busiest: Vec<(String, u64)>,
     },
-    /// Too many events waited, or too large messages.
+    /// Too many events were queued, or the messages in flight were too large in total.
     QueueFull,
-    /// Somebody asked the run to stop.
+    /// The run was asked to stop.
     Interrupted,
-    /// This run differs from the one it was compared with, from this event on.
+    /// The run diverged from the run that it was compared with.
     Diverged {
-        /// Number of the event, from 0.
+        /// The number of the first differing event, counting from 0.
         event: u64,
     },
 }
 
-/// Something that whoever judges the run has to know.
+/// A timestamped record that the verdict depends on.
 #[derive(Clone, Debug)]
 pub struct Recorded {
     /// Nanoseconds since the start.
     pub time_ns: u64,
-    /// What it is.
+    /// The content of the record.
     pub what: RecordedWhat,
 }
 
-/// What whoever judges the run has to know: operations and faults, which are its history, and
-/// when the nodes that a fault took away were back.
+/// The kinds of records that the verdict depends on: the operations and faults that form the
+/// history, and the times at which killed nodes came back.
 #[derive(Clone, Debug)]
 pub enum RecordedWhat {
-    /// Begin or end of a client's operation.
+    /// The invocation or completion of a client operation.
     Op(Op),
-    /// Begin or end of a fault.
+    /// The start or end of a fault.
     Fault {
-        /// Place of the event in the plan.
+        /// The index of the event in the plan.
         event: usize,
-        /// Begin, not end.
+        /// `true` for the start of the fault, `false` for its end.
         begins: bool,
-        /// Whether it strikes anybody. One that does not is never in force.
+        /// Whether the fault affects any node. A fault that affects none is never in force.
         strikes: bool,
     },
-    /// An edit of the plan has found its message, and is felt until then.
+    /// An edit of the plan matched a message.
     Edited {
-        /// Nanoseconds since the start.
+        /// The time until which the edit is in force, in ns since the start.
         until_ns: u64,
     },
-    /// The life of a node takes a turn.
+    /// A change in a node's lifecycle.
     Life {
         /// The node.
         node: ActorId,
-        /// What has happened to it.
+        /// The change.
         turn: Turn,
     },
 }
 
-/// What happens in the life of a node that was started again.
+/// A lifecycle change of a node that goes down or restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Turn {
-    /// It was started.
+    /// The node was restarted.
     Started,
-    /// It has said that it is back.
+    /// The node reported that it is ready.
     Ready,
-    /// It was killed, or has ended by itself.
+    /// The node was killed or exited on its own.
     Ended,
 }
 
-/// What a person reads of a binary message, by its name and its body; `None` if that is unknown.
+/// A function that describes a binary message in human-readable form, given its name and body. It
+/// returns `None` for unknown messages.
 pub type Describe = fn(&str, &[u8]) -> Option<String>;
 
-/// Whether the hashes of a run are kept, or compared with those of another.
+/// Whether a run's per-event hashes are recorded, or compared with those of another run.
 #[derive(Clone, Debug, Default)]
 pub enum Chain {
-    /// Neither.
+    /// Hashes are neither recorded nor compared.
     #[default]
     Off,
-    /// One hash for each event.
+    /// One hash is recorded per event.
     Keep(Vec<u64>),
-    /// Stops at the first difference.
+    /// Hashes are compared, and the run stops at the first difference.
     Compare {
         /// The hashes of the other run.
         hashes: Arc<[u64]>,
-        /// How many have been compared.
+        /// The number of hashes compared so far.
         compared: usize,
     },
 }
 
-/// What is scheduled.
+/// A scheduled event.
 #[derive(Clone, Debug)]
 enum Event {
     Deliver {
         envelope: Envelope,
         sent: u64,
-        /// Between whom it goes.
+        /// The kind of route that the message takes.
         way: Way,
         transit: Transit,
         link: LinkPlace,
-        /// The line of its sender's stdout, if that is a process; else 0.
+        /// The line number in the sender's stdout, or 0 if the sender is not a process.
         line_no: u32,
     },
     Timer {
@@ -202,22 +207,23 @@ enum Event {
         upto: Position,
         cause: u64,
         lineage: Lineage,
-        /// The line that has told of it, if its node was busy then.
+        /// The trace line that has already reported the sync, if it completed while the node was
+        /// busy.
         told: Option<u64>,
     },
-    /// A step that reads from a disk is over: what it said takes effect.
+    /// A step's disk reads have completed, so its deferred effects are executed.
     Read {
         actor: ActorId,
         incarnation: u32,
         effects: Vec<Effect>,
         cause: u64,
     },
-    /// A node that has stopped for its disk may start again.
+    /// A node that halted because of its disk may restart.
     Replace {
         actor: ActorId,
         cause: u64,
     },
-    /// A node that was paused goes on.
+    /// A paused node resumes.
     Resume {
         actor: ActorId,
         incarnation: u32,
@@ -227,14 +233,14 @@ enum Event {
         fault: usize,
         cause: Option<u64>,
     },
-    /// A message that is under way is touched by an edit of the plan.
+    /// An edit of the plan applies to an in-flight message.
     Touch(Box<Touch>),
-    /// A fault that waits for something does so from now on.
+    /// A fault's trigger is armed.
     FaultWaits(usize),
     FaultEnd(usize),
 }
 
-/// Whether an actor takes part.
+/// The lifecycle state of an actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Up,
@@ -246,48 +252,49 @@ enum State {
 #[derive(Clone, Debug)]
 struct Actor {
     name: Arc<str>,
-    /// What lines of messages say of it.
+    /// The precomputed trace fragments for the actor's messages.
     text: ActorText,
     role: Role,
-    /// What messages from it and to it count as.
+    /// The category of the messages to and from this actor.
     way: Way,
-    /// Where it lives.
+    /// The index of the actor's host.
     host: Option<usize>,
     incarnation: u32,
     state: State,
-    /// Whether it is at a step that reads from its disk.
+    /// Whether the actor is in a step that is reading from its disk.
     is_reading: bool,
-    /// Whether it is, or is paused.
+    /// Whether the actor is reading or paused.
     is_busy: bool,
-    /// The faults that keep it paused.
+    /// The faults that keep the actor paused.
     paused_by: Vec<usize>,
-    /// What is wrong with its disk, by the fault that did it.
+    /// The active disk failures, each with the index of the fault that caused it.
     ills: Vec<(usize, DiskTrouble)>,
-    /// Syncs that do not end, as the disk stalls.
+    /// Disk operations that cannot complete while the disk is stalled.
     stalled: Vec<Slot>,
-    /// Whether it has stopped for its disk: it starts again when that is well.
+    /// Whether the node halted because of its disk, and restarts when the disk recovers.
     waits_for_disk: bool,
-    /// Whether its disk has given it reason to stop in this life.
+    /// Whether a disk failure in this incarnation justifies a halt.
     may_stop: bool,
-    /// What has come for it since it is busy.
+    /// Events that arrived while the actor was busy.
     inbox: VecDeque<Slot>,
-    /// Whether it is as far as to take part: after a restart, once it has said that it is back.
+    /// Whether the node is ready. After a restart, this is `false` until the node reports that it
+    /// is.
     is_back: bool,
     downs: u32,
-    /// Whether we have closed the input of its present life: that it then ends is our doing.
+    /// Whether squall has closed this incarnation's input, so that its exit is expected.
     is_closed: bool,
     spoken: u64,
     instant: (u64, u64),
 }
 
-/// A fault of the plan, as the engine keeps it.
+/// The engine's state for one fault of the plan.
 #[derive(Clone, Debug)]
 struct Planned {
     act: Act,
     words: Arc<str>,
     is_active: bool,
     is_over: bool,
-    /// Whether it has struck anybody.
+    /// Whether the fault has affected any node.
     strikes: bool,
 }
 
@@ -299,7 +306,7 @@ impl Planned {
     }
 }
 
-/// A whole distributed system: actors, network, disks, faults, time and chance.
+/// A whole distributed system: actors, network, disks, faults, time and randomness.
 pub struct World {
     plan: Arc<Plan>,
     clock: Clock,
@@ -309,12 +316,12 @@ pub struct World {
     names: BTreeMap<Arc<str>, ActorId>,
     hosts: Vec<Box<dyn Host>>,
     clients: Option<usize>,
-    /// Hosts that were handed something since the last flush, and may be more than once.
+    /// Hosts that have received input since the last flush. May contain duplicates.
     unflushed: Vec<usize>,
     network: Network,
     faults: Vec<Planned>,
     triggers: Triggers,
-    /// Which edits of the plan have found their message.
+    /// For each edit of the plan, whether it has matched a message.
     edits_met: Vec<bool>,
     journal: Journal,
     hash: Rolling,
@@ -324,65 +331,67 @@ pub struct World {
     events: u64,
     instant_events: u64,
     phase: Option<Phase>,
-    /// When the main phase began: all times of the plan count from there.
+    /// The start of the main phase. All times in the plan are relative to it.
     main_ns: u64,
-    /// Messages that wait until the cluster heals.
+    /// Messages that are held until the cluster heals.
     held: Vec<Held>,
     history: Vec<Recorded>,
     history_index: u64,
     findings: Vec<(u64, Finding)>,
     exits: Vec<(ActorId, String)>,
     marks: BTreeMap<String, u64>,
-    /// What people read of binary bodies.
+    /// The function that describes binary bodies in the trace.
     describe: Option<Describe>,
     /// Whether a message storm ends the run.
     ends_storms: bool,
-    /// What nodes have claimed that all must agree about, and who did first.
+    /// The first value reported for each claim on which nodes must agree, and the node that
+    /// reported it.
     agreed: BTreeMap<(u64, &'static str), (u64, ActorId)>,
-    /// What processes ask each other.
+    /// Statistics on the requests between node processes.
     requests: refused::Requests,
     end: Option<End>,
 }
 
-/// What is left of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Report {
-    /// How it ended.
+    /// How the run ended.
     pub end: End,
     /// The rolling hash of all events.
     pub hash: u64,
-    /// Events that were handled.
+    /// The number of events handled.
     pub events: u64,
-    /// When it ended, ns since the start.
+    /// The time at which the run ended, in ns since the start.
     pub end_ns: u64,
-    /// Lines of the trace: the number that the line of the verdict will have.
+    /// The number of trace lines, which is also the number that the verdict's line will get.
     pub lines: u64,
-    /// Operations, faults, and the lives that they began, in order.
+    /// Operations, faults and the resulting lifecycle changes, in order.
     pub history: Vec<Recorded>,
-    /// Counts of messages.
+    /// Message counts.
     pub net: Net,
-    /// What was wrong, with the number of its line in the trace.
+    /// The findings, each with its line number in the trace.
     pub findings: Vec<(u64, Finding)>,
-    /// Nodes that ended without a fault of ours, and how.
+    /// The nodes that exited without an injected fault, each with its exit status.
     pub exits: Vec<(String, String)>,
-    /// Goals and places that nodes reported, with how often they were met; 0: a goal that was not.
+    /// The number of times that each goal or code location reported by a node was reached. A count
+    /// of 0 marks an unmet goal.
     pub marks: BTreeMap<String, u64>,
-    /// What the plan waited for or meant to change and never came, in words.
+    /// Descriptions of the triggers that never fired and the edits that never matched.
     pub unmet: Vec<String>,
-    /// Hashes of all events, if they were kept.
+    /// The hashes of all events, if they were recorded.
     pub chain: Chain,
-    /// The first error while the trace was written.
+    /// The first error that occurred while writing the trace.
     pub trace_error: Option<std::io::Error>,
-    /// Excess of each delivery over its deadline, ns; wall time only.
+    /// How late each delivery was, in ns. Recorded only in wall time.
     pub late_ns: Vec<u64>,
 }
 
 impl World {
-    /// A World for this plan. `members` are the actors in the order of their ids: the nodes of
-    /// the plan, then services, then the source of faults. Clients come later.
+    /// Creates a World for this plan. `members` lists the actors in id order: the plan's nodes,
+    /// then the services, then the fault injector. Clients are added later.
     ///
     /// # Errors
-    /// If the plan cannot be run: it names a fault or node that does not exist, for example.
+    /// Fails if the plan is invalid, for example if it names an unknown fault or node.
     pub fn new(
         plan: Arc<Plan>,
         members: &[(&str, Role)],
@@ -397,7 +406,8 @@ impl World {
             names.insert(Arc::clone(&name), id);
             actors.push(Actor::new(name, role));
         }
-        // Faults strike nodes only: services and the source of faults are never cut or killed.
+        // Faults affect only nodes: services and the fault injector are never partitioned or
+        // killed.
         let is_node = |id: &ActorId| members.get(id.index()).is_some_and(|m| m.1 == Role::Node);
         let of = |name: &str| names.get(name).copied().filter(is_node);
         let faults = plan.events.iter().map(|event| Planned::of(event, &of));
@@ -444,7 +454,7 @@ impl World {
         })
     }
 
-    /// The names of all actors so far, with the ids that they have here.
+    /// Returns the names and ids of all actors so far.
     #[must_use]
     pub fn roster(&self) -> Roster {
         let mut roster = Roster::new();
@@ -454,20 +464,21 @@ impl World {
         roster
     }
 
-    /// Lets an actor live in a host of its own.
+    /// Assigns an actor its own host.
     pub fn settle(&mut self, actor: ActorId, host: Box<dyn Host>) {
         self.actors[actor.index()].host = Some(self.hosts.len());
         self.hosts.push(host);
     }
 
-    /// Lets a service live that every node has on its own machine. What it is told and says takes
-    /// no time, is never lost, and counts as no message. It hears when a life of a node ends.
+    /// Assigns a host to a service that is local to every node's machine. Messages to and from the
+    /// service take no time, are never lost, and are not counted. The service is notified when a
+    /// node's incarnation ends.
     pub fn settle_local(&mut self, service: ActorId, host: Box<dyn Host>) {
         self.actors[service.index()].way = Way::Local;
         self.settle(service, host);
     }
 
-    /// The host of all clients: it opens them one by one.
+    /// Sets the host for all clients, which opens them one at a time.
     pub fn settle_clients(&mut self, host: Box<dyn Host>) {
         self.clients = Some(self.hosts.len());
         for actor in self.actors.iter_mut().filter(|actor| actor.role == Role::Client) {
@@ -482,39 +493,43 @@ impl World {
         self.out.effects.observing = true;
     }
 
-    /// Adds a text for people to binary messages in the trace.
+    /// Adds a human-readable description to binary messages in the trace.
     pub fn describe_bodies(&mut self, describe: Describe) {
         self.describe = Some(describe);
     }
 
-    /// Ends the run when nodes send each other far more messages than clients and time can explain.
+    /// Makes the run end if nodes exchange far more messages than client requests and elapsed time
+    /// can explain.
     pub fn end_storms(&mut self) {
         self.ends_storms = true;
     }
 
-    /// Whether what nodes claim that all must agree about is compared. Usual: yes.
+    /// Sets whether the claims on which nodes must agree are compared. This is on by default.
     pub fn compare_claims(&mut self, is_on: bool) {
         self.out.effects.agreeing = is_on;
     }
 
-    /// Keeps or compares the hashes of this run.
+    /// Sets whether this run's hashes are recorded or compared.
     pub fn chain(&mut self, chain: Chain) {
         self.chain = chain;
     }
 
-    /// What a process host rings when it has something to say, and what stops a run from outside.
+    /// Returns the doorbell, which a process host rings when it has output, and which can stop the
+    /// run from another thread.
     #[must_use]
     pub fn doorbell(&self) -> Doorbell {
         self.clock.doorbell()
     }
 
-    /// The place that the next settled host will have; a process host rings with it.
+    /// Returns the index that the next host will get. A process host passes it when it rings the
+    /// doorbell.
     #[must_use]
     pub fn next_place(&self) -> usize {
         self.hosts.len()
     }
 
-    /// A copy of everything but the trace; `None` if a host cannot be cloned. Virtual time only.
+    /// Returns a copy of the World without its trace, or `None` if a host cannot be cloned. Works
+    /// only in virtual time.
     #[must_use]
     pub fn fork(&self) -> Option<Self> {
         if self.plan.clock == ClockKind::Wall {
@@ -558,13 +573,13 @@ impl World {
         })
     }
 
-    /// Runs to the end.
+    /// Boots the World and runs it to completion.
     pub fn run(mut self) -> Report {
         self.boot();
         self.run_on()
     }
 
-    /// Runs a World that was booted on to the end.
+    /// Runs an already booted World to completion.
     pub fn run_on(mut self) -> Report {
         while self.end.is_none() {
             self.turn();
@@ -576,7 +591,7 @@ impl World {
     pub fn boot(&mut self) {
         for id in 0..self.actors.len() {
             if self.actors[id].host.is_some() && self.actors[id].role != Role::Client {
-                self.start(ActorId(u32::try_from(id).expect("few actors")), None);
+                self.start(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), None);
             }
         }
         if let Some(host) = self.clients {
@@ -589,7 +604,7 @@ impl World {
         }
     }
 
-    /// Lets the next thing happen: an event that is due, or what a process has said.
+    /// Handles the next due event, or the output of a process.
     pub fn turn(&mut self) {
         let next = if self.clock.is_virtual() && self.unflushed.is_empty() {
             self.jump()
@@ -603,7 +618,7 @@ impl World {
         }
     }
 
-    /// The next event, to which virtual time jumps.
+    /// Pops the next event and advances virtual time to it.
     #[inline(always)]
     fn jump(&mut self) -> Option<(u64, Slot)> {
         if self.clock.is_stopped() {
@@ -618,8 +633,8 @@ impl World {
         next
     }
 
-    /// Waits for the next event, or until a process has said something. Whoever was told something
-    /// before is to read it first.
+    /// Waits for the next event or for output from a process. Flushes pending input to the hosts
+    /// before it blocks.
     #[inline(never)]
     fn wait(&mut self) -> Option<(u64, Slot)> {
         let due = self.queue.next_time();
@@ -642,7 +657,7 @@ impl World {
         None
     }
 
-    /// Time passes, unless the next event is due at the present moment.
+    /// Advances the time to `now`, if that is later than the current time.
     #[inline(always)]
     fn pass(&mut self, now: u64) {
         if now > self.now {
@@ -650,42 +665,43 @@ impl World {
         }
     }
 
-    /// Runs until an event at or after `until_ns` is next, or the end.
+    /// Runs until the next event is at or after `until_ns`, or the run ends.
     pub fn run_until(&mut self, until_ns: u64) {
         while self.end.is_none() && self.queue.next_time().is_some_and(|next| next < until_ns) {
             self.turn();
         }
     }
 
-    /// Virtual time, ns since the start.
+    /// Returns the virtual time in ns since the start.
     #[must_use]
     pub const fn now_ns(&self) -> u64 {
         self.now
     }
 
-    /// The hash of everything that has happened so far.
+    /// Returns the hash of all events so far.
     #[must_use]
     pub const fn hash(&self) -> u64 {
         self.hash.value()
     }
 
-    /// How many events have been handled.
+    /// Returns the number of events handled so far.
     #[must_use]
     pub const fn events(&self) -> u64 {
         self.events
     }
 
-    /// How the run ended, if it has.
+    /// Returns how the run ended, or `None` if it is still running.
     #[must_use]
     pub const fn end(&self) -> Option<&End> {
         self.end.as_ref()
     }
 
-    /// Handles an event. If that makes an actor free which was busy, says so: it has an inbox.
+    /// Handles an event. If this frees a busy actor, returns that actor so that the caller can
+    /// drain its inbox.
     #[inline(always)]
     fn handle(&mut self, slot: Slot, due: u64) -> Option<ActorId> {
         let before = self.events;
-        // Who is too busy to take it in, and who has just become free.
+        // The actor that is too busy to handle the event, and the actor that has just become free.
         let (mut busy, mut free) = (None, None);
         match *self.queue.event(&slot) {
             Event::Deliver { .. } => busy = self.deliver(&slot, due),
@@ -721,7 +737,8 @@ impl World {
                     let reader = &mut self.actors[actor.index()];
                     reader.is_reading = false;
                     if !reader.paused_by.is_empty() {
-                        // What the step has said comes before all that has come since.
+                        // The step's deferred effects come before all inputs that have arrived
+                        // since.
                         reader.inbox.push_front(slot);
                         return None;
                     }
@@ -751,8 +768,8 @@ impl World {
         free
     }
 
-    /// Whether what was scheduled for this life still means something. Timers of clients belong
-    /// to their host, which knows itself.
+    /// Returns `true` if events scheduled for this incarnation are still valid. Client timers
+    /// always pass, because their host checks them itself.
     #[inline(always)]
     fn is_live(&self, actor: ActorId, incarnation: u32) -> bool {
         let actor = &self.actors[actor.index()];
@@ -787,14 +804,16 @@ impl World {
         self.interpret(e);
     }
 
-    /// Hands an input to a host that needs no line of its own.
+    /// Passes an input to a host and executes its outputs, without writing a trace line for the
+    /// input.
     fn step(&mut self, host: usize, input: HostInput<'_>, e: u64, lineage: Lineage) {
         if !self.ask(host, input, e, lineage) {
             self.interpret(e);
         }
     }
 
-    /// Hands an input to a host; its outputs wait in `self.out`. Says whether it was stale.
+    /// Passes an input to a host and leaves its outputs in `self.out`. Returns `true` if the input
+    /// was stale.
     #[inline(always)]
     fn ask(&mut self, host: usize, input: HostInput<'_>, e: u64, lineage: Lineage) -> bool {
         self.out.clear();
@@ -803,7 +822,7 @@ impl World {
         self.out.stale
     }
 
-    /// Everything that was due at this moment has been handed to its host.
+    /// Flushes the hosts once all events due at the current time have been passed to them.
     fn flush(&mut self) {
         for host in self.unflushed.drain(..) {
             self.hosts[host].flush();
@@ -816,7 +835,7 @@ impl World {
         self.hosts[host].collect(at, &mut self.out);
         self.interpret(UNASKED);
         self.begin_what_was_met();
-        // Processes that speak without being asked are no events, and may fill the queue.
+        // Unsolicited process output does not count as an event, but can still fill the queue.
         self.check_bounds();
     }
 
@@ -829,7 +848,7 @@ impl World {
         self.actors.get(actor.index())?.host
     }
 
-    /// Counts an event and takes it into the hash.
+    /// Counts an event and folds it into the hash.
     #[inline(always)]
     fn fold(&mut self, kind: u64, id: ActorId, payload: u64) {
         let actor = &mut self.actors[id.index()];
@@ -837,7 +856,7 @@ impl World {
         self.hash.fold_all([self.now, who, payload]);
         self.instant_events += 1;
         self.events += 1;
-        // Who is busy matters only once an instant has become suspiciously long.
+        // Per-actor counts are needed only once an instant has suspiciously many events.
         if self.instant_events > self.bounds.instant_events_max / 2 {
             let instant = if actor.instant.0 == self.now { actor.instant.1 } else { 0 };
             actor.instant = (self.now, instant + 1);
@@ -856,7 +875,7 @@ impl World {
         }
     }
 
-    /// The first bound that is reached is the end.
+    /// Ends the run at the first limit that was exceeded.
     #[cold]
     fn end_at_a_bound(&mut self) {
         if self.end.is_some() {
@@ -872,7 +891,7 @@ impl World {
         }
     }
 
-    /// The end of an event: its hash is kept or compared.
+    /// Records or compares the hash at the end of an event.
     #[inline(always)]
     fn link_chain(&mut self) {
         let hash = self.hash.value();
@@ -928,14 +947,14 @@ impl World {
         self.actors.get(id.index()).map_or("?", |actor| &actor.name)
     }
 
-    /// Tells the clients alone.
+    /// Sends a notice to the clients only.
     fn tell_clients(&mut self, node: ActorId, notice: Notice, e: u64) {
         if let Some(clients) = self.clients {
             self.step(clients, HostInput::Notice { node, notice }, e, Lineage::default());
         }
     }
 
-    /// Tells the clients and the services on the node's own machine.
+    /// Sends a notice to the clients and to the local services.
     fn tell(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
         let is_local = |actor: &&Actor| actor.way == Way::Local;
         let local = self.actors.iter().filter(is_local).filter_map(|it| it.host);
@@ -946,7 +965,8 @@ impl World {
     }
 }
 
-/// Only who observes hears of writes.
+/// Creates the output buffer. Writes are reported only when observing, so enable that if a trigger
+/// waits for one.
 fn outputs_for(plan: &Plan) -> Outputs {
     let mut out = Outputs::default();
     out.effects.observing = plan.events.iter().any(EventPlan::waits_for_write);

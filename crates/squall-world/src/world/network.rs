@@ -1,4 +1,4 @@
-//! The way of a message: one hook at send, one at delivery.
+//! The path of a message, with one hook at send and one at delivery.
 
 use std::borrow::Cow;
 
@@ -23,30 +23,30 @@ pub const CUT_MESSAGES: &str = "messages cut by partitions";
 /// The reason given in the trace for a message that a partition dropped.
 const CUT: &str = "cut";
 
-/// So many delays of deliveries are kept.
+/// Maximum number of delivery delays that are recorded.
 const LATE_MAX: usize = 1 << 20;
 
-/// How many messages a group of actors has exchanged.
+/// Message counts for a group of actors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Messages that left their sender.
+    /// The number of messages sent.
     pub send: u64,
-    /// Messages that were handed to their receiver.
+    /// The number of messages delivered.
     pub recv: u64,
-    /// Different messages.
+    /// The number of distinct messages.
     pub msg: u64,
 }
 
-/// Counts of a run: everything, what has a client at one end, and the rest.
+/// The message counts of a run: in total, to or from clients, and between servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Net {
     /// All messages.
     pub all: Counts,
     /// Messages from or to a client.
     pub clients: Counts,
-    /// Messages between servers, services among them.
+    /// Messages between servers, including services.
     pub servers: Counts,
-    /// Messages to nobody.
+    /// Messages without a valid recipient.
     pub undeliverable: u64,
 }
 
@@ -58,68 +58,71 @@ pub(super) struct Network {
     ids: u64,
     pub(super) symbols: Symbols,
     links: Vec<Link>,
-    /// By sender and receiver, the place of their link: most pairs of a thousand actors never
-    /// speak, and have [`NO_LINK`].
+    /// The link index for each sender and recipient. Among a thousand actors, most pairs never
+    /// communicate and have [`NO_LINK`].
     places: Vec<Vec<LinkPlace>>,
-    /// Bytes of the bodies that are on their way.
+    /// The total size of the bodies of in-flight messages.
     pub(super) body_bytes: usize,
     pub(super) net: Net,
-    /// What strikes single messages at the moment, by the number of its event in the plan.
+    /// The active per-message faults, each with the id of its plan event.
     pub(super) disturbances: Vec<(u64, Disturbance)>,
-    /// How long the copies are under way that the network makes of the message being posted.
+    /// The delays of the duplicates to be made of the message that is being posted.
     pub(super) copies: Vec<u64>,
     pub(super) late_ns: Vec<u64>,
     keeps_late: bool,
-    /// Whom a message is for that is for no actor at all.
+    /// The trace text for a recipient that does not exist.
     nobody: ActorText,
-    /// The line that is being posted, and the one whose message is being handed over. 0: none.
+    /// The stdout line numbers of the message being posted and the message being delivered; 0 if
+    /// none.
     pub(super) posted_line: u32,
     pub(super) heard_line: u32,
 }
 
-/// Where a link lies among all links.
+/// The index of a link in the list of all links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LinkPlace(u32);
 
 const NO_LINK: LinkPlace = LinkPlace(u32::MAX);
 
-/// Between whom a message goes: what it costs, and what it counts as. The end with the greater one
-/// decides.
+/// The kind of route that a message takes, which determines its latency and how it is counted. If
+/// the two ends differ, the greater value applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Way {
-    /// Between servers, services among them.
+    /// Between servers, including services.
     Servers,
-    /// Between a node and what is on its own machine: it takes no time, and is on no network.
+    /// Between a node and a service on its own machine. The message bypasses the network and takes
+    /// no time.
     Local,
-    /// A client is at one of its ends. It takes no time.
+    /// To or from a client. The message takes no time.
     Client,
 }
 
-/// How far a message is that was sent.
+/// The state of a message that has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Transit {
-    /// It is under way.
+    /// The message is in flight.
     Flying,
-    /// It has arrived, and waits for its receiver to be free.
+    /// The message has arrived and is waiting for its busy recipient.
     Here,
-    /// It is lost, though nobody knows it yet.
+    /// The message will be dropped when it is due for delivery.
     Doomed,
 }
 
-/// What is known of a message at the moment it leaves, beside what its sender has said.
+/// The metadata that the network assigns to a message when it is sent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Departure {
     pub(super) id: u64,
     pub(super) src: ActorId,
     pub(super) link: LinkPlace,
     pub(super) name: Symbol,
-    /// How many messages of this name the directed link has carried before.
+    /// The number of earlier messages with this name on the directed link.
     pub(super) k: u64,
-    /// The event whose step said it; `None`: a process spoke unasked. Never hashed.
+    /// The event whose step sent the message, or `None` for unsolicited process output. Never
+    /// hashed.
     cause: Option<u64>,
 }
 
-/// One direction between two actors.
+/// A directed link between two actors.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
     carried: Vec<(Symbol, u64)>,
@@ -148,7 +151,7 @@ impl Network {
         }
     }
 
-    /// The link from one actor to another.
+    /// Returns the link from `src` to `dest`, creating it if necessary.
     pub(super) fn link(&mut self, src: ActorId, dest: ActorId) -> &mut Link {
         let place = self.place(src, dest);
         self.link_at(place)
@@ -182,18 +185,19 @@ impl Network {
         place
     }
 
-    /// Whether anything was ever sent from one to the other.
+    /// Returns `true` if any message has been sent from `src` to `dest`.
     pub(super) fn has_carried(&mut self, src: ActorId, dest: ActorId) -> bool {
         !self.link(src, dest).carried.is_empty()
     }
 
-    /// Whether a message of this name was ever sent from one to the other.
+    /// Returns `true` if a message with this name has been sent from `src` to `dest`.
     pub(super) fn has_carried_name(&mut self, src: ActorId, dest: ActorId, name: &str) -> bool {
         let name = self.symbols.of(&Cow::Owned(name.to_owned()));
         self.link(src, dest).carried.iter().any(|(carried, _)| *carried == name)
     }
 
-    /// How many messages of this name each link between such actors has carried, if it has any.
+    /// Returns the number of messages with this name on each link between actors that satisfy
+    /// `is_one`. Links without such messages are omitted.
     pub(super) fn carried_between(
         &self,
         name: Symbol,
@@ -210,7 +214,7 @@ impl Network {
         places.filter_map(|(_, place)| of_name(place)).collect()
     }
 
-    /// Notes by how much a delivery was late. Virtual time is never late.
+    /// Records how late a delivery was. In virtual time, deliveries are never late.
     #[inline(always)]
     pub(super) fn late(&mut self, excess_ns: u64) {
         self.keeps_late |= excess_ns > 0;
@@ -219,14 +223,14 @@ impl Network {
         }
     }
 
-    /// How long a message is under way if nothing strikes it.
+    /// Returns the latency of a message in the absence of faults.
     #[inline(always)]
     fn delay(&self, way: Way, lineage: Lineage) -> u64 {
         if way == Way::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
     }
 
-    /// What keeps a message from being handed over when it falls due: a cut, or an edit of the
-    /// plan. Messages to oneself are never cut.
+    /// The delivery hook. Returns the reason for dropping a message that is due, if any: a cut or
+    /// an edit of the plan. Messages from a node to itself are never cut.
     #[inline(always)]
     fn hook_delivery(
         &mut self,
@@ -245,7 +249,7 @@ impl Network {
         (link.cuts > 0 && !is_own).then_some(CUT)
     }
 
-    /// What this event of the plan did to messages is over.
+    /// Removes the per-message fault of this plan event.
     pub(super) fn end_disturbance(&mut self, event: u64) {
         self.disturbances.retain(|(id, _)| *id != event);
         self.copies.clear();
@@ -263,7 +267,7 @@ impl Network {
 }
 
 impl Link {
-    /// How many messages of this name the link has carried before this one.
+    /// Counts a message and returns the number of earlier messages with this name on the link.
     fn carry(&mut self, name: Symbol) -> u64 {
         match self.carried.iter_mut().find(|(symbol, _)| *symbol == name) {
             Some((_, count)) => {
@@ -279,13 +283,13 @@ impl Link {
 }
 
 impl World {
-    /// A message leaves its sender, and its body goes with it.
+    /// Sends a message, taking its body.
     pub(super) fn post(&mut self, src: ActorId, message: &mut Outgoing, cause: Option<u64>) {
         let name = self.network.symbols.of(&message.name);
         let dest = message.to;
         let to = self.actors.get(dest.index());
         let way = self.way(src, to);
-        // Nobody lives at the source of faults.
+        // The fault injector has no host, so it cannot receive messages.
         let is_known = to.is_some_and(|to| to.host.is_some() && to.state != State::Gone);
         let id = self.network.ids;
         self.network.ids += 1;
@@ -354,7 +358,8 @@ impl World {
         }
     }
 
-    /// The network repeats a message. Whoever hears a copy has other chances than with the first.
+    /// Schedules the duplicates of a message. Each has its own lineage, so handling it yields
+    /// different draws than the original.
     #[cold]
     pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, way: Way) {
         let (src, dest) = (departure.src, message.to);
@@ -383,8 +388,8 @@ impl World {
         }
     }
 
-    /// Everything that happens to a message when it is sent: its delay, and whether it is lost.
-    /// Loss, copies, delays and changes of a message by faults belong here and nowhere else.
+    /// The send hook. Returns the message's delay and whether it is lost. Faults that drop,
+    /// duplicate, delay or modify a message belong here and nowhere else.
     #[cold]
     fn hook_send(&mut self, departure: Departure, message: &Outgoing, delay: u64) -> (u64, bool) {
         let (delay, is_lost) = self.disturbed(departure, message, delay);
@@ -392,7 +397,8 @@ impl World {
         (delay, is_lost || is_dropped)
     }
 
-    /// What the faults in force do to a message. They leave clients and services alone.
+    /// Applies the active faults to a message. Messages to or from clients and services are not
+    /// affected.
     #[cold]
     fn disturbed(&mut self, departure: Departure, message: &Outgoing, delay: u64) -> (u64, bool) {
         let ends = (departure.src, message.to);
@@ -424,7 +430,7 @@ impl World {
         (longer, is_lost)
     }
 
-    /// What the edits of the plan say about a message.
+    /// Applies the plan's `drop` and `delay` edits to a message.
     #[cold]
     fn edited(&mut self, departure: Departure, to: ActorId, mut delay: u64) -> (u64, bool) {
         let name = self.network.symbols.text(departure.name);
@@ -442,7 +448,7 @@ impl World {
                     0
                 }
                 Edit::Delay(longer) => longer.by_us.saturating_mul(1_000),
-                // These wait for their moment.
+                // These edits apply later, at their own time.
                 Edit::Hold(_) | Edit::Deliver(_) | Edit::Repeat(_) | Edit::Lose(_) => continue,
             };
             delay = delay.saturating_add(longer);
@@ -459,7 +465,7 @@ impl World {
         (delay, is_dropped)
     }
 
-    /// A message leaves or arrives, and faults wait for messages.
+    /// Matches a sent or delivered message against the armed triggers.
     #[cold]
     fn see_message(&mut self, src: ActorId, dest: ActorId, name: Symbol, line: u64, leaves: bool) {
         let of = |id: ActorId| self.actors.get(id.index()).map_or("?", |actor| &*actor.name);
@@ -472,8 +478,8 @@ impl World {
         self.triggers.see(happening, line);
     }
 
-    /// A message falls due. It is handed over where it lies, not copied. If its receiver is too
-    /// busy to take it in, this says who that is.
+    /// Delivers a message that is due, in place and without copying. Returns the recipient if it is
+    /// too busy to handle the message.
     #[inline(always)]
     pub(super) fn deliver(&mut self, slot: &Slot, due: u64) -> Option<ActorId> {
         let Event::Deliver { envelope, sent, way, transit, link, line_no } = self.queue.event(slot)
@@ -484,7 +490,7 @@ impl World {
         let (sent, line_no) = (*sent, *line_no);
         let receiver = &self.actors[dest.index()];
         let lost = self.network.hook_delivery(*link, *transit, src == dest);
-        // Whether there is nobody who could take what has arrived.
+        // A message to an actor that is not up is lost.
         let lost = lost.or_else(|| (receiver.state != State::Up).then_some("down"));
         if lost.is_none() && receiver.is_busy {
             if let Event::Deliver { transit, .. } = self.queue.event_mut(slot) {
@@ -538,7 +544,7 @@ impl World {
         if let Event::Deliver { envelope, .. } = self.queue.event_mut(slot) {
             self.out.effects.reuse(&mut envelope.body);
         }
-        // What a node says about itself is not about the message that it was told.
+        // A node's findings concern itself, not the message that it received.
         let is_node = self.actors[dest.index()].role == Role::Node;
         self.network.heard_line = if is_node { 0 } else { line_no };
         self.interpret(e);
@@ -555,13 +561,13 @@ impl World {
         self.fold(4, dest, id);
     }
 
-    /// The end of the run: what is still on its way will never arrive.
+    /// Records all messages that are still in flight at the end of the run as lost.
     pub(super) fn lose_the_rest(&mut self) {
         if !self.journal.is_on() {
             return;
         }
         for id in 0..self.actors.len() {
-            self.lose_inbox(ActorId(u32::try_from(id).expect("few actors")), "end");
+            self.lose_inbox(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), "end");
         }
         while let Some((_, slot)) = self.queue.pop() {
             let Event::Deliver { envelope, sent, .. } = self.queue.event(&slot) else { continue };
@@ -574,8 +580,8 @@ impl World {
         }
     }
 
-    /// Something is wrong at an actor: it is kept, and told in the trace. A node that does
-    /// something wrong without end fills neither.
+    /// Records a finding about an actor and writes it to the trace. The number of findings is
+    /// capped, in case a node misbehaves endlessly.
     pub(super) fn find(&mut self, actor: ActorId, finding: Finding, cause: Option<u64>) {
         if self.findings.len() >= FINDINGS_MAX {
             return;
@@ -640,7 +646,7 @@ impl World {
         way(self.actors.get(src.index())).max(way(to))
     }
 
-    /// Stops a run that can no longer be written down.
+    /// Stops the run if its trace can no longer be written.
     pub(super) fn check_journal(&mut self) {
         if self.journal.has_failed() && self.end.is_none() {
             self.end = Some(End::Interrupted);
@@ -648,5 +654,5 @@ impl World {
     }
 }
 
-/// So many findings are kept; the first ones tell most.
+/// Maximum number of findings. Later ones are dropped, since the first are the most informative.
 const FINDINGS_MAX: usize = 10_000;

@@ -1,4 +1,4 @@
-//! Interprets what hosts say, in the order in which they say it.
+//! Executes the outputs of hosts, in the order in which they were produced.
 
 use std::borrow::Cow;
 
@@ -13,13 +13,13 @@ use crate::host::{self, Finding, Notice, Op, Output, Phase};
 use crate::journal::Done;
 use crate::trigger::Happening;
 
-/// The cause of what a process says unasked.
+/// The cause recorded for unsolicited process output.
 pub(super) const UNASKED: u64 = u64::MAX;
 
 const DOMAIN_SYNC: u64 = 0x7379_6e63_0000_0001;
 
 impl World {
-    /// Carries out what the host has said in answer to the event `e`, or [`UNASKED`].
+    /// Executes the outputs that a host produced for event `e`, which may be [`UNASKED`].
     pub(super) fn interpret(&mut self, e: u64) {
         let from = self.out.from;
         if self.out.effects.reads.calls > 0 {
@@ -32,7 +32,7 @@ impl World {
         effects.clear();
         let before = std::mem::replace(&mut self.out.effects.list, effects);
         if before.capacity() == 0 {
-            // To drop it would take time for every message, and does nothing.
+            // Dropping an unallocated vector does nothing, but would cost time on every message.
             std::mem::forget(before);
         }
         if !self.out.list.is_empty() {
@@ -49,8 +49,8 @@ impl World {
         self.out.list = list;
     }
 
-    /// What a node's driver asked for. Messages and timers are most of it. Messages are sent from
-    /// where they lie.
+    /// Executes an effect from a node's driver. Messages and timers are the fast path, and messages
+    /// are sent in place.
     #[inline(always)]
     pub(super) fn effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
         match effect {
@@ -68,7 +68,7 @@ impl World {
     #[inline(never)]
     fn other_effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
         match effect {
-            Effect::Send(_) | Effect::Arm { .. } => unreachable!("carried out above"),
+            Effect::Send(_) | Effect::Arm { .. } => unreachable!("handled by the caller"),
             Effect::Sync { upto, lineage } => self.sync(actor, *upto, *lineage, e),
             Effect::Wrote { file, bytes, position } => {
                 self.wrote(actor, e, file, (*bytes as u64, *position));
@@ -134,12 +134,12 @@ impl World {
                 self.take_turn(node, Turn::Ready);
             }
             Output::CloseInput { node } => self.close_input(node, e),
-            // A bound that was reached before is the end all the same.
+            // If a limit has already ended the run, that result stands.
             Output::Done => drop(self.end.get_or_insert(End::Done)),
         }
     }
 
-    /// Closes the input of a node, unless there is something in it that the node has not read.
+    /// Closes a node's input, unless the node has unread input.
     fn close_input(&mut self, node: ActorId, e: u64) {
         let host = self.host_of(node);
         if host.is_some_and(|host| self.hosts[host].has_unread_input()) {
@@ -252,7 +252,7 @@ impl World {
     fn check(&mut self, actor: ActorId, (check, name): (Check, &'static str), cause: u64) {
         if check == Check::Violated {
             let what = format!("the node's own assertion failed: always {name}");
-            let help = "look in the trace at what the node did just before";
+            let help = "check the trace for what the node did just before this";
             self.broken(actor, (name, what, help), cause);
         } else {
             let times = u64::from(check != Check::Named);
@@ -260,22 +260,22 @@ impl World {
         }
     }
 
-    /// A node claims something that all must agree about.
+    /// Checks a node's claim against the first value reported for the same name and key.
     fn agree(&mut self, id: ActorId, (name, key): (&'static str, u64), value: u64, cause: u64) {
         let (known, first) = *self.agreed.entry((key, name)).or_insert((value, id));
         if known == value {
             return;
         }
         let first = self.name(first);
-        let what = format!("{name} differs for {key}: {first} reported another value");
+        let what = format!("{name} differs for {key}: {first} reported a different value");
         self.broken(
             id,
-            (name, what, "look in the trace at what both nodes did just before"),
+            (name, what, "check the trace for what both nodes did just before this"),
             cause,
         );
     }
 
-    /// Something does not hold that a node says always holds.
+    /// Records a finding for a violated assertion of a node.
     fn broken(&mut self, id: ActorId, (name, what, help): (&str, String, &str), cause: u64) {
         let finding = Finding {
             code: "always",
@@ -291,7 +291,7 @@ impl World {
 
     fn line(&mut self, said: host::Line, cause: u64) {
         if let Some(mut finding) = said.finding {
-            // Whoever judges a message does not know where it was printed.
+            // The actor that checks a message does not know its stdout line number, so add it here.
             let heard = u64::from(self.network.heard_line);
             finding.line_no = finding.line_no.or(Some(heard).filter(|&line| line > 0));
             self.find(said.actor, finding, told(cause));
@@ -304,7 +304,7 @@ impl World {
         self.journal.line(&line);
     }
 
-    /// A node has ended without a fault of ours.
+    /// Handles a node that exited without an injected fault.
     pub(super) fn exited(&mut self, id: ActorId, status: String, cause: u64) {
         self.ended(id, (State::Exited, &status), cause);
         if !self.actors[id.index()].is_closed {
@@ -363,12 +363,12 @@ impl World {
     }
 }
 
-/// A cause as a line tells it.
+/// Converts a cause to its trace representation, in which [`UNASKED`] is omitted.
 fn told(cause: u64) -> Option<u64> {
     (cause != UNASKED).then_some(cause)
 }
 
-/// Named values as a JSON object.
+/// Formats named values as a JSON object.
 fn named_values(view: &View) -> Option<Box<RawValue>> {
     let mut text = String::from("{");
     view.write_json(&mut text);

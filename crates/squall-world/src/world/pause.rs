@@ -1,4 +1,4 @@
-//! Pauses: a node stands still, and what comes for it waits in its inbox.
+//! Pauses: a node is suspended, and its inputs queue up in its inbox.
 
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Lineage};
@@ -7,7 +7,8 @@ use super::{Event, State, World};
 use crate::host::{Life, Notice};
 
 impl World {
-    /// A node stops in its tracks. A sync that is under way ends: the disk goes on without it.
+    /// Pauses a node immediately. A sync in progress still completes, because the disk keeps
+    /// running.
     pub(super) fn pause(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
         if actor.state != State::Up {
@@ -23,21 +24,21 @@ impl World {
         }
     }
 
-    /// A fault no longer keeps a node paused. It goes on if nothing else does, unless it was killed
-    /// meanwhile: whoever starts anew is not paused.
+    /// Lifts one fault's pause of a node. The node resumes if no other fault pauses it. A node that
+    /// was killed in the meantime is unaffected, because a restarted node is never paused.
     pub(super) fn unpause(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
         let before = actor.paused_by.len();
         actor.paused_by.retain(|by| *by != fault);
         if before > 0 && actor.paused_by.is_empty() {
-            // The fault that ends may do so within a step of somebody else.
+            // Resume through the queue, because the fault may end during another actor's step.
             let incarnation = actor.incarnation;
             self.queue.push(self.now, Event::Resume { actor: id, incarnation, cause });
         }
     }
 
-    /// A node goes on. Says whether it takes in what has come: it may be paused again by now, or
-    /// still be reading.
+    /// Resumes a node, and returns whether it can handle its inbox. It cannot if it has been paused
+    /// again or is still reading.
     pub(super) fn resume(&mut self, id: ActorId, cause: u64) -> bool {
         if !self.actors[id.index()].paused_by.is_empty() {
             return false;
@@ -51,8 +52,7 @@ impl World {
         !self.actors[id.index()].is_busy
     }
 
-    /// Tells the clients whether a node can do anything: it may be paused, or need a disk that
-    /// stalls.
+    /// Notifies the clients whether a node is blocked by a pause or a stalled disk.
     pub(super) fn tell_whether_held(&mut self, id: ActorId, cause: u64) {
         let is_held = !self.actors[id.index()].paused_by.is_empty() || self.is_stalled(id);
         let notice = if is_held { Notice::Paused } else { Notice::Resumed };

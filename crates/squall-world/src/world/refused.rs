@@ -1,8 +1,8 @@
-//! Requests that processes have refused each other because of a mistake: a type without a handler,
-//! a field that is missing, a handler that failed. And those that nobody ever answers, so that they
-//! are sent again and again. Clients never see any of this.
+//! Detects requests between node processes that are rejected because of a bug: a type without a
+//! handler, a missing field, or a handler that failed. Also detects requests that never get a reply
+//! and are retried repeatedly. Clients see neither.
 //!
-//! Other errors belong to the protocol that the nodes have among themselves.
+//! Other errors are considered part of the nodes' own protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,50 +14,51 @@ use squall_node::{ActorId, code};
 use super::World;
 use crate::host::{Finding, Spoken};
 
-/// Maximum requests that wait for an answer; beyond it, those of the first nodes are forgotten.
+/// Maximum number of tracked requests that await a reply. Beyond it, those of the lowest-numbered
+/// nodes are evicted.
 const OPEN_MAX: usize = 50_000;
-/// Maximum types of requests that are counted.
+/// Maximum number of request types that are counted.
 const TYPES_MAX: usize = 1_000;
-/// Maximum bytes that are kept of a request, and characters of the text of an error.
+/// Maximum number of bytes kept from a request, and of characters kept from an error text.
 const SHOWN_MAX: usize = 200;
-/// Requests of one type that are sent again although none was ever answered; beyond it, no message
-/// was lost by chance.
+/// Maximum number of retries of a request type that has never been answered. More cannot be
+/// explained by random message loss.
 const AGAIN_MAX: u64 = 20;
-/// Nodes that are named; more are counted.
+/// Maximum number of nodes listed by name. The rest are only counted.
 const NAMED_MAX: usize = 3;
 
-/// What nodes ask each other, and how it is answered.
+/// The requests between nodes, and statistics on their replies.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Requests {
-    /// By who asks, who is asked, and the id.
+    /// Unanswered requests, keyed by sender, recipient and message id.
     open: BTreeMap<(ActorId, ActorId, u64), Request>,
-    /// By the type of the request.
+    /// Reply statistics, keyed by request type.
     types: BTreeMap<String, Answers>,
 }
 
 #[derive(Clone, Debug)]
 struct Request {
     name: String,
-    /// The beginning of the body.
+    /// The first bytes of the body.
     shown: Vec<u8>,
 }
 
-/// How the requests of one type were answered.
+/// Reply statistics for one request type.
 #[derive(Clone, Debug, Default)]
 struct Answers {
-    /// Nodes that have served one.
+    /// The nodes that have served a request of this type.
     served_by: BTreeSet<ActorId>,
     refused_by: BTreeSet<ActorId>,
-    /// Who had asked for what was refused.
+    /// The nodes whose requests were refused.
     refused_to: BTreeSet<ActorId>,
     refused_count: u64,
     /// The first refusal, with its request.
     first: Option<(Error, Vec<u8>)>,
-    /// How many were sent again, because the first one had no answer.
+    /// The number of retries of requests that got no reply.
     again_count: u64,
-    /// The first of them.
+    /// The first request that was retried.
     again: Vec<u8>,
-    /// Who did not answer these.
+    /// The nodes that failed to reply to the retried requests.
     silent: BTreeSet<ActorId>,
 }
 
@@ -130,7 +131,7 @@ impl Requests {
 }
 
 impl World {
-    /// A process has sent a message to somebody else.
+    /// Tracks a message that a process sent, if it goes from one node to another.
     pub(super) fn hear_request(&mut self, spoken: &Spoken, from: ActorId, to: ActorId) {
         let is_node = |id: ActorId| self.actors[id.index()].role == Role::Node;
         if from != to && is_node(from) && is_node(to) {
@@ -138,8 +139,8 @@ impl World {
         }
     }
 
-    /// The end of the run: a finding for each type of requests that nodes have refused each other,
-    /// or never answered.
+    /// Reports a finding at the end of the run for each request type that nodes refused or never
+    /// answered.
     pub(super) fn tell_refused(&mut self) {
         for (name, answers) in std::mem::take(&mut self.requests.types) {
             self.tell_unanswered(&name, &answers);
@@ -171,15 +172,18 @@ impl World {
             column: None,
             raw: format!("request {}", String::from_utf8_lossy(again)),
             what: format!(
-                "{} never answered {name}, so it was sent again {again_count} times",
+                "{} never answered {name}, so it was retried {again_count} times",
                 self.list(silent)
             ),
-            help: format!("reply with {name}_ok in its handler; its sender repeats it until then"),
+            help: format!(
+                "make the handler reply with {name}_ok; the sender retries until it gets a reply"
+            ),
         };
         self.find(node, finding, None);
     }
 
-    /// `n1 refused every gossip from n0: missing field "value" (node.py, line 36)`
+    /// Describes a refusal, as in `n1 refused every gossip from n0: missing field "value" (node.py,
+    /// line 36)`.
     fn what_was_refused(&self, name: &str, answers: &Answers, error: &Error) -> String {
         let Answers { refused_by, refused_to, .. } = answers;
         let by = self.list(refused_by);
@@ -188,7 +192,7 @@ impl World {
         let what = if refused_by.is_disjoint(&answers.served_by) {
             format!("every {name}")
         } else {
-            format!("{} of the requests {name}", answers.refused_count)
+            format!("{} of the {name} requests", answers.refused_count)
         };
         let text = match (&*error.text, error.code) {
             ("", code) => format!("error {code}"),
@@ -197,7 +201,7 @@ impl World {
         format!("{by} refused {what} from {to}: {text}")
     }
 
-    /// `n0, n1 and n2`, or `n0, n1, n2 and 22 others`.
+    /// Formats a list of nodes, as in `n0, n1 and n2` or `n0, n1, n2 and 22 others`.
     fn list(&self, nodes: &BTreeSet<ActorId>) -> String {
         let mut names: Vec<String> =
             nodes.iter().take(NAMED_MAX).map(|id| self.name(*id).to_owned()).collect();
@@ -219,8 +223,8 @@ fn help(name: &str, error: &Error) -> String {
     match error.code {
         code::NOT_SUPPORTED => format!("add a handler for {name}"),
         code::MALFORMED_REQUEST => {
-            format!("compare the fields that the handler of {name} reads with this request")
+            format!("compare the fields that the {name} handler reads with this request")
         }
-        _ => format!("correct the handler of {name}: the text says where it failed"),
+        _ => format!("fix the {name} handler: the error text shows where it failed"),
     }
 }

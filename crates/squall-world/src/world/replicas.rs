@@ -1,4 +1,5 @@
-//! What nodes call replicated must be the same on all of them once the cluster has healed.
+//! Checks that state which nodes declare as replicated is identical on all of them once the cluster
+//! has healed.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +9,12 @@ use squall_node::ActorId;
 use super::{End, State, World};
 use crate::host::{Finding, Phase};
 
-/// Who has it so, by digest.
+/// The nodes that reported each digest.
 type Digests = BTreeMap<u64, Vec<ActorId>>;
 
 impl World {
-    /// Compares the digests of all nodes that are up. A run that was cut off, or whose plan leaves
-    /// no time to heal, promises nothing.
+    /// Compares the digests of all nodes that are up. The check is skipped if the run was cut short
+    /// or its plan allows no recovery time.
     pub(super) fn compare_replicas(&mut self) {
         let has_healed = matches!(self.phase, Some(Phase::Final));
         let has_time = self.plan.phases.recovery_ms > 0;
@@ -27,7 +28,8 @@ impl World {
         }
     }
 
-    /// Who is not back after a restart, or is still busy with it, has not healed yet.
+    /// Collects the digests of all nodes. Nodes that are busy or not yet ready after a restart have
+    /// not recovered, and are skipped.
     fn replicas(&mut self) -> BTreeMap<&'static str, Digests> {
         let mut replicas: BTreeMap<_, Digests> = BTreeMap::new();
         for at in 0..self.actors.len() {
@@ -37,7 +39,7 @@ impl World {
                 continue;
             }
             let Some(host) = actor.host else { continue };
-            let id = ActorId(u32::try_from(at).expect("few actors"));
+            let id = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
             self.out.clear();
             let view = self.hosts[host].view(&mut self.out);
             self.interpret(super::UNASKED);
@@ -48,7 +50,8 @@ impl World {
         replicas
     }
 
-    /// The finding is at a node of the smallest group: most nodes being wrong is rarer.
+    /// Reports a mismatch. The finding blames a node in the smallest group, since the majority is
+    /// less likely to be wrong.
     fn tell_disagreement(&mut self, name: &str, digests: &Digests) {
         let mut groups: Vec<_> = digests.iter().collect();
         groups.sort_by_key(|(_, nodes)| (usize::MAX - nodes.len(), nodes[0]));
@@ -65,7 +68,7 @@ impl World {
             line_no: None,
             column: None,
             raw: groups.iter().map(row).collect::<Vec<_>>().join("\n"),
-            what: format!("the nodes disagree on {name} although all faults are over"),
+            what: format!("the nodes still disagree on {name} after all faults have ended"),
             help: format!(
                 "equal checksums mean equal {name}; squall view shows what {node} missed"
             ),

@@ -1,8 +1,7 @@
-//! What a process prints names both ends of each message itself: here it is looked at whether they
-//! can be meant.
+//! Validates the `src` and `dest` of the messages that a process prints.
 //!
-//! A node may pass a message on as it came, with the `src` of its first sender. Anything else that
-//! it says in the name of somebody else is a mistake, and so is an answer that it sends to itself.
+//! A node may forward a message unchanged, keeping the original sender's `src`. Any other message
+//! with another actor's `src` is an error, and so is a reply that a node sends to itself.
 
 use squall_history::trace::Role;
 use squall_node::{ActorId, EventNo, Form, Lineage, Outgoing, draw_key};
@@ -12,27 +11,28 @@ use super::{State, World};
 use crate::host::{Finding, Notice, Spoken};
 
 const DOMAIN_SPOKEN: u64 = 0x7370_6f6b_656e_0001;
-/// Actors that are named to the author of a message for nobody.
+/// Maximum number of actors suggested when a message has an unknown recipient.
 const NEAREST_MAX: usize = 5;
 
-/// Why the ends of a message cannot be meant.
+/// The reason that a message's `src` or `dest` is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Misaddressed {
-    /// An answer of a client: `src` and `dest` were taken from the request as they were.
+    /// A reply whose sender is a client: `src` and `dest` were copied from the request without
+    /// being swapped.
     NotSwapped,
-    /// An answer to itself, which had asked itself nothing.
+    /// A reply from a node to itself, although it never sent itself a request.
     ToItself,
-    /// A message of somebody else, who has never sent it to this node.
+    /// A message whose `src` is another actor that never sent it to this node.
     Foreign,
 }
 
 impl World {
-    /// A process has printed a message.
+    /// Validates and posts a message that a process has printed.
     pub(super) fn spoken(&mut self, spoken: Spoken) {
         let Some(&from) = self.names.get(spoken.src.as_str()) else {
-            let what = format!("the message comes from {:?}, which does not exist", spoken.src);
-            let help = "set src to the node_id that init gave, or to the src of a message that is \
-                        forwarded as it came";
+            let what = format!("the message is from {:?}, which does not exist", spoken.src);
+            let help = "set src to the node_id from init, or keep the original src when \
+                 forwarding a message unchanged";
             return self.undeliverable(&spoken, what, help);
         };
         let to = self.names.get(spoken.dest.as_str()).copied();
@@ -51,14 +51,14 @@ impl World {
         };
         let receiver = &self.actors[to.index()];
         if receiver.state == State::Gone {
-            // A late answer to a client that has gone is nobody's mistake.
+            // A late reply to a client that has disconnected is not an error.
             self.network.net.undeliverable += 1;
             return;
         }
         let is_served = matches!(receiver.role, Role::Client | Role::Service);
         if is_served && spoken.form == Form::Json && spoken.body.first() != Some(&b'{') {
-            let what = format!("the body of the message to {} is no object", spoken.dest);
-            let help = "a body is {\"type\":…,\"in_reply_to\":…} and what the workload adds";
+            let what = format!("the body of the message to {} is not a JSON object", spoken.dest);
+            let help = "a body is {\"type\":…,\"in_reply_to\":…} plus the workload's fields";
             return self.undeliverable(&spoken, what, help);
         }
         self.hear_request(&spoken, from, to);
@@ -81,14 +81,15 @@ impl World {
             lineage: Lineage(lineage),
             held_from: None,
         };
-        // What was forwarded as it came is found at its source, whose line this is not.
+        // Findings about a forwarded message blame its original sender, so this line number does
+        // not apply.
         let is_own = by == from;
         self.network.posted_line = u32::try_from(line_no).ok().filter(|_| is_own).unwrap_or(0);
         self.post(from, &mut message, None);
         self.network.posted_line = 0;
     }
 
-    /// Why the ends of a message cannot be meant, if they cannot.
+    /// Returns the reason that a message's `src` or `dest` is invalid, if any.
     fn misaddressed(
         &mut self,
         spoken: &Spoken,
@@ -108,22 +109,23 @@ impl World {
         (!is_forwarded).then_some(Misaddressed::Foreign)
     }
 
-    /// Before the first operation such a node cannot take part: its answer to `init` is lost.
+    /// Reports a misaddressed message. During setup the lost message is the reply to `init`, so the
+    /// node cannot take part in the run.
     fn tell_misaddressed(&mut self, spoken: &Spoken, why: Misaddressed) {
         let Spoken { by, src, dest, .. } = spoken;
         let me = self.name(*by);
         let (what, help) = match why {
             Misaddressed::NotSwapped => (
-                format!("{me} answers with src {src} and dest {dest}: they are not swapped"),
+                format!("{me} replied with src {src} and dest {dest}: they were not swapped"),
                 "in a reply, dest is the src of the request, and src is the node's own id",
             ),
             Misaddressed::ToItself => (
-                format!("{me} answers itself: the dest of its reply is {dest}"),
+                format!("{me} replied to itself: the dest of its reply is {dest}"),
                 "the dest of a reply is the src of its request",
             ),
             Misaddressed::Foreign => (
-                format!("{me} speaks in the name of {src}"),
-                "a node speaks for itself only: set src to the node_id that init gave",
+                format!("{me} sent a message as {src}"),
+                "a node must send messages under its own id: set src to the node_id from init",
             ),
         };
         let is_setup = self.phase.is_none();
@@ -140,7 +142,7 @@ impl World {
         self.find(spoken.by, finding, None);
     }
 
-    /// Actors that may have been meant by a name.
+    /// Lists the actors whose names are closest to `name`.
     fn nearest(&self, name: &str) -> String {
         let mut known: Vec<&str> = self
             .actors
@@ -172,7 +174,7 @@ fn finding(
     }
 }
 
-/// The line of a message as it probably was, shortened.
+/// Reconstructs the line that a message was probably printed as, truncating its body.
 fn raw_line(spoken: &Spoken) -> String {
     const SHOWN_BYTES_MAX: usize = 200;
     let Spoken { src, dest, body, .. } = spoken;

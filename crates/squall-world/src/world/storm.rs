@@ -1,8 +1,9 @@
-//! Message storms: nodes that pass on everything they hear, and so keep each other busy for ever.
+//! Detects message storms, in which nodes forward everything that they receive and keep each other
+//! busy forever.
 //!
-//! How many messages between nodes are too many depends on how much clients have asked, and for how
-//! long nodes could send something at regular intervals. What is allowed is far beyond what a right
-//! node sends, and far below what fills a disk.
+//! The allowed number of messages between nodes grows with the number of client requests and, to
+//! permit periodic messages, with elapsed time. The limit is far above what a correct node sends,
+//! and far below what would fill a disk.
 
 use squall_node::ActorId;
 
@@ -12,20 +13,21 @@ use crate::host::Finding;
 use squall_history::grouped;
 use squall_history::trace::Role;
 
-/// Messages of one name on one directed link between two looks.
+/// Number of messages with the same name on one directed link between two checks.
 const LOOK_EVERY: u64 = 4_096;
-/// Messages of one name that are always allowed.
+/// Base allowance of messages with the same name.
 const ALLOWED: u64 = 50_000;
-/// Messages of one name that are allowed on each link for each message of a client.
+/// Additional messages with the same name allowed per link for each client message.
 const PER_REQUEST: u64 = 8;
-/// Messages of one name that are allowed on each link in each second.
+/// Additional messages with the same name allowed per link per second.
 const PER_SECOND: u64 = 250;
-/// Links that count for messages at regular intervals.
+/// Maximum number of links that count toward the per-second allowance.
 const REGULAR_LINKS_MAX: u64 = 20;
 const SECOND_NS: u64 = 1_000_000_000;
 
 impl World {
-    /// A link has carried so many messages of this name: ends the run if that is a storm.
+    /// Periodically checks for a storm, and ends the run if there is one. `carried` is the link's
+    /// count of messages with this name.
     #[inline(always)]
     pub(super) fn watch_for_storm(&mut self, src: ActorId, name: Symbol, carried: u64) {
         if self.ends_storms && carried % LOOK_EVERY == LOOK_EVERY - 1 {
@@ -53,12 +55,12 @@ impl World {
             column: None,
             raw: String::new(),
             what: format!(
-                "message storm: nodes sent each other {} messages {text:?}, and exchanged {} with \
-                 clients",
+                "message storm: nodes sent each other {} {text:?} messages, but exchanged only {} \
+                 with clients",
                 grouped(messages),
                 grouped(requests)
             ),
-            help: "pass a message on only when it is new: keep a set of those that were seen"
+            help: "forward a message only if it is new: keep a set of the messages already seen"
                 .to_owned(),
         };
         self.find(src, finding, None);

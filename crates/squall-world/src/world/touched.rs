@@ -1,7 +1,7 @@
-//! Single messages that are touched on their way: held, delivered, sent again or lost at a moment.
+//! Timed edits, which hold, deliver, resend or drop an in-flight message.
 //!
-//! The plan says at which moment. So all that becomes of a message is known when it is sent, and
-//! until that moment the run is as if nothing were planned.
+//! The plan gives the time of each edit, so a message's fate is known when it is sent. Until that
+//! time, the run behaves as if there were no edit.
 
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Outgoing};
@@ -12,42 +12,43 @@ use crate::Envelope;
 use crate::edit::{Edit, Leaving};
 use crate::queue::Slot;
 
-/// An edit that meets its message.
+/// An edit that has matched a message.
 #[derive(Clone, Debug)]
 pub(super) struct Touch {
-    /// Its place in the plan.
+    /// The index of the edit in the plan.
     edit: usize,
     departure: Departure,
     to: ActorId,
-    /// The line of the message's send.
+    /// The trace line on which the message was sent.
     sent: u64,
-    /// Until when it is felt, ns since the start.
+    /// The time until which the edit is in force, in ns since the start.
     until_ns: u64,
-    /// What is sent again, and how long that takes.
+    /// The message to resend, with its route and latency.
     again: Option<(Outgoing, Way, u64)>,
 }
 
-/// A message that waits until the cluster heals.
+/// A message that is held until the cluster heals.
 #[derive(Clone, Debug)]
 pub(super) struct Held {
     message: Event,
-    /// When it would have arrived, ns since the start.
+    /// The time at which the message would have arrived, in ns since the start.
     due: u64,
 }
 
-/// What becomes of a message.
+/// The fate of an edited message.
 pub(super) struct Course {
     touches: Vec<(u64, Touch)>,
     sent: u64,
-    /// When it would arrive if nobody touched it.
+    /// The time at which the message would arrive without edits.
     usual_due: u64,
-    /// When it arrives or is lost; `None`: it waits until the cluster heals.
+    /// The time at which the message arrives or is dropped, or `None` if it is held until the
+    /// cluster heals.
     due: Option<u64>,
     transit: Transit,
 }
 
 impl World {
-    /// What the edits of the plan do to a message after it has left; `None`: nothing.
+    /// Computes the effect of the plan's timed edits on a message, or returns `None` if none apply.
     #[cold]
     pub(super) fn touches(
         &self,
@@ -79,7 +80,7 @@ impl World {
             if at_ns < self.now || is_over || course.transit == Transit::Doomed {
                 continue;
             }
-            // Whoever waited does so no longer.
+            // This edit ends any earlier hold.
             if !matches!(what, Edit::Hold(_) | Edit::Repeat(_))
                 && let Some((_, held)) =
                     course.touches.iter_mut().rfind(|(_, it)| it.until_ns == u64::MAX)
@@ -101,7 +102,7 @@ impl World {
         (!course.touches.is_empty()).then_some(course)
     }
 
-    /// Sends a message that will be touched.
+    /// Sends a message and schedules its timed edits.
     #[cold]
     pub(super) fn send_touched(
         &mut self,
@@ -138,7 +139,7 @@ impl World {
         }
     }
 
-    /// The moment has come at which an edit touches its message.
+    /// Applies a timed edit that is now due.
     #[cold]
     pub(super) fn touch(&mut self, slot: &Slot) {
         let Event::Touch(touch) = self.queue.event_mut(slot) else { return };
@@ -169,7 +170,7 @@ impl World {
         }
     }
 
-    /// The cluster heals: no message waits any more.
+    /// Releases all held messages when the cluster heals.
     pub(super) fn release_held(&mut self) {
         let now = self.now;
         for Held { message, due } in std::mem::take(&mut self.held) {

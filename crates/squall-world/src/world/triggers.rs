@@ -1,15 +1,15 @@
-//! Faults that wait for something to happen.
+//! Faults that start on a trigger.
 
 use super::{Event, World};
 use crate::edit::Edit;
 use crate::trigger::{Happening, Trigger};
 
-/// The triggers of the plan that have not been met yet, and those that just were.
+/// The plan's triggers that are still armed, and those that have just fired.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Triggers {
     waiting: Vec<Waiting>,
     met: Vec<Met>,
-    /// Those that were still waiting when the cluster healed.
+    /// The triggers that were still armed when the cluster healed.
     unmet: Vec<Waiting>,
 }
 
@@ -18,7 +18,7 @@ struct Waiting {
     fault: usize,
     trigger: Trigger,
     after_ns: u64,
-    /// So many matches are still to come.
+    /// The number of matches still needed.
     left: u64,
 }
 
@@ -26,7 +26,7 @@ struct Waiting {
 struct Met {
     fault: usize,
     after_ns: u64,
-    /// The line of what met it.
+    /// The trace line of the event that fired the trigger.
     line: u64,
 }
 
@@ -36,7 +36,7 @@ impl Triggers {
         self.waiting.push(Waiting { fault, trigger: trigger.clone(), after_ns, left });
     }
 
-    /// A fault need not wait any more: it has begun.
+    /// Disarms the trigger of a fault that has started.
     pub(super) fn forget(&mut self, fault: usize) {
         self.waiting.retain(|waiting| waiting.fault != fault);
     }
@@ -45,19 +45,19 @@ impl Triggers {
         self.unmet.append(&mut self.waiting);
     }
 
-    /// Whether anything is waited for: if not, nobody needs to say what happens.
+    /// Returns `true` if any trigger is armed. If none is, events need not be matched.
     pub(super) const fn is_armed(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Whether the next write of this node begins a fault.
+    /// Returns `true` if this node's next write starts a fault.
     pub(super) fn awaits_write_of(&self, node: &str) -> bool {
         let write = Happening::Write { file: Trigger::ANY_FILE, node };
         let is_due = |waiting: &Waiting| waiting.left == 1 && waiting.after_ns == 0;
         self.waiting.iter().any(|waiting| is_due(waiting) && waiting.trigger.matches(write))
     }
 
-    /// Something happens, and is told in this line.
+    /// Matches an event against the armed triggers. `line` is the event's trace line.
     pub(super) fn see(&mut self, happening: Happening<'_>, line: u64) {
         let Self { waiting, met, unmet: _ } = self;
         waiting.retain_mut(|waiting| {
@@ -73,8 +73,8 @@ impl Triggers {
 }
 
 impl World {
-    /// What the plan waited for or meant to change, and never came: a name that is mistyped looks
-    /// like one that nobody used.
+    /// Describes the triggers that never fired and the edits that never matched. A mistyped name
+    /// would otherwise go unnoticed.
     pub(super) fn unmet(&self) -> Vec<String> {
         let Triggers { waiting, unmet, .. } = &self.triggers;
         let event = |waiting: &Waiting| {
@@ -82,19 +82,19 @@ impl World {
             let what = serde_json::to_string(&waiting.trigger).unwrap_or_default();
             let wanted = waiting.trigger.nth.unwrap_or(1);
             let seen = wanted - waiting.left;
-            format!("event {id} waited in vain for {what}: seen {seen} of {wanted}")
+            format!("event {id} was never triggered by {what}: saw {seen} of {wanted} matches")
         };
         let events = waiting.iter().chain(unmet).map(event);
         let edits = self.plan.edits.iter().enumerate().filter(|(at, _)| !self.edits_met[*at]);
         let edit = |(at, edit): (usize, &Edit)| {
             let what = serde_json::to_string(edit).unwrap_or_default();
-            format!("edit {} found no message: {what}", at + 1)
+            format!("edit {} matched no message: {what}", at + 1)
         };
         events.chain(edits.map(edit)).collect()
     }
 
-    /// What a step has met takes effect once all that it said has been carried out: who is killed
-    /// for what it said has said it.
+    /// Starts the faults that a step triggered, after its outputs have been executed. A node that
+    /// is killed for sending a message has therefore sent it.
     #[inline(always)]
     pub(super) fn begin_what_was_met(&mut self) {
         if !self.triggers.met.is_empty() {
@@ -113,7 +113,7 @@ impl World {
                 } else {
                     self.queue.push(begin, Event::FaultBegin { fault, cause: Some(line) });
                 }
-                // Whoever waits from a time on has its end from there, too.
+                // If the trigger was armed at a set time, the fault's end is already scheduled.
                 if self.plan.events[fault].at_us.is_none() {
                     self.queue.push(begin.saturating_add(length), Event::FaultEnd(fault));
                 }
