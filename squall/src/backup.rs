@@ -1,4 +1,4 @@
-//! `squall backup` and `squall restore`: all keys of a running store, in a file.
+//! `squall backup` and `squall restore`: copy all keys of a running store to and from a file.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind};
@@ -17,7 +17,9 @@ pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
     let name = args.file.display().to_string();
     let name = shell_word(&name);
     if args.file.exists() {
-        return Err(Failure::cannot_create(format!("{name} is there already: name a new file")));
+        return Err(Failure::cannot_create(format!(
+            "{name} already exists; choose a new file name"
+        )));
     }
     let mut store = connect(&args.store)?;
     let mut part = args.file.clone().into_os_string();
@@ -31,11 +33,11 @@ pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
     })?;
     out.get_ref().sync_all().map_err(failed)?;
     fs::rename(part, &args.file).map_err(failed)?;
-    // The new name is durable only once its directory is.
+    // The rename is durable only once the directory has been synced.
     let directory = args.file.parent().filter(|parent| !parent.as_os_str().is_empty());
     File::open(directory.unwrap_or(Path::new("."))).and_then(|it| it.sync_all()).map_err(failed)?;
     let restore = format!("To restore it: squall restore {name} --at HOST:PORT");
-    say(&format!("{name} has {}.\n{restore}", keys(count))).map(|()| 0)
+    say(&format!("{name} contains {}.\n{restore}", keys(count))).map(|()| 0)
 }
 
 fn keys(count: u64) -> String {
@@ -56,8 +58,8 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
     let known = store.count().map_err(|error| Failure::input_output(format!("{at}: {error}")))?;
     if known > 0 && !args.merge {
         return Err(Failure::usage(format!(
-            "{at} has {} already. Restore into an empty store, or pass --merge to replace the keys \
-             that the backup has",
+            "{at} already has {}. Restore into an empty store, or pass --merge to overwrite the \
+             keys that are in the backup",
             keys(known.unsigned_abs())
         )));
     }
@@ -65,15 +67,16 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         let advice = "the restore is incomplete; to finish it, run it again with --merge";
         Failure::input_output(format!("{at}: {error}\n{advice}"))
     })?;
-    say(&format!("{} {} back.", keys(count), if count == 1 { "is" } else { "are" })).map(|()| 0)
+    say(&format!("{} {} restored.", keys(count), if count == 1 { "was" } else { "were" })).map(|()| 0)
 }
 
-/// The store that the flags name. TLS is used if a flag asks for it or the member requires it.
+/// Returns a client for the store named by the flags. Uses TLS if a flag requests it or the member
+/// requires it.
 fn connect(args: &StoreArgs) -> Result<Target, Failure> {
     let passwords = args.passwords.as_deref().map(passwords).transpose()?;
     let password = passwords.and_then(|all| all.into_iter().next());
     let address = address(&args.at)?;
-    // A certificate names the host as it was typed.
+    // Verify the certificate against the host name as typed, not the resolved address.
     let host = args.at.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
     let host = host.filter(|host| !host.is_empty()).unwrap_or_else(|| address.ip().to_string());
     let store = Target::new(&host, address.port(), password.as_deref().map(str::as_bytes));
@@ -83,6 +86,8 @@ fn connect(args: &StoreArgs) -> Result<Target, Failure> {
     }
     store.with_tls(args.tls_ca.as_deref()).map_err(|error| match &args.tls_ca {
         Some(path) => Failure::configuration(format!("--tls-ca {}: {error}", path.display())),
-        None => Failure::configuration(format!("TLS: {error}; name one with --tls-ca FILE")),
+        None => Failure::configuration(format!(
+            "TLS: {error}; specify a CA certificate with --tls-ca FILE"
+        )),
     })
 }

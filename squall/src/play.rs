@@ -1,4 +1,4 @@
-//! `squall play`: a cluster that passes at human speed, on the page and in the terminal.
+//! `squall play`: runs a cluster interactively, on the page and in the terminal.
 
 use std::io::{self, BufRead, IsTerminal};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -18,48 +18,50 @@ use crate::page::{Handle, Port, open};
 use crate::stop;
 use crate::test::{Request, Timing, drawn_seed};
 
-/// So often the terminal looks whether the page has ended the run.
+/// How often the terminal checks whether the run was ended from the page.
 const GLANCE: Duration = Duration::from_millis(100);
 
-/// Between two looks at whether typed words have an outcome.
+/// How often to poll for the result of a typed command.
 const OUTCOME: Duration = Duration::from_millis(10);
 
-/// A background job cannot read what is typed. So often it is tried again.
+/// How often to retry reading from the terminal, which fails in a background job.
 const TYPED_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs until somebody ends it: with words, on the page, or with Ctrl-C.
+/// Runs until the user ends the session with a command, from the page or with Ctrl-C.
 pub(crate) fn run(args: PlayArgs) -> Result<u8, Failure> {
     let port = (!args.no_page).then(|| args.page.map_or(Port::Usual, Port::Exactly));
     stop::listen();
     let source = source(args)?;
     if let Some(port) = port {
         let address = open(port, source.clone())?;
-        say(&format!("{address} shows the cluster; Ctrl-C ends it"))?;
+        say(&format!("{address} shows the cluster; press Ctrl-C to stop"))?;
     }
     if io::stdin().is_terminal() {
         let known = source.with(|source| (source.act(None, "help"), source.about()));
         let (help, about) = known.ok_or_else(is_gone)?;
-        say(&format!("Type what to do; {}, exit", help.unwrap_or_default()))?;
+        say(&format!("Enter a command; {}, exit", help.unwrap_or_default()))?;
         if port.is_none() && about["clock"] == "virtual" {
-            say("Time passes only while you wait, or while a node is asked.")?;
+            say("Time advances only during a wait command or a request to a node.")?;
         }
     }
     talk(&source, port.is_some())
 }
 
-/// A cluster that somebody can watch.
+/// Starts the cluster as a source for the page.
 pub(crate) fn source(args: PlayArgs) -> Result<Handle, Failure> {
     let (test, slow_test) = args.into_tests();
     let mut request = Request::of(&test)?;
     if request.seeds.is_some() {
-        return Err(Failure::usage("--seeds is for squall test: only one run can be watched"));
+        return Err(Failure::usage(
+            "--seeds applies only to squall test; squall play shows a single run",
+        ));
     }
     request.timing = Timing::tried(&test.clock, &request.settings)?;
     if !request.timing.is_virtual() {
         let timing = std::mem::take(&mut request.timing);
         request = Request { timing, ..Request::of(&slow_test)? };
         if let Some(why) = &request.timing.why {
-            remark(&format!("squall: time is real, so you cannot go back: {why}"));
+            remark(&format!("squall: running in real time, so you cannot rewind: {why}"));
         }
     }
     let plan = request.plan(request.seed.unwrap_or_else(drawn_seed));
@@ -70,7 +72,7 @@ pub(crate) fn source(args: PlayArgs) -> Result<Handle, Failure> {
     }
 }
 
-/// Answers what is typed.
+/// Reads and executes commands until the session ends. Returns the exit code.
 fn talk(source: &Handle, has_page: bool) -> Result<u8, Failure> {
     let (words, typed) = channel();
     thread::spawn(move || read(&words));
@@ -90,7 +92,7 @@ fn talk(source: &Handle, has_page: bool) -> Result<u8, Failure> {
     source.with(|source| source.end());
     tell_report(source)?;
     let exit = source.with(|source| source.exit()).ok_or_else(is_gone)?;
-    // Who ends a run with Ctrl-C does not wait for a verdict.
+    // A run interrupted by Ctrl-C is not expected to reach a verdict.
     let is_cut = stop::is_asked() && exit == Word::Unknown.exit();
     Ok(if is_cut { 0 } else { exit })
 }
@@ -99,10 +101,10 @@ fn is_gone() -> Failure {
     Failure::environment("the run has ended")
 }
 
-/// Hands on each line that is typed, until nothing more comes.
+/// Forwards each line of standard input until end of file.
 fn read(words: &Sender<String>) {
-    // A background job is stopped when it reads from the terminal, unless it blocks this signal:
-    // then it gets an error.
+    // A background job that reads from the terminal is stopped by SIGTTIN. With the signal blocked,
+    // the read fails instead.
     let mut stopping = SigSet::empty();
     stopping.add(Signal::SIGTTIN);
     stopping.thread_block().ok();
@@ -123,7 +125,7 @@ fn idle() -> Result<String, RecvTimeoutError> {
     Err(RecvTimeoutError::Timeout)
 }
 
-/// Does what a line says. A script is shown with its answers.
+/// Executes one line. Lines from a script are echoed before their output.
 fn answer(source: &Handle, line: String, is_script: bool) -> Result<(), Failure> {
     let line = line.trim().to_owned();
     if is_script {
@@ -138,7 +140,7 @@ fn answer(source: &Handle, line: String, is_script: bool) -> Result<(), Failure>
     }
     let done = source.with(move |source| (source.act(None, &line), source.report()));
     let text = match done.ok_or_else(is_gone)? {
-        // It says more than the sentence.
+        // Prefer the report, which is more detailed than the one-line result.
         (Ok(_), Some(report)) => report,
         (Ok(text), None) if text.is_empty() => outcome(source)?,
         (Ok(text) | Err(text), _) => text,
@@ -146,7 +148,7 @@ fn answer(source: &Handle, line: String, is_script: bool) -> Result<(), Failure>
     if text.is_empty() { Ok(()) } else { say(&text) }
 }
 
-/// Waits for what comes of words. That is nothing if somebody ends the run before.
+/// Waits for the result of a command. Returns an empty string if the run is interrupted first.
 fn outcome(source: &Handle) -> Result<String, Failure> {
     while !stop::is_asked() {
         if let Some(text) = source.with(|source| source.outcome()).ok_or_else(is_gone)? {

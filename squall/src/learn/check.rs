@@ -1,4 +1,4 @@
-//! `squall learn check`: the stars of a program, why it got no more, and a hint.
+//! `squall learn check`: awards stars to a program, explains the first failure and gives a hint.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -21,17 +21,17 @@ use crate::out::{Paint, Status, paragraph, plain, say};
 use crate::stop;
 use crate::test::{Decisive, report};
 
-/// What did not hold last: it is tried first the next time.
+/// The star and seed that failed last, which are tried first next time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Suspect {
     star: usize,
     seed: u64,
 }
 
-/// So many findings are shown of a program that has a star all the same.
+/// Maximum number of findings shown for a star that the program earned anyway.
 const FINDINGS_MAX: usize = 3;
 
-/// Judges the program of a lesson once.
+/// Checks a lesson's program once.
 pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     let place = Place::find(args.lesson.as_deref())?;
     let facts = place.lesson.facts();
@@ -41,7 +41,7 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     Examiner { place: &place, facts: &facts, args }.judge(&mut None, false)
 }
 
-/// Gives stars for the program of a lesson.
+/// Awards stars to a lesson's program.
 pub(super) struct Examiner<'a> {
     pub(super) place: &'a Place,
     pub(super) facts: &'a Facts,
@@ -49,16 +49,16 @@ pub(super) struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
-    /// Tries one star after the other, until one is missed. The code is that of a test, and 0 if
-    /// the lesson is done. If a folder that is watched changes, the verdict is dropped: nodes
-    /// that started meanwhile ran another program than the others.
+    /// Tries each star in turn until one fails. Returns 0 if the lesson is complete, and otherwise
+    /// the failed test's exit code. If a watched directory changes, the verdict is discarded,
+    /// because nodes that started later ran a different program.
     pub(super) fn judge(
         &self,
         suspect: &mut Option<Suspect>,
         is_watched: bool,
     ) -> Result<u8, Failure> {
         let main = self.main()?;
-        // Runs are kept there.
+        // Runs are saved in the lesson's directory.
         env::set_current_dir(&self.place.folder)?;
         if !self.args.json {
             let title = self.place.lesson.text.lines().next().unwrap_or_default();
@@ -69,7 +69,7 @@ impl Examiner<'_> {
         let program = new::build(&main)?;
         let seen = is_watched.then(|| newest(&self.place.folder));
         let is_outdated = || seen.is_some_and(|seen| seen != newest(&self.place.folder));
-        // What did not hold the last time comes first.
+        // Start with the star that failed last time.
         let first = *suspect;
         let (mut held, mut missed) = (vec![false; self.facts.star.len()], None);
         let mut is_storm_missed = false;
@@ -104,12 +104,12 @@ impl Examiner<'_> {
         let stars = held.iter().take_while(|is_held| **is_held).count();
         let exit = self.finish(u8::try_from(stars).unwrap_or(u8::MAX), missed.as_ref())?;
         if is_storm_missed && !self.args.json {
-            say("  Your own storm comes before the third star: survive it, or delete storm.json.")?;
+            say("  The third star requires surviving your own faults (or deleting storm.json).")?;
         }
         Ok(exit)
     }
 
-    /// The run in the learner's own storm, which follows the star that makes a lesson done.
+    /// Runs the learner's saved faults, if there are any and star `at` completes the lesson.
     fn storm_after(&self, at: usize, program: &Path) -> Result<Option<Decisive>, Failure> {
         if at + 1 != usize::from(DONE) || self.args.star.is_some() {
             return Ok(None);
@@ -119,7 +119,7 @@ impl Examiner<'_> {
         Decisive::of_plan(&first.test(&first.flags, self.facts, program)?, &plan).map(Some)
     }
 
-    /// The file of the program: absolute, since the folder is left.
+    /// Returns the program's path, made absolute because the current directory will change.
     fn main(&self) -> Result<PathBuf, Failure> {
         if let Some(program) = &self.args.bin {
             return Ok(std::path::absolute(program)?);
@@ -127,14 +127,14 @@ impl Examiner<'_> {
         let (number, folder) = (self.place.lesson.number(), &self.place.folder);
         new::main_in(folder).ok_or_else(|| {
             Failure::no_input(format!(
-                "there is no program of lesson {number} in {}: write its beginning with squall \
-                 learn start {number}, or name your program with --bin FILE",
+                "no program for lesson {number} in {}: create one with squall learn start \
+                 {number}, or specify yours with --bin FILE",
                 folder.display()
             ))
         })
     }
 
-    /// The stars that are tried, by place.
+    /// Returns the indices of the stars to try, in order.
     fn order(&self, first: Option<Suspect>) -> Vec<usize> {
         if let Some(only) = self.args.star {
             return vec![usize::from(only) - 1];
@@ -144,7 +144,8 @@ impl Examiner<'_> {
         first.into_iter().chain(others).collect()
     }
 
-    /// What came of the star at this place, or else of the learner's own storm.
+    /// Formats the result of the star at index `at`, or of the learner's saved faults if it is
+    /// `None`.
     fn line(&self, at: Option<usize>, decisive: &Decisive) -> String {
         let judged = &decisive.judged;
         if self.args.json {
@@ -173,9 +174,9 @@ impl Examiner<'_> {
             cost.push_str("  in real time, one seed only");
         }
         let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
-        let title = at.map_or("Your own storm", |at| &self.facts.star[at].title);
+        let title = at.map_or("Your own faults", |at| &self.facts.star[at].title);
         let mut text = format!("  {stars:<4} {title:<36} {word}{cost}");
-        // A star can be reached by a program that does something wrong beside it.
+        // A program can earn a star and still have findings.
         let findings = judged.findings.iter().filter(|_| judged.word == Word::Held);
         for (finding, _) in findings.take(FINDINGS_MAX) {
             text.push_str(&format!(
@@ -187,7 +188,7 @@ impl Examiner<'_> {
         text
     }
 
-    /// Keeps the stars, and says what is left to do.
+    /// Saves the stars and prints the next steps.
     fn finish(&self, stars: u8, missed: Option<&Decisive>) -> Result<u8, Failure> {
         let mut progress = Progress::read(&self.place.home)?;
         if progress.reach(self.place.lesson, stars) {
@@ -206,22 +207,22 @@ impl Examiner<'_> {
         if is_done {
             let (reached, number) = (stars_of(stars), self.place.lesson.number());
             text.push_str(&format!(
-                "\n  {reached} The lesson is done. Next: squall learn\n  \
-                 Another way to do it: squall learn solution {number}\n"
+                "\n  {reached} Lesson complete. Next: squall learn\n  Compare with a sample \
+                 solution: squall learn solution {number}\n"
             ));
         }
         say(&text).map(|()| exit)
     }
 
-    /// Why a star was missed, and what the lesson advises.
+    /// Explains why a star was missed, and adds the lesson's hint.
     fn explained(&self, missed: &Decisive) -> String {
         let mut text = String::from("\n");
-        // What does not even start says nothing about time.
+        // The clock is irrelevant for a program that does not even start.
         let matters = missed.judged.word == Word::Broken && !self.facts.without_library;
         if let Some(why) = missed.why_real.as_ref().filter(|_| matters) {
             let why = format!(
-                "Time was real: {why}. A program that waits only by node.after and node.every \
-                 is judged in seconds, and does not miss messages meanwhile."
+                "This test ran in real time: {why}. A program that waits only with node.after and \
+                 node.every is checked in seconds, and does not miss messages while it waits."
             );
             paragraph(2, &why, &mut text);
             text.push('\n');
@@ -235,17 +236,17 @@ impl Examiner<'_> {
     }
 }
 
-/// Messages between nodes for each request.
+/// Returns the number of messages between nodes per request.
 fn cost(judged: &Judged) -> Option<f64> {
     figure(&judged.results, "msgs-per-op")?.parse().ok()
 }
 
-/// The hint of all lessons about a function that raised an exception.
-const FAILED: &str = "A function of your program failed before it had done its work. The lines \
-                      with ! say why, and the node's log in store/latest/node-logs says where.";
+/// The default hint for an uncaught exception, shared by all lessons.
+const FAILED: &str = "A function in your program failed with an error. The lines marked ! show \
+     why, and the node's log in store/latest/node-logs shows where.";
 
-/// What the lesson says about the first thing that went wrong and has a hint. A hint about a fault
-/// that struck comes first.
+/// Returns the lesson's hint for the first problem that has one, preferring a hint specific to a
+/// fault that occurred.
 fn hint<'f>(facts: &'f Facts, judged: &Judged) -> Option<&'f str> {
     let of = |name: &String| {
         let mut faults = judged.faults.keys();
@@ -256,7 +257,8 @@ fn hint<'f>(facts: &'f Facts, judged: &Judged) -> Option<&'f str> {
     signs(judged).iter().find_map(of)
 }
 
-/// Names of what went wrong: what nodes did comes before what clients saw of it.
+/// Returns the names of a run's problems, with node findings before the anomalies that clients
+/// observed.
 fn signs(judged: &Judged) -> Vec<String> {
     let codes = judged.findings.iter().map(|(finding, _)| finding.code.to_owned());
     let outcomes = judged.promises.iter().filter(|(_, it)| it.verdict == Verdict::Broken);
@@ -269,7 +271,7 @@ fn signs(judged: &Judged) -> Vec<String> {
 }
 
 impl Star {
-    /// The first of the star's runs that does not hold, or else its main run.
+    /// Returns the first of the star's runs that does not hold, or else its main run.
     fn judge(&self, facts: &Facts, program: &Path, seed: Option<u64>) -> Result<Decisive, Failure> {
         let main = Decisive::find(&self.test(&self.flags, facts, program)?, seed)?;
         if main.judged.word == Word::Held {

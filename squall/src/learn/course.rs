@@ -1,6 +1,6 @@
-//! The lessons: their texts, facts and programs. All of them are in the binary.
+//! The lessons' texts, metadata and programs, all compiled into the binary.
 //!
-//! A lesson is a folder of `lessons/`, and one line in [`COURSE`].
+//! Each lesson is a directory in `lessons/` and one line in [`COURSE`].
 
 mod own;
 
@@ -13,22 +13,22 @@ use serde::Deserialize;
 use crate::cli::unknown;
 use crate::exit::Failure;
 
-/// A lesson as it stands in its folder.
+/// The contents of a lesson's directory.
 #[derive(Debug)]
 pub(super) struct Lesson {
-    /// The name of its folder: a number, and what it is about.
+    /// The directory name, which consists of a number and a topic.
     pub(super) name: &'static str,
-    /// `lesson.md`.
+    /// The contents of `lesson.md`.
     pub(super) text: &'static str,
-    /// `lesson.toml`.
+    /// The contents of `lesson.toml`.
     facts: &'static str,
-    /// The beginning and the solution, by language. None, if nothing is built.
+    /// The starter and solution in each language. Empty if the lesson has no program.
     pub(super) programs: &'static [Program],
-    /// Pictures that the text shows, by the names of their files.
+    /// The images in the text, by file name.
     pictures: &'static [(&'static str, &'static str)],
 }
 
-/// A program of a lesson, as a learner finds it, and as it may look in the end.
+/// A lesson's starter program and sample solution in one language.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Program {
     pub(super) language: &'static str,
@@ -36,14 +36,14 @@ pub(super) struct Program {
     pub(super) solution: &'static str,
 }
 
-/// Lessons that belong together, by their numbers.
+/// A group of related lessons, as a range of lesson numbers.
 #[derive(Debug)]
 pub(super) struct Part {
     pub(super) title: &'static str,
     pub(super) numbers: RangeInclusive<u32>,
 }
 
-/// The parts of the course, in their order.
+/// The parts of the course, in order.
 pub(super) const PARTS: &[Part] = &[
     Part { title: "Messages", numbers: 0..=5 },
     Part { title: "Many nodes, one truth", numbers: 6..=10 },
@@ -54,13 +54,13 @@ pub(super) const PARTS: &[Part] = &[
 ];
 
 impl Part {
-    /// Its lessons, as far as there are some.
+    /// Returns the existing lessons in this part.
     pub(super) fn lessons(&self) -> impl Iterator<Item = &'static Lesson> {
         lessons().filter(|lesson| self.numbers.contains(&lesson.number()))
     }
 }
 
-/// A lesson by the name of its folder, with the languages that it has.
+/// Embeds a lesson, given its directory name and its languages.
 macro_rules! lesson {
     ($name:literal $(, $language:literal $file:literal)* $(; $picture:literal)*) => {
         Lesson {
@@ -84,7 +84,7 @@ macro_rules! lesson {
     };
 }
 
-/// A lesson in Python and TypeScript, and in the languages that are named.
+/// Embeds a lesson in Python, TypeScript and any additional languages listed.
 macro_rules! in_both {
     ($name:literal $(, $language:literal $file:literal)* $(; $picture:literal)*) => {
         lesson!(
@@ -93,7 +93,7 @@ macro_rules! in_both {
     };
 }
 
-/// All lessons, in their order.
+/// All lessons, in order.
 static COURSE: &[Lesson] = &[
     lesson!("00-first-picture"),
     in_both!("01-echo", "go" "main.go", "rust" "main.rs"),
@@ -120,33 +120,34 @@ static COURSE: &[Lesson] = &[
     in_both!("26-transactions"),
 ];
 
-/// What squall needs to know of a lesson: `lesson.toml`.
+/// A lesson's metadata, from `lesson.toml`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Facts {
     pub(super) title: String,
-    /// How long it takes, roughly.
+    /// The estimated duration.
     pub(super) minutes: u32,
-    /// Names of the lessons that it assumes.
+    /// The names of the prerequisite lessons.
     #[serde(default)]
     pub(super) builds_on: Vec<String>,
     pub(super) workload: String,
-    /// Its programs use no library, so nobody is told that time is real.
+    /// Whether the lesson's programs use no library, which suppresses the note about running in
+    /// real time.
     #[serde(default)]
     pub(super) without_library: bool,
-    /// The tests that a program has to pass. Two of them make the lesson done.
+    /// The tests that a program must pass. Passing two completes the lesson.
     #[serde(default)]
     pub(super) star: Vec<Star>,
-    /// What is asked where nothing is built.
+    /// The questions of a lesson that has no program.
     #[serde(default)]
     pub(super) question: Vec<Question>,
-    /// What a learner is told, by the name of an anomaly, the figure of an `--assert` or the code
-    /// of a finding. `NAME after FAULT` comes first if that fault struck.
+    /// Hints, keyed by anomaly name, `--assert` metric or finding code. A `NAME after FAULT` key
+    /// takes precedence if that fault occurred.
     #[serde(default)]
     pub(super) hints: BTreeMap<String, String>,
 }
 
-/// A test of `squall test`.
+/// A `squall test` run that earns a star.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Star {
@@ -155,34 +156,34 @@ pub(super) struct Star {
     /// Flags of further runs that must hold as well.
     #[serde(default)]
     pub(super) also: Vec<String>,
-    /// What the beginning of the lesson comes to: `held`, or what has a hint.
-    #[allow(dead_code, reason = "`cargo xtask lessons` proves it")]
+    /// The expected result of the starter program: `held`, or the key of a hint.
+    #[allow(dead_code, reason = "verified by `cargo xtask lessons`")]
     pub(super) starter: String,
-    /// Another workload than that of the lesson.
+    /// Overrides the lesson's workload.
     pub(super) workload: Option<String>,
 }
 
-/// A question with one right answer, which a command proves.
+/// A question with one correct answer, which a command demonstrates.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Question {
     pub(super) ask: String,
     pub(super) answer: String,
     pub(super) command: String,
-    #[allow(dead_code, reason = "`cargo xtask lessons` proves it")]
+    #[allow(dead_code, reason = "verified by `cargo xtask lessons`")]
     pub(super) prints: Vec<String>,
-    /// What is said after another answer.
+    /// The feedback for a wrong answer.
     pub(super) wrong: String,
 }
 
-/// All lessons, in their order.
+/// Returns all lessons, in order.
 pub(super) fn lessons() -> impl Iterator<Item = &'static Lesson> + Clone {
     static OWN: OnceLock<Option<Vec<Lesson>>> = OnceLock::new();
     OWN.get_or_init(own::lessons).as_deref().unwrap_or(COURSE).iter()
 }
 
 impl Lesson {
-    /// The lesson that somebody means: `7`, `07`, `07-partitions`, `partitions`.
+    /// Finds a lesson by number or name: `7`, `07`, `07-partitions` or `partitions`.
     pub(super) fn find(word: &str) -> Result<&'static Self, Failure> {
         let word = word.trim().trim_end_matches('/').to_lowercase();
         let number = word.trim_start_matches('l').parse::<u32>().ok();
@@ -197,10 +198,10 @@ impl Lesson {
 
     pub(super) fn number(&self) -> u32 {
         let digits = self.name.split('-').next().unwrap_or_default();
-        digits.parse().expect("the name of a lesson begins with its number")
+        digits.parse().expect("a lesson's name starts with its number")
     }
 
-    /// Its name without the number.
+    /// Returns the lesson's name without its number.
     fn topic(&self) -> &'static str {
         self.name.split_once('-').map_or(self.name, |(_, topic)| topic)
     }
@@ -209,12 +210,12 @@ impl Lesson {
         toml::from_str(self.facts).expect("every lesson.toml is tested")
     }
 
-    /// A picture of its text.
+    /// Returns the lesson's image with the given file name.
     pub(super) fn picture(&self, file: &str) -> Option<&'static str> {
         self.pictures.iter().find(|(name, _)| *name == file).map(|(_, picture)| *picture)
     }
 
-    /// Its programs in a language.
+    /// Returns the lesson's starter and solution in `language`.
     pub(super) fn program(&self, language: &str) -> Option<&Program> {
         self.programs.iter().find(|program| program.language == language)
     }

@@ -1,32 +1,33 @@
-//! The diagrams of lessons: who tells whom what, one step below the other.
+//! Sequence diagrams in lessons, parsed and drawn as text.
 //!
-//! Their source is the part of Mermaid's sequence diagrams that lessons use: `participant`, notes
-//! over participants, and messages, of which a lost one ends in `x`. GitHub draws the same source.
+//! The source format is the subset of Mermaid's sequence diagrams that lessons use: `participant`,
+//! notes over participants, and messages, where an arrow ending in `x` marks a lost one. GitHub
+//! renders the same source.
 
-/// A diagram.
+/// A sequence diagram.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Diagram {
-    /// What stands above the lines of the participants.
+    /// The participants' labels.
     pub(super) names: Vec<String>,
     pub(super) steps: Vec<Step>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// From one participant to another one.
+    /// A message from one participant to another.
     Message { from: usize, to: usize, text: String, is_lost: bool },
-    /// Over the lines from the first to the last of these.
+    /// A note that spans the participants from `first` to `last`.
     Note { first: usize, last: usize, lines: Vec<String> },
 }
 
-/// Arrows, and whether what they carry gets lost.
+/// The arrow tokens, and whether each marks a lost message.
 const ARROWS: &[(&str, bool)] = &[("-->>", false), ("->>", false), ("--x", true), ("-x", true)];
 
 impl Diagram {
-    /// Reads a source.
+    /// Parses a diagram from Mermaid source.
     ///
     /// # Errors
-    /// The first line that is not understood.
+    /// Returns the first line that cannot be parsed.
     pub(super) fn parse(source: &str) -> Result<Self, String> {
         let mut lines = source.lines().map(str::trim).filter(|line| !line.is_empty());
         match lines.next() {
@@ -63,20 +64,21 @@ fn step(line: &str, ids: &[&str]) -> Option<Step> {
     Some(Step::Message { from: place(from)?, to: place(to)?, text, is_lost: *is_lost })
 }
 
-/// Columns between two lines at least.
+/// Minimum number of columns between two lifelines.
 const GAP_MIN: usize = 12;
-/// What an arrow needs beside its text: two ends, and a dash and a blank on each side.
+/// The columns that an arrow needs besides its label: both ends, plus a dash and a space on each
+/// side.
 const ARROW: usize = 7;
 
 impl Diagram {
-    /// Draws it with letters. If it is too wide, each step is a line of text.
+    /// Draws the diagram as text. If it does not fit in `columns`, lists one step per line instead.
     pub(super) fn drawn(&self, columns: usize) -> Vec<String> {
         let places = self.places();
         let width = places.last().map_or(0, |last| last + self.names.last().map_or(0, width) / 2);
         if width >= columns { self.listed() } else { self.pictured(&places) }
     }
 
-    /// The column of each participant's line: far enough apart for all that they say.
+    /// Returns the column of each lifeline, spaced so that all labels fit.
     fn places(&self) -> Vec<usize> {
         let half = |at: usize| self.names.get(at).map_or(0, width).div_ceil(2);
         let mut places = vec![half(0)];
@@ -152,12 +154,12 @@ fn width(text: impl AsRef<str>) -> usize {
     text.as_ref().chars().count()
 }
 
-/// A line of letters that can be written over.
+/// A line of characters that can be overwritten.
 #[derive(Clone, Debug, Default)]
 struct Canvas(Vec<char>);
 
 impl Canvas {
-    /// The lines of all participants, while nothing happens.
+    /// Returns a row that contains only the lifelines.
     fn bare(places: &[usize]) -> Self {
         let mut canvas = Self::default();
         places.iter().for_each(|place| canvas.put(*place, "│"));
@@ -173,7 +175,7 @@ impl Canvas {
         }
     }
 
-    /// An arrow from one column to another one, with its text on it. A lost message never arrives.
+    /// Draws a labeled arrow between two columns. A lost message ends in a cross.
     fn arrow(&mut self, (from, to): (usize, usize), text: &str, is_lost: bool) {
         let (left, right) = (from.min(to), from.max(to));
         let between = right - left - 1;

@@ -1,4 +1,4 @@
-//! `squall learn`: all lessons, what is done, and what comes next.
+//! `squall learn`: lists the lessons, the learner's progress and the next step.
 
 use super::course::{Facts, Lesson, PARTS, Part, lessons};
 use super::here;
@@ -8,14 +8,14 @@ use crate::cli::unknown;
 use crate::exit::Failure;
 use crate::out::{Paint, paragraph, say};
 
-/// A choice of lessons, in an order of its own.
+/// A learning path: a selection of lessons in a particular order.
 struct Path {
     name: &'static str,
     about: &'static str,
     steps: &'static [Step],
 }
 
-/// Lessons that are done together, by number, and a command that belongs to them.
+/// One step of a path: its lesson numbers and an optional test command.
 struct Step {
     title: &'static str,
     lessons: &'static [u32],
@@ -33,8 +33,8 @@ const fn challenge(title: &'static str, lessons: &'static [u32], command: &'stat
 const PATHS: &[Path] = &[
     Path {
         name: "glomers",
-        about: "The challenges of https://fly.io/dist-sys in their order, with their commands; \
-                BIN is your program.",
+        about: "The challenges from https://fly.io/dist-sys in order, with their commands. BIN is \
+             your program.",
         steps: &[
             challenge("Challenge 1", &[1], "-w echo --bin BIN --node-count 1 --time-limit 10"),
             challenge(
@@ -81,18 +81,18 @@ const PATHS: &[Path] = &[
     },
     Path {
         name: "systems",
-        about: "Queue, store, chat and agreement, in sessions of ninety minutes.",
+        about: "A queue, a store, a chat server and consensus, in 90-minute sessions.",
         steps: &[
-            step("Before", &[0, 1, 2]),
+            step("Preparation", &[0, 1, 2]),
             step("Sessions 1 and 2: a queue", &[11, 12]),
             step("Sessions 3 to 5: a store", &[14, 15, 16, 17]),
-            step("Sessions 6 and 7: a chat", &[19, 20]),
-            step("Sessions 8 to 10: agreement", &[22, 23, 24, 25]),
+            step("Sessions 6 and 7: a chat server", &[19, 20]),
+            step("Sessions 8 to 10: consensus", &[22, 23, 24, 25]),
         ],
     },
     Path {
         name: "weekend",
-        about: "A first real contact.",
+        about: "A short, hands-on introduction.",
         steps: &[step("Saturday", &[0, 1, 2, 5]), step("Sunday", &[6, 7, 11])],
     },
 ];
@@ -100,14 +100,14 @@ const PATHS: &[Path] = &[
 /// The value of `--path` that returns to the whole course.
 const ALL: &str = "all";
 
-/// Lessons under one heading, and a command that belongs to them.
+/// The lessons under one heading, with an optional test command.
 pub(super) struct Section {
     pub(super) title: &'static str,
     pub(super) lessons: Vec<&'static Lesson>,
     command: &'static str,
 }
 
-/// Records the path that the learner has named, for later commands in this folder.
+/// Saves the chosen path for later commands in this directory.
 pub(super) fn choose(name: &str) -> Result<(), Failure> {
     let name = name.to_lowercase();
     let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([ALL]).collect();
@@ -126,7 +126,7 @@ fn chosen(progress: &Progress) -> Option<&'static Path> {
     PATHS.iter().find(|path| Some(path.name) == progress.chosen.as_deref())
 }
 
-/// The lessons of the chosen path, or else of the whole course.
+/// Returns the sections of the chosen path, or else of the whole course.
 pub(super) fn sections(progress: &Progress) -> Vec<Section> {
     let of_part =
         |part: &Part| Section { title: part.title, lessons: part.lessons().collect(), command: "" };
@@ -136,7 +136,7 @@ pub(super) fn sections(progress: &Progress) -> Vec<Section> {
     sections
 }
 
-/// Prints the lessons of the chosen path, or else all.
+/// Prints the lessons of the chosen path, or else all lessons.
 pub(super) fn run() -> Result<u8, Failure> {
     let progress = Progress::read(&home_of(&here()?))?;
     let (mut text, sections) = (String::new(), sections(&progress));
@@ -153,9 +153,13 @@ pub(super) fn run() -> Result<u8, Failure> {
     }
     text.push_str(&match chosen(&progress) {
         Some(Path { name, .. }) => {
-            format!("\n  You are on the path {name}. For every lesson: squall learn --path {ALL}\n")
+            format!(
+                "\n  You are on the {name} path. To list all lessons: squall learn --path {ALL}\n"
+            )
         }
-        None => "\n  Lessons whose numbers are missing here are still to come.\n".to_owned(),
+        None => {
+            "\n  Gaps in the numbering are lessons that have not been written yet.\n".to_owned()
+        }
     });
     let shown: Vec<_> = sections.into_iter().flat_map(|section| section.lessons).collect();
     text.push_str(&next(&shown, &progress));
@@ -163,13 +167,13 @@ pub(super) fn run() -> Result<u8, Failure> {
 }
 
 impl Path {
-    /// Its steps, each preceded by the lessons that it builds on and that have not come yet.
+    /// Returns the path's steps, each preceded by any prerequisites that have not appeared yet.
     fn sections(&self) -> Vec<Section> {
         let (mut sections, mut seen) = (Vec::new(), Vec::new());
         for &Step { title, lessons: numbers, command } in self.steps {
             let is_own = |lesson: &&Lesson| numbers.contains(&lesson.number());
             let mut needed: Vec<String> = Vec::new();
-            // A lesson builds only on earlier ones, so one backward pass finds all.
+            // Prerequisites are always earlier lessons, so one backward pass finds them all.
             for lesson in lessons().collect::<Vec<_>>().into_iter().rev() {
                 if is_own(&lesson) || needed.iter().any(|name| name == lesson.name) {
                     needed.extend(lesson.facts().builds_on);
@@ -196,7 +200,7 @@ fn heading(title: &str, text: &mut String) {
     text.push_str(&format!("\n  {}\n", Paint::stdout().bold(title)));
 }
 
-/// Columns for the title of a lesson.
+/// The width of the title column.
 const TITLE: usize = 34;
 
 fn row(lesson: &Lesson, progress: &Progress, text: &mut String) {
@@ -210,21 +214,21 @@ fn row(lesson: &Lesson, progress: &Progress, text: &mut String) {
     text.push_str(&format!("  {mark} {:>3}  {title:<TITLE$} {reached}\n", lesson.number()));
 }
 
-/// `★★☆`.
+/// Formats a star count, such as `★★☆`.
 pub(super) fn stars_of(stars: u8) -> String {
     "★".repeat(stars.into()) + &"☆".repeat((STARS_MAX - stars.min(STARS_MAX)).into())
 }
 
-/// How much is left, and the command that goes on.
+/// Summarizes the remaining work and gives the command for the next lesson.
 fn next(shown: &[&Lesson], progress: &Progress) -> String {
     let left: Vec<_> = shown.iter().filter(|lesson| !progress.is_done(lesson)).collect();
     let minutes: u32 = left.iter().map(|lesson| lesson.facts().minutes).sum();
     let done = shown.len() - left.len();
-    // Whoever has left out a lesson goes on after the last one.
+    // If lessons were skipped, continue after the last completed one.
     let last = shown.iter().rposition(|lesson| progress.is_done(lesson)).unwrap_or(0);
     let later = shown[last..].iter().find(|lesson| !progress.is_done(lesson));
     let Some(first) = later.or(left.first().copied()) else {
-        return format!("\n  All {} lessons are done.\n", shown.len());
+        return format!("\n  All {} lessons are complete.\n", shown.len());
     };
     format!(
         "\n  {done} of {} done, about {} hours left\n\n  next  squall learn {}\n",

@@ -1,9 +1,9 @@
-//! `squall learn`: the course. Its lessons are read here, begun, and judged.
+//! `squall learn`: the course. Displays lessons, creates starter programs and checks solutions.
 //!
 //! ```text
 //! lessons/NN-name ─→ course ─┬→ text, diagram → terminal      squall learn 7
 //!                            ├→ web           → browser       squall learn --web
-//!                            ├→ start         → a folder      squall learn start 7
+//!                            ├→ start         → a directory   squall learn start 7
 //! the learner's program ─────┴→ check, watch  → stars, hint   squall learn check
 //! ```
 
@@ -32,7 +32,7 @@ use crate::exit::Failure;
 use crate::out::{Paint, say};
 use crate::page::Port;
 
-/// Does what was asked for.
+/// Dispatches the subcommand.
 pub(crate) fn run(args: &LearnArgs) -> Result<u8, Failure> {
     args.path.as_deref().map_or(Ok(()), map::choose)?;
     match &args.verb {
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &LearnArgs) -> Result<u8, Failure> {
     }
 }
 
-/// Prints a lesson, or what is folded in it.
+/// Prints a lesson, or its collapsed section number `open`.
 fn read(word: &str, open: Option<usize>) -> Result<u8, Failure> {
     let lesson = Lesson::find(word)?;
     let number = lesson.number().to_string();
@@ -61,16 +61,16 @@ fn read(word: &str, open: Option<usize>) -> Result<u8, Failure> {
     let text = in_terminal(lesson.text, &number, part, Paint::stdout());
     if text.is_empty() {
         let folds = lesson.text.matches("<details>").count();
-        return Err(Failure::usage(format!("--open: lesson {number} has parts 1 to {folds}")));
+        return Err(Failure::usage(format!("--open: lesson {number} has sections 1 to {folds}")));
     }
     say(&text)?;
     if part == Part::Open && !lesson.programs.is_empty() {
-        say(&format!("\nBegin: squall learn start {number} --lang python"))?;
+        say(&format!("\nTo start: squall learn start {number} --lang python"))?;
     }
     Ok(0)
 }
 
-/// The folder that learners are in.
+/// Returns the current directory.
 fn here() -> Result<PathBuf, Failure> {
     Ok(env::current_dir()?)
 }

@@ -1,8 +1,8 @@
-//! Lines of a terminal, filled with words in several styles.
+//! Lays out styled text for the terminal, with word wrapping.
 
 use crate::out::{COLUMNS, Paint};
 
-/// How words look.
+/// A text style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Style {
     Plain,
@@ -12,11 +12,11 @@ pub(super) enum Style {
     Faint,
 }
 
-/// Before each line of code.
+/// The indentation of code blocks.
 const CODE_MARGIN: &str = "    ";
-/// Between two columns of a table.
+/// The separator between table columns.
 const TABLE_GAP: &str = "  ";
-/// A column of a table is never made narrower.
+/// The minimum width to which a table column is shrunk.
 const CELL_MIN: usize = 8;
 
 /// A word with its width in columns.
@@ -24,26 +24,26 @@ const CELL_MIN: usize = 8;
 struct Word {
     text: String,
     width: usize,
-    /// Whether a blank comes before it.
+    /// Whether the word is preceded by a space.
     is_apart: bool,
 }
 
-/// What stands in a cell of a table.
+/// The contents of a table cell.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cell(Vec<Word>);
 
-/// Text that has been written, and the words of the line that is being filled.
+/// The output so far, and the words of the current line.
 #[derive(Debug)]
 pub(super) struct Paper {
     paint: Paint,
     out: String,
     words: Vec<Word>,
-    /// Whether a blank was written after the last word.
+    /// Whether a space follows the last word.
     has_gap: bool,
     styles: Vec<Style>,
-    /// The lists that have begun, with the number of their next item.
+    /// The open lists, each with its next item number if it is ordered.
     lists: Vec<Option<u64>>,
-    /// What stands before the first line of an item.
+    /// The marker for the first line of the current list item.
     bullet: Option<String>,
 }
 
@@ -60,7 +60,7 @@ impl Paper {
         }
     }
 
-    /// The text, with one line end after it.
+    /// Returns the text, ending in a single newline.
     pub(super) fn finish(mut self) -> String {
         self.end_line();
         let text = self.out.trim_end();
@@ -80,9 +80,9 @@ impl Paper {
         self.write_in(style, text);
     }
 
-    /// Adds words. A text that begins without a blank goes on with the last word.
+    /// Appends text. If it does not start with a space, it continues the previous word.
     pub(super) fn write_in(&mut self, style: Style, text: &str) {
-        // Without colour, code needs another mark.
+        // Without color, mark code with backticks.
         let text = match style {
             Style::Code if !self.paint.is_on() => format!("`{text}`"),
             _ => text.to_owned(),
@@ -114,7 +114,7 @@ impl Paper {
         self.lists.len() * 4
     }
 
-    /// Writes the words so far, in as many lines as they need.
+    /// Flushes the pending words, wrapping them as needed.
     pub(super) fn end_line(&mut self) {
         let words = std::mem::take(&mut self.words);
         self.has_gap = false;
@@ -134,7 +134,7 @@ impl Paper {
         self.blank();
     }
 
-    /// One empty line, and never two.
+    /// Adds a blank line, unless there already is one.
     fn blank(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with("\n\n") {
             self.out.push('\n');
@@ -171,12 +171,12 @@ impl Paper {
         self.blank();
     }
 
-    /// Columns of a line of code.
+    /// Returns the width available for a line of code.
     pub(super) fn code_columns(&self) -> usize {
         COLUMNS - CODE_MARGIN.len()
     }
 
-    /// Lines that are never broken.
+    /// Writes lines without wrapping them.
     pub(super) fn verbatim<'l>(&mut self, lines: impl Iterator<Item = (Style, &'l str)>) {
         self.end_line();
         self.blank();
@@ -188,11 +188,11 @@ impl Paper {
         self.blank();
     }
 
-    /// Says what is folded here, and how to see it.
+    /// Writes the title of a collapsed section and the command that shows it.
     pub(super) fn folded(&mut self, title: &str, command: &str) {
         self.end_line();
         let command = self.paint.code(command);
-        // Several in a row stand together.
+        // Omit the blank line between consecutive collapsed sections.
         let is_next = self.out.trim_end().rsplit('\n').next().is_some_and(|l| l.contains('▸'));
         if is_next {
             self.out.truncate(self.out.trim_end().len() + 1);
@@ -200,13 +200,13 @@ impl Paper {
         self.out.push_str(&format!("  ▸ {}: {command}\n\n", self.paint.bold(title)));
     }
 
-    /// The words so far, as a cell of a table.
+    /// Takes the pending words as a table cell.
     pub(super) fn cell(&mut self) -> Cell {
         self.has_gap = false;
         Cell(std::mem::take(&mut self.words))
     }
 
-    /// A table; the first row is its head.
+    /// Writes a table whose first row is the header.
     pub(super) fn table(&mut self, rows: &[Vec<Cell>]) {
         let count = rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |cell: &Cell| cell.0.iter().map(|word| word.width + 1).sum::<usize>();
@@ -251,7 +251,7 @@ fn lines(words: &[Word], columns: usize) -> Vec<String> {
     measured(words, columns).into_iter().map(|(line, _)| line).collect()
 }
 
-/// Lines of so many columns, each with its width. Parts of a word stay together.
+/// Wraps words to `columns`, and returns each line with its width. Parts of a word stay together.
 fn measured(words: &[Word], columns: usize) -> Vec<(String, usize)> {
     let mut lines: Vec<(String, usize)> = Vec::new();
     let mut rest = words;

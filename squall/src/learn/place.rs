@@ -1,4 +1,4 @@
-//! Where a learner works: the folder of a lesson, and the one that has them all.
+//! Locates a lesson's working directory and the parent directory of all lessons.
 
 use std::path::{Path, PathBuf};
 
@@ -7,25 +7,25 @@ use super::here;
 use crate::exit::Failure;
 use crate::new;
 
-/// A lesson, and the folder in which its program is written.
+/// A lesson and the directory that holds the learner's program.
 #[derive(Debug)]
 pub(super) struct Place {
     pub(super) lesson: &'static Lesson,
     pub(super) folder: PathBuf,
-    /// Where the lessons lie, and the progress beside them.
+    /// The directory that holds the lesson directories and the progress file.
     pub(super) home: PathBuf,
 }
 
 impl Place {
-    /// The place of a lesson that is named, or of the folder that the learner is in.
+    /// Locates the named lesson, or else the lesson of the current directory.
     pub(super) fn find(word: Option<&str>) -> Result<Self, Failure> {
         let here = here()?;
         let of_here = lesson_of(&here);
         let Some(word) = word else {
             let lesson = of_here.ok_or_else(|| {
                 Failure::usage(
-                    "this is not the folder of a lesson: go there first, or name the lesson, such \
-                     as squall learn check 1",
+                    "not in a lesson directory: change to one, or name the lesson, as in squall \
+                     learn check 1",
                 )
             })?;
             return Ok(Self { lesson, home: parent(&here), folder: here });
@@ -38,7 +38,7 @@ impl Place {
         if beside.is_dir() {
             return Ok(Self { lesson, folder: beside, home: here });
         }
-        // The folder may have another name.
+        // The lesson's directory may have been renamed.
         let home = if of_here.is_some() { parent(&here) } else { here.clone() };
         let sibling = home.join(lesson.name);
         let folder = if sibling.is_dir() { sibling } else { here };
@@ -46,7 +46,7 @@ impl Place {
     }
 }
 
-/// Where lessons lie for somebody in this folder.
+/// Returns the directory that holds the lessons, given the current directory.
 pub(super) fn home_of(here: &Path) -> PathBuf {
     if lesson_of(here).is_some() { parent(here) } else { here.to_owned() }
 }
@@ -55,7 +55,8 @@ fn parent(folder: &Path) -> PathBuf {
     folder.parent().unwrap_or(folder).to_owned()
 }
 
-/// The lesson whose name a folder has, or whose number, if there is a program in it.
+/// Identifies a directory's lesson by its full name, or by its number alone if the directory
+/// contains a program.
 fn lesson_of(folder: &Path) -> Option<&'static Lesson> {
     let name = folder.file_name()?.to_str()?;
     let digits = name.split('-').next()?;

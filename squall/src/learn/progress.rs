@@ -1,8 +1,8 @@
-//! What a learner has reached: a small text file beside the folders of the lessons.
+//! The learner's progress, stored in a small text file next to the lesson directories.
 //!
-//! Each line is a lesson and its stars. The best line of a lesson counts, so two files can be put
-//! together in any order, and what a merge leaves between them does no harm. A line `path NAME`
-//! records the learning path that was chosen.
+//! Each line holds a lesson and its stars. The highest count for a lesson wins, so files can be
+//! concatenated in any order, and merge conflict markers are harmless. A line `path NAME` records
+//! the chosen learning path.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,25 +13,24 @@ use super::course::{Lesson, lessons};
 use crate::exit::Failure;
 
 const FILE: &str = "squall-progress.txt";
-const ABOUT: &str =
-    "# Stars that `squall learn check` has given. You can delete or merge this file.";
+const ABOUT: &str = "# Stars awarded by `squall learn check`. You can delete or merge this file.";
 
-/// So many stars make a lesson done.
+/// The number of stars needed to complete a lesson.
 pub(super) const DONE: u8 = 2;
-/// A lesson has so many.
+/// The number of stars available per lesson.
 pub(super) const STARS_MAX: u8 = 3;
 
-/// The stars of each lesson.
+/// The stars earned in each lesson.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     path: PathBuf,
     stars: BTreeMap<&'static str, u8>,
-    /// The name of the learning path that was chosen.
+    /// The name of the chosen learning path.
     pub(super) chosen: Option<String>,
 }
 
 impl Progress {
-    /// The progress that is kept in this folder. Without a file there is none yet.
+    /// Reads the progress file in `folder`. A missing file means no progress.
     pub(super) fn read(folder: &Path) -> Result<Self, Failure> {
         let path = folder.join(FILE);
         let text = match fs::read(&path) {
@@ -65,7 +64,7 @@ impl Progress {
         self.stars(lesson) >= DONE
     }
 
-    /// Notes so many stars, unless there were more. Says whether that is new.
+    /// Records `stars` if it beats the previous best. Returns whether it did.
     pub(super) fn reach(&mut self, lesson: &Lesson, stars: u8) -> bool {
         let is_new = stars.min(STARS_MAX) > self.stars(lesson);
         if is_new {

@@ -1,4 +1,4 @@
-//! A lesson in which nothing is built: whoever has answered its questions is done.
+//! Lessons without a program, which are completed by answering their questions.
 
 use std::io::{self, BufRead};
 
@@ -8,7 +8,7 @@ use super::progress::{Progress, STARS_MAX};
 use crate::exit::Failure;
 use crate::out::{Paint, paragraph, say};
 
-/// Asks one question after the other, each until its answer is right.
+/// Asks the questions in order, repeating each until it is answered correctly.
 pub(super) fn ask(place: &Place, facts: &Facts) -> Result<u8, Failure> {
     let mut answers = io::stdin().lock().lines();
     for (at, question) in facts.question.iter().enumerate() {
@@ -18,7 +18,7 @@ pub(super) fn ask(place: &Place, facts: &Facts) -> Result<u8, Failure> {
         say(&text)?;
         loop {
             let Some(answer) = answers.next().transpose()? else {
-                say("The lesson is done once all questions are answered.")?;
+                say("Answer all questions to complete the lesson.")?;
                 return Ok(1);
             };
             if question.is_answered_by(&answer) {
@@ -28,20 +28,20 @@ pub(super) fn ask(place: &Place, facts: &Facts) -> Result<u8, Failure> {
         }
         let paint = Paint::stdout();
         let proof = paint.code(&question.command);
-        say(&format!("{} Right. This shows it: {proof}\n", paint.good("✓")))?;
+        say(&format!("{} Correct. See for yourself: {proof}\n", paint.good("✓")))?;
     }
     let mut progress = Progress::read(&place.home)?;
     if progress.reach(place.lesson, STARS_MAX) {
         progress.write()?;
     }
-    say("The lesson is done. Next: squall learn")?;
+    say("Lesson complete. Next: squall learn")?;
     Ok(0)
 }
 
 impl Question {
     fn is_answered_by(&self, answer: &str) -> bool {
         let answer = answer.trim().trim_end_matches('.').to_lowercase();
-        // A first letter is enough where that is clear.
+        // Also accept the answer's first letter.
         answer == self.answer || (answer.len() == 1 && self.answer.starts_with(&answer))
     }
 
@@ -51,7 +51,7 @@ impl Question {
             return "Type your answer.".to_owned();
         }
         let mark = Paint::stdout().bad("✗");
-        paragraph(2, &format!("No. {} Or run: {}", self.wrong, self.command), &mut text);
+        paragraph(2, &format!("No. {} To check, run: {}", self.wrong, self.command), &mut text);
         format!("{mark}{}", &text[1..])
     }
 }

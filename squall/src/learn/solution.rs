@@ -1,4 +1,4 @@
-//! `squall learn solution`: how a lesson can be solved, for whoever has done so.
+//! `squall learn solution`: shows the sample solution of a completed lesson.
 
 use super::place::Place;
 use super::progress::Progress;
@@ -8,7 +8,7 @@ use crate::exit::Failure;
 use crate::new;
 use crate::out::say;
 
-/// Prints the program.
+/// Prints the sample solution.
 pub(super) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
     let place = Place::find(args.lesson.as_deref())?;
     let (lesson, number) = (place.lesson, place.lesson.number());
@@ -18,7 +18,7 @@ pub(super) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
     }
     if !args.anyway && !Progress::read(&place.home)?.is_done(lesson) {
         return Err(Failure::usage(format!(
-            "lesson {number} is not done yet: squall learn check gives a hint that fits your \
+            "lesson {number} is not complete yet: squall learn check gives a hint for your \
              program; to see the solution now, add --anyway"
         )));
     }

@@ -1,4 +1,4 @@
-//! `squall learn start`: the beginning of a lesson's program, in a folder of its own.
+//! `squall learn start`: creates a directory with a lesson's starter program.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::new;
 use crate::out::{paragraph, say, shell_word};
 use crate::test::node_without_typescript;
 
-/// Writes the folder, and says how to go on.
+/// Creates the directory and prints the next steps.
 pub(super) fn run(args: &StartArgs) -> Result<u8, Failure> {
     let lesson = Lesson::find(&args.lesson)?;
     let number = lesson.number();
@@ -37,27 +37,32 @@ pub(super) fn run(args: &StartArgs) -> Result<u8, Failure> {
     let mut text = String::new();
     paragraph(0, &format!("Created {names} in {shown}."), &mut text);
     text.push_str(&format!(
-        "\n  cd {shown}\n  squall learn check     judge it as it is\n  \
-         squall learn watch     judge it each time you save\n"
+        "\n  cd {shown}\n  squall learn check     check your program once\n  squall learn \
+         watch     check it each time you save\n"
     ));
     if program.language == "typescript"
         && let Some(version) = node_without_typescript()
     {
-        let old = format!("Node {version} cannot run TypeScript, as 22.18 and newer do.");
+        let old =
+            format!("Node {version} cannot run TypeScript directly; that requires 22.18 or newer.");
         text.push_str(&format!(
-            "\n{old}\nFirst run npm install in that folder: it gets a compiler.\n"
+            "\n{old}\nRun npm install in that directory first to install a compiler.\n"
         ));
     }
     if args.language.is_none() {
         let others: Vec<_> = lesson.programs.iter().map(|it| it.language).collect();
         let others: Vec<_> = others.into_iter().filter(|it| *it != program.language).collect();
-        let or = format!("This is {}; --lang also takes {}.", program.language, others.join(", "));
+        let or = format!(
+            "The language is {}; --lang also accepts {}.",
+            program.language,
+            others.join(", ")
+        );
         text.push_str(&format!("\n{or}\n"));
     }
     say(&text).map(|()| 0)
 }
 
-/// The program of a lesson in a language that somebody names.
+/// Returns the lesson's program in the named language.
 pub(super) fn in_language(
     lesson: &'static Lesson,
     name: &str,
@@ -65,26 +70,27 @@ pub(super) fn in_language(
     let full = new::language_name(name).unwrap_or(name);
     lesson.program(full).ok_or_else(|| {
         let known: Vec<_> = lesson.programs.iter().map(|program| program.language).collect();
-        Failure::usage(unknown("language of this lesson", name, &known))
+        Failure::usage(unknown("lesson language", name, &known))
     })
 }
 
-/// The language of the lesson that was begun before this one, or the first one.
+/// Returns the program in the language of the nearest earlier lesson that was started, or else in
+/// the first language.
 fn usual(lesson: &'static Lesson, home: &Path) -> &'static Program {
     let before = lessons().take_while(|it| it.name != lesson.name).collect::<Vec<_>>();
     let begun = before.into_iter().rev().find_map(|it| new::language_in(&home.join(it.name)));
     begun.and_then(|language| lesson.program(language)).unwrap_or(&lesson.programs[0])
 }
 
-/// The task of a lesson: what its text says from *Build it* on, up to the next part.
+/// Builds the README from the lesson's *Build it* section.
 fn readme(lesson: &Lesson) -> String {
     let number = lesson.number();
     let title = lesson.text.lines().next().unwrap_or_default();
     let task = lesson.text.split("\n## Build it\n").nth(1).unwrap_or_default();
     let task = task.split("\n## ").next().unwrap_or_default().trim();
     format!(
-        "{title}\n\n`squall learn {number}` shows the whole lesson. `squall learn check` judges \
-         the program in this folder, and `squall learn watch` does so each time you save.\n\n\
+        "{title}\n\n`squall learn {number}` shows the whole lesson. `squall learn check` checks \
+         the program in this directory, and `squall learn watch` does so each time you save.\n\n\
          {task}\n"
     )
 }

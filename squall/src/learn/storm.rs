@@ -1,5 +1,5 @@
-//! `squall learn storm`: the faults with which a learner has exposed a faulty node are kept, and
-//! judge the learner's own program from then on.
+//! `squall learn storm`: saves the faults with which a learner exposed a buggy node, and tests the
+//! learner's own program against them from then on.
 
 use std::fs;
 use std::path::Path;
@@ -15,48 +15,52 @@ use crate::out::{paragraph, say};
 use crate::test::in_virtual_time;
 use crate::{new, replay, runs};
 
-/// The plan, in the folder of its lesson.
+/// The name of the saved plan in the lesson's directory.
 const FILE: &str = "storm.json";
-/// Knobs about the faulty node; without them a plan runs a right one.
+/// The knobs that select the buggy node. Without them, a plan runs a correct one.
 const OF_NODE: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "asserts"];
 
-/// Keeps the faults of a run that broke a node, if a right node survives them.
+/// Saves the faults of a failing run, provided that a correct node survives them.
 pub(super) fn run(args: &StormArgs) -> Result<u8, Failure> {
     let place = Place::find(args.lesson.as_deref())?;
     let (number, workload) = (place.lesson.number(), place.lesson.facts().workload);
     if place.lesson.programs.is_empty() {
-        return Err(Failure::usage(format!("lesson {number} has no program to judge")));
+        return Err(Failure::usage(format!("lesson {number} has no program to check")));
     }
     if new::main_in(&place.folder).is_none() {
-        let text = format!("there is no program of lesson {number} here to judge");
-        return Err(Failure::no_input(format!("{text}: squall learn start {number} writes one")));
+        let text = format!("there is no program for lesson {number} here");
+        return Err(Failure::no_input(format!(
+            "{text}; create one with squall learn start {number}"
+        )));
     }
     let folder = runs::find(Path::new("store"), &args.run)?;
     if !folder.join("plan.json").is_file() {
         return Err(Failure::no_input(format!(
-            "there is no run in {}: break a node first, in this folder, or name the run with --run",
+            "no saved run in {}: first break a node in this directory, or specify a run with --run",
             folder.display()
         )));
     }
     let plan = replay::read(&folder.join("plan.json"))?;
     let name = format!("the run of {} with seed 0x{:x}", plan.workload, plan.seed);
     if let Some(why) = unfit(&plan, &folder, &workload)? {
-        return Err(Failure::data(format!("{name} makes no storm: {why}")));
+        return Err(Failure::data(format!("cannot use {name}: {why}")));
     }
     let path = place.folder.join(FILE);
-    let earlier = if path.exists() { ", in place of the one before" } else { "" };
+    let earlier = if path.exists() { ", replacing the previous file" } else { "" };
     fs::write(&path, without_node(&plan).text())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;
     let mut text = String::new();
     let kept = format!(
-        "The faults of {name} break its nodes, and right ones survive them. They are kept as \
-         {FILE} beside your program{earlier}: squall learn check tries them after the second star."
+        "The faults in {name} break its nodes, but correct nodes survive them. They are saved as \
+         {FILE} next to your program{earlier}. squall learn check applies them after the second \
+         star."
     );
     paragraph(0, &kept, &mut text);
     say(text.trim_end()).map(|()| 0)
 }
 
-/// Why the run in this folder cannot judge the programs of a workload.
+/// Returns the reason, if any, why the run in `folder` is unsuitable for testing programs of
+/// `workload`.
 fn unfit(plan: &Plan, folder: &Path, workload: &str) -> Result<Option<String>, Failure> {
     let word = |plan: Plan| -> Result<Word, Failure> {
         let plan = Arc::new(plan);
@@ -67,30 +71,30 @@ fn unfit(plan: &Plan, folder: &Path, workload: &str) -> Result<Option<String>, F
             && word(Plan { edits: Vec::new(), ..plan.clone() })? != Word::Broken)
     };
     let why = if plan.workload != workload {
-        &format!("this lesson is about {workload}")
+        &format!("this lesson uses the {workload} workload")
     } else if judge_kept(plan, folder)?.word != Word::Broken {
-        "nothing broke in it; try other faults or seeds"
+        "no guarantee was violated; try other faults or seeds"
     } else if needs_edits()? {
-        "it needs single messages to be dropped or held, and your node has other messages; cut \
-         links or kill nodes instead"
+        "it depends on dropping or holding specific messages, and your node sends different ones; \
+         cut links or kill nodes instead"
     } else if plan.events.is_empty() {
-        "it has no fault"
+        "it has no faults"
     } else if word(without_node(plan))? != Word::Held {
-        "even right nodes do not hold in it"
+        "even correct nodes do not survive it"
     } else {
         return Ok(None);
     };
     Ok(Some(why.to_owned()))
 }
 
-/// Edits go, too: they name messages that other nodes do not have.
+/// Removes the buggy node from a plan, along with the edits, which refer to that node's messages.
 fn without_node(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     plan.knobs.retain(|name, _| !OF_NODE.contains(&name.as_str()));
     Plan { clock: ClockKind::Virtual, edits: Vec::new(), expect: None, ..plan }
 }
 
-/// The storm that was kept in this folder, with this program as each node.
+/// Loads the plan saved in `folder`, if any, with `program` as every node.
 pub(super) fn kept(folder: &Path, program: &Path) -> Result<Option<Plan>, Failure> {
     let path = folder.join(FILE);
     if !path.is_file() {

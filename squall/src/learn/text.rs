@@ -1,7 +1,7 @@
-//! The text of a lesson in a terminal: Markdown, wrapped and coloured.
+//! Renders a lesson's Markdown for the terminal, with wrapping and color.
 //!
-//! Answers and hints are folded in the source (`<details>`). Here each has a number, and only
-//! whoever asks for it by that number sees it.
+//! Answers and hints are collapsed sections (`<details>`) in the source. In the terminal, each has
+//! a number and is shown only on request.
 
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
@@ -9,22 +9,22 @@ use super::diagram::Diagram;
 use super::paper::{Cell, Paper, Style};
 use crate::out::Paint;
 
-/// What is shown of a text.
+/// The part of a lesson to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
-    /// All but what is folded.
+    /// Everything except the collapsed sections.
     Open,
-    /// What is folded under this number, from 1 on.
+    /// The collapsed section with this number, counting from 1.
     Folded(usize),
 }
 
-/// Reads Markdown as lessons use it.
+/// Returns a Markdown parser with the extensions that lessons use.
 pub(super) fn parser(text: &str) -> Parser<'_> {
     Parser::new_ext(text, Options::ENABLE_TABLES)
 }
 
-/// The lines of a text. `name` is how its lesson is called on the command line. Nothing, if there
-/// is no such folded part.
+/// Renders `text` for the terminal. `name` identifies the lesson on the command line. Returns an
+/// empty string if the requested section does not exist.
 pub(super) fn in_terminal(text: &str, name: &str, part: Part, paint: Paint) -> String {
     let mut writer = Writer {
         paper: Paper::new(paint),
@@ -44,18 +44,18 @@ struct Writer<'t> {
     paper: Paper,
     name: &'t str,
     part: Part,
-    /// So many folded parts have begun.
+    /// The number of collapsed sections seen so far.
     folds: usize,
     is_folded: bool,
-    /// The language and the lines of a block of code.
+    /// The language and text of the current code block.
     code: Option<(String, String)>,
-    /// Where the links lead that have begun.
+    /// The targets of the open links.
     links: Vec<String>,
     table: Option<Vec<Vec<Cell>>>,
 }
 
 impl Writer<'_> {
-    /// Whether what comes now is to be seen.
+    /// Returns whether the current content should be displayed.
     fn is_shown(&self) -> bool {
         match self.part {
             Part::Open => !self.is_folded,
@@ -166,7 +166,7 @@ impl Writer<'_> {
         self.paper.verbatim(lines);
     }
 
-    /// A link to another lesson is a command, and one that leads out is told.
+    /// Renders a link to another lesson as a command, and an external link as its URL.
     fn link(&mut self, link: &str) {
         let lesson = link.strip_prefix("../").and_then(|link| link.split('/').next());
         match lesson.and_then(|name| name.split_once('-')) {

@@ -1,4 +1,4 @@
-//! `squall learn watch`: judges a program each time that it is saved.
+//! `squall learn watch`: checks a program each time it is saved.
 
 use std::fs;
 use std::path::Path;
@@ -12,14 +12,14 @@ use crate::exit::{Failure, INTERRUPTED};
 use crate::out::{is_lively, remark, say};
 use crate::stop;
 
-/// Between two looks at the files.
+/// How often to poll the files for changes.
 const GLANCE: Duration = Duration::from_millis(200);
-/// Folders that are not written by hand.
+/// Generated directories, which are not watched.
 const LEFT_OUT: &[&str] = &["store", "node_modules", "target", "__pycache__"];
-/// How the names of files end that are. Compiled programs have other names.
+/// The extensions of the watched source files. Compiled programs do not match.
 const ENDS: &[&str] = &["py", "ts", "js", "go", "rs", "toml", "json"];
 
-/// Judges until somebody ends it.
+/// Checks the program after every change, until interrupted.
 pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     let place = Place::find(args.lesson.as_deref())?;
     let facts = place.lesson.facts();
@@ -33,12 +33,12 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
         if is_lively(&std::io::stdout()) {
             say("\x1b[2J\x1b[H")?;
         }
-        // What is wrong with a file is told, and mended with the next one.
+        // Report the error and keep watching, since the next save may fix it.
         if let Err(failure) = examiner.judge(&mut suspect, true) {
             remark(&format!("squall: {}", failure.into_text()));
         }
         if newest(&place.folder) == seen {
-            say("\nSave a file to judge it again. Ctrl-C ends this.")?;
+            say("\nSave a file to check again, or press Ctrl-C to stop.")?;
         }
         while newest(&place.folder) == seen && !stop::is_asked() {
             thread::sleep(GLANCE);
@@ -47,7 +47,7 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     Ok(INTERRUPTED)
 }
 
-/// When a file of the learner was written last.
+/// Returns the latest modification time of the learner's source files.
 pub(super) fn newest(folder: &Path) -> Option<SystemTime> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let written = entries.filter_map(|entry| {

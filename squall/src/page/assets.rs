@@ -1,4 +1,4 @@
-//! The parts of the page, and all of them in one file that needs no server.
+//! The page's static assets, served individually or bundled into one standalone file.
 
 use std::borrow::Cow;
 use std::io::Write;
@@ -16,15 +16,15 @@ use sha2::{Digest, Sha256};
 
 use crate::exit::Failure;
 
-/// What the page may do: show what this server has, and ask it for more.
+/// The page's content security policy: it may load and fetch from this server only.
 pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; \
      frame-ancestors 'none'";
 
-/// A folder whose files are served in place of the embedded ones, for whoever changes the page.
+/// Names a directory whose files are served instead of the built-in ones, for working on the page.
 const FOLDER_VARIABLE: &str = "SQUALL_UI_DIR";
 
-/// A file of `squall/ui`.
+/// Embeds a file from `squall/ui`, along with its name.
 macro_rules! part {
     ($name:literal) => {
         ($name, include_str!(concat!("../../ui/", $name)))
@@ -34,7 +34,7 @@ macro_rules! part {
 const INDEX: (&str, &str) = part!("index.html");
 const STYLE: (&str, &str) = part!("page.css");
 
-/// The modules, each after those that it imports.
+/// The JavaScript modules, in dependency order.
 const SCRIPTS: &[(&str, &str)] = &[
     part!("dom.js"),
     part!("words.js"),
@@ -54,11 +54,11 @@ const SCRIPTS: &[(&str, &str)] = &[
     part!("page.js"),
 ];
 
-/// How `index.html` names its style and its first module.
+/// The tags in `index.html` that load the stylesheet and the entry module.
 const STYLE_TAG: &str = "<link rel=\"stylesheet\" href=\"/ui/page.css\">";
 const SCRIPT_TAG: &str = "<script type=\"module\" src=\"/ui/page.js\"></script>";
 
-/// The text of a part.
+/// Returns the contents of an asset, preferring the override directory.
 fn text_of((name, text): (&str, &'static str)) -> Cow<'static, str> {
     let folder = env::var_os(FOLDER_VARIABLE);
     let own = folder.and_then(|folder| fs::read_to_string(FilePath::new(&folder).join(name)).ok());
@@ -69,7 +69,7 @@ pub(crate) async fn index() -> Response {
     page()
 }
 
-/// The page itself, with what it may do.
+/// Returns the HTML page with its content security policy.
 pub(crate) fn page() -> Response {
     let policy = ("content-security-policy", POLICY);
     ([("content-type", "text/html; charset=utf-8"), policy], text_of(INDEX)).into_response()
@@ -85,8 +85,8 @@ pub(crate) async fn part(Path(name): Path<String>) -> Response {
     }
 }
 
-/// The page with a run in it, as one file. It runs its own script and nothing else, and asks for
-/// nothing.
+/// Bundles the page and a run into one HTML file, which runs only its own script and makes no
+/// requests.
 pub(crate) fn whole(look: &str) -> Result<String, Failure> {
     let (style, script) = (text_of(STYLE), script());
     let hash = |text: &str| BASE64_STANDARD.encode(Sha256::digest(text));
@@ -101,7 +101,7 @@ pub(crate) fn whole(look: &str) -> Result<String, Failure> {
     let data = BASE64_STANDARD.encode(packed.finish()?);
     let meta = format!("<meta http-equiv=\"Content-Security-Policy\" content=\"{policy}\">");
     let head = format!("{meta}\n  <style>{style}</style>");
-    // `application/octet-stream` is no script, so a browser leaves it alone.
+    // Browsers do not execute a script element of type `application/octet-stream`.
     let body = format!(
         "<script type=\"application/octet-stream\" id=\"kept\">{data}</script>\n\
          <script type=\"module\">{script}</script>"
@@ -109,7 +109,7 @@ pub(crate) fn whole(look: &str) -> Result<String, Failure> {
     Ok(text_of(INDEX).replacen(STYLE_TAG, &head, 1).replacen(SCRIPT_TAG, &body, 1))
 }
 
-/// All modules as one: they share a scope, so no two of them may use the same name.
+/// Concatenates all modules. They then share one scope, so their top-level names must be unique.
 fn script() -> String {
     let mut script = String::new();
     for part in SCRIPTS {
@@ -128,11 +128,12 @@ mod tests {
 
     use super::*;
 
-    /// Limits of the page: it is read whole by people, and sent with every exported run.
+    /// Size limits for the page's scripts, which should stay readable and are included in every
+    /// exported run.
     const LINES_MAX: usize = 3_500;
     const BYTES_MAX: usize = 137_000;
 
-    /// The names that a line of a module declares for the whole module.
+    /// Returns the top-level name that a line of a module declares, if any.
     fn declared(line: &str) -> Option<&str> {
         let line = line.strip_prefix("export ").unwrap_or(line);
         let line = line.strip_prefix("async ").unwrap_or(line);
@@ -147,17 +148,17 @@ mod tests {
         for (name, text) in SCRIPTS {
             for line in text.lines() {
                 if line.starts_with("import ") {
-                    assert!(line.ends_with(';'), "{name}: an import takes one line: {line}");
-                    assert!(
-                        !line.contains(" as "),
-                        "{name}: names are the same everywhere: {line}"
-                    );
+                    assert!(line.ends_with(';'), "{name}: an import must fit on one line: {line}");
+                    assert!(!line.contains(" as "), "{name}: imports must not be renamed: {line}");
                 }
                 assert!(!line.trim_start().starts_with("export default"), "{name}: {line}");
                 let Some(declared) = declared(line) else { continue };
-                assert!(!declared.is_empty(), "{name}: one name a declaration: {line}");
+                assert!(
+                    !declared.is_empty(),
+                    "{name}: a declaration must declare exactly one name: {line}"
+                );
                 let other = owners.insert(declared, name);
-                assert_eq!(other, None, "{name} declares {declared}, too");
+                assert_eq!(other, None, "{name} also declares {declared}");
             }
         }
     }
@@ -185,9 +186,9 @@ mod tests {
     #[test]
     fn a_kept_run_is_one_file_with_a_policy() {
         let look = "{\"verdict\":{\"text\":\"</script><script>alert(1)</script>\"}}";
-        let whole = whole(look).expect("it is written to memory");
+        let whole = whole(look).expect("writing to memory cannot fail");
         assert!(!whole.contains("alert(1)"));
-        assert!(!whole.contains("/ui/"), "nothing is asked of a server");
+        assert!(!whole.contains("/ui/"), "the file must not reference a server");
         assert!(whole.contains("default-src 'none'; script-src 'sha256-"));
         assert!(!script().lines().any(|line| line.starts_with("import ")));
     }

@@ -1,4 +1,4 @@
-//! A run that was kept.
+//! A saved run as a source for the page.
 
 use std::fs::{self, File};
 use std::io::BufReader;
@@ -16,7 +16,7 @@ use crate::out::shell_word;
 use crate::test::COMMAND_FILE;
 use crate::test::report::cluster;
 
-/// A run that was kept, read whole.
+/// A saved run, fully loaded into memory.
 #[derive(Debug)]
 pub(crate) struct Kept {
     about: Value,
@@ -25,11 +25,11 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    /// Reads the run in this folder.
+    /// Loads the run saved in `folder`.
     pub(crate) fn read(folder: &Path) -> Result<Self, Failure> {
         let trace = folder.join("trace.jsonl");
         let file = File::open(&trace).map_err(|error| {
-            Failure::no_input(format!("there is no run in {}: {error}", folder.display()))
+            Failure::no_input(format!("no saved run in {}: {error}", folder.display()))
         })?;
         let (header, scene) = Scene::read(BufReader::with_capacity(1 << 20, file))
             .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
@@ -53,7 +53,8 @@ impl Kept {
         Ok(Self { about, scene, verdict })
     }
 
-    /// The whole answer to a page, for a file or a server that knows many runs.
+    /// Returns the entire run as one response, for an exported file or a server that hosts many
+    /// runs.
     pub(crate) fn json(&mut self) -> String {
         let about = self.about.clone();
         self.look(Ask::default()).json(Some(&about))
@@ -64,7 +65,8 @@ fn read_plan(file: &Path) -> Option<Plan> {
     Plan::parse(&fs::read_to_string(file).ok()?).ok()
 }
 
-/// What makes the run anywhere; if that is not known, what repeats it here.
+/// Returns the command that reproduces the run on any machine or, if none was recorded, the command
+/// that replays it locally.
 fn command(folder: &Path) -> String {
     let made = fs::read_to_string(folder.join(COMMAND_FILE)).ok();
     let made = made.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
@@ -73,9 +75,9 @@ fn command(folder: &Path) -> String {
     })
 }
 
-/// The folder that a link names now: `latest` is another run tomorrow.
+/// Resolves a symbolic link such as `latest`, which may later point to a different run.
 fn own_folder(folder: &Path) -> PathBuf {
-    // With a slash at its end, a path means what the link names.
+    // Strip any trailing slash, which would make the path refer to the link's target.
     let link = folder.components().as_path();
     match (fs::read_link(link), link.parent()) {
         (Ok(named), Some(parent)) => parent.join(named),
@@ -83,11 +85,11 @@ fn own_folder(folder: &Path) -> PathBuf {
     }
 }
 
-/// Which faults and edits were needed, as for a run by hand: `{"all":["kill n2"],"kept":[0]}`.
-/// Null: there were none.
+/// Lists the faults and edits and marks the necessary ones, in the same format as for an
+/// interactive run: `{"all":["kill n2"],"kept":[0]}`. Returns null if there were none.
 fn needed(plan: &Plan, smallest: &Plan) -> Value {
     let faults = needed_faults(plan, smallest).into_iter().map(|it| (it.text, it.is_needed));
-    // Edits have no id, and keep their order.
+    // Edits have no id, so they are matched by their order.
     let mut left = smallest.edits.iter().peekable();
     let edits = plan.edits.iter().map(|edit| (told(edit), left.next_if_eq(&edit).is_some()));
     let (all, is_needed): (Vec<_>, Vec<_>) = faults.chain(edits).unzip();
@@ -98,7 +100,7 @@ fn needed(plan: &Plan, smallest: &Plan) -> Value {
     json!({ "all": all, "kept": kept.map(|(place, _)| place).collect::<Vec<_>>() })
 }
 
-/// What is done to a message: `drop append n1 n2`.
+/// Describes an edit as a command, such as `drop append n1 n2`.
 fn told(edit: &Edit) -> String {
     let (verb, name, from, to) = match edit {
         Edit::Drop(it) => ("drop", &it.name, &it.from, &it.to),
@@ -128,6 +130,6 @@ impl Source for Kept {
     }
 
     fn act(&mut self, _: Option<u64>, _: &str) -> Result<String, String> {
-        Err("this run is over, and nothing can be done to it any more".to_owned())
+        Err("this run is over and can no longer be changed".to_owned())
     }
 }

@@ -1,16 +1,16 @@
-//! The page on which a cluster is watched, and broken by hand.
+//! The web page for watching a cluster and injecting faults interactively.
 //!
 //! ```text
-//! a kept run   ─┐
+//! a saved run  ─┐
 //! a World      ─┼→ Source → rows → browser
-//! real members ─┘         ← words ← browser, terminal
+//! real members ─┘         ← commands ← browser, terminal
 //! ```
 //!
-//! - A [`Source`] lives on a thread of its own, since a World cannot leave its thread. Whoever
-//!   wants something of it sends it a [job](Handle::with).
-//! - Everything that can be done on the page is a phrase (`kill n2`), which can also be typed in a
+//! - A [`Source`] runs on its own thread, because a World cannot move between threads. Other
+//!   threads access it by sending it a [job](Handle::with).
+//! - Every action on the page is a text command (`kill n2`) that can also be typed in a terminal.
+//! - A page is read-only unless it has the access key, which is part of the URL printed in the
 //!   terminal.
-//! - A page only reads unless it has the key, which is part of the address that the terminal shows.
 
 pub(crate) mod assets;
 pub(crate) mod kept;
@@ -31,69 +31,70 @@ use crate::exit::Failure;
 pub(crate) use self::server::{Port, key, listen, open};
 pub(crate) use self::verdict::of_results;
 
-/// Where a page gets its run from.
+/// The provider of the run that a page displays.
 pub(crate) trait Source {
-    /// What does not change while the page is open: see `ui/run.js`.
+    /// Returns the metadata that stays constant while the page is open; see `ui/run.js`.
     fn about(&self) -> Value;
 
-    /// What has happened since a page has last asked.
+    /// Returns everything that has happened since the page last polled.
     fn look(&mut self, ask: Ask) -> Look;
 
-    /// Does what these words say, at this moment of the run (µs; `None`: now). The answer is a
-    /// sentence, and an error says what can be said instead.
+    /// Executes a command at the given time in the run (µs; `None` means now). Returns a sentence
+    /// that describes the result, or an error that suggests valid commands.
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String>;
 
-    /// What has come of words that were typed last, if `act` had no answer yet: a program takes its
-    /// time, and pages want to look on meanwhile. `None`: it is not known yet.
+    /// Returns the result of the last typed command if `act` deferred it, or `None` while it is
+    /// pending. External programs can be slow to respond, and pages must be able to poll in the
+    /// meantime.
     fn outcome(&mut self) -> Option<String> {
         Some(String::new())
     }
 
-    /// What the terminal says once a run is over.
+    /// Returns the report to print in the terminal once the run is over.
     fn report(&mut self) -> Option<String> {
         None
     }
 
-    /// Nobody looks any more: what was done by hand is kept.
+    /// Ends the session and saves the run if it was changed interactively.
     fn end(&mut self) {}
 
-    /// The exit code: that of the verdict, or of what went wrong.
+    /// Returns the exit code of the verdict, or of the error that ended the run.
     fn exit(&self) -> u8 {
         0
     }
 }
 
-/// What a page knows, and how far it wants to see.
+/// A poll request: the rows that a page already has, and how far ahead it needs the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ask {
-    /// The branch of which it has rows.
+    /// The branch that the page's rows belong to.
     pub(crate) branch: u64,
-    /// How many.
+    /// The number of rows that the page has.
     pub(crate) rows: usize,
-    /// The moment that it will show soon, µs. A World that can runs until then. 0: the page only
-    /// looks on.
+    /// The time that the page will display soon, in µs. A simulated World runs up to this time; 0
+    /// means that the page does not advance the run.
     pub(crate) until_us: u64,
 }
 
-/// What a page is told.
+/// The response to a page's poll request.
 #[derive(Clone, Debug)]
 pub(crate) struct Look {
-    /// An act in the past makes a new branch.
+    /// The current branch. An action in the past starts a new branch.
     pub(crate) branch: u64,
-    /// So many of the rows that the page has are still true.
+    /// The number of the page's rows that are still valid.
     pub(crate) keep: usize,
-    /// Those after these, as a JSON array.
+    /// The rows after the first `keep`, as a JSON array.
     pub(crate) rows: String,
-    /// How far the run is known, µs.
+    /// The time up to which the run is known, in µs.
     pub(crate) end_us: u64,
-    /// Whether nothing will follow.
+    /// Whether the run has ended.
     pub(crate) is_over: bool,
-    /// What was judged so far; see [`of_results`].
+    /// The verdict so far; see [`of_results`].
     pub(crate) verdict: Value,
 }
 
 impl Look {
-    /// The answer to a page: one JSON object. `about` comes with the first rows only.
+    /// Serializes the response as a JSON object. `about` is sent only with the first rows.
     pub(crate) fn json(&self, about: Option<&Value>) -> String {
         let Self { branch, keep, rows, end_us, is_over, verdict } = self;
         let about = about.map(|about| format!("\"about\":{about},")).unwrap_or_default();
@@ -106,12 +107,12 @@ impl Look {
 
 type Job = Box<dyn FnOnce(&mut dyn Source) + Send>;
 
-/// The way to a source on its thread.
+/// A handle for sending jobs to a source's thread.
 #[derive(Clone)]
 pub(crate) struct Handle(mpsc::Sender<Job>);
 
 impl Handle {
-    /// Makes a source on a thread of its own.
+    /// Creates a source on a new thread.
     pub(crate) fn start<S: Source>(
         make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
     ) -> Result<Self, Failure> {
@@ -126,12 +127,13 @@ impl Handle {
             }
             Err(failure) => drop(made.send(Err(failure))),
         });
-        let failed = || Failure::environment("the run has ended before it began");
+        let failed = || Failure::environment("the run ended during startup");
         is_made.recv().unwrap_or_else(|_| Err(failed()))?;
         Ok(Self(jobs))
     }
 
-    /// Lets the source do something, and waits for it. `None`: the source is gone.
+    /// Runs a job on the source's thread and waits for the result. Returns `None` if the thread has
+    /// exited.
     pub(crate) fn with<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut dyn Source) -> T + Send + 'static,

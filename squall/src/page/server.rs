@@ -1,8 +1,8 @@
-//! The web server of a page.
+//! The page's web server.
 //!
 //! ```text
-//! GET  /       the page                          GET /ui/…  its parts
-//! GET  /rows   what has happened since: ?branch=…&rows=…&until=…
+//! GET  /       the page                          GET /ui/…  its assets
+//! GET  /rows   new rows since the last poll: ?branch=…&rows=…&until=…
 //! POST /act    {"at": µs or null, "words": "kill n2"}, with the key in x-squall-key
 //! ```
 
@@ -20,39 +20,39 @@ use squall_web::Limits;
 use super::{Ask, Handle, assets};
 use crate::exit::Failure;
 
-/// Where pages are looked for first.
+/// The default port.
 const USUAL_PORT: u16 = 7_777;
-/// So many ports are tried after that.
+/// The number of consecutive ports to try, starting at the default.
 const PORTS_TRIED: u16 = 100;
-/// No phrase is longer, bytes.
+/// Maximum size of a command request, in bytes.
 const ACT_BYTES_MAX: usize = 64 << 10;
-/// Carries the key of whoever may change something.
+/// The header that carries the access key, which is required to change the run.
 const KEY_HEADER: &str = "x-squall-key";
 
-/// Where a page is served.
+/// The port on which to serve the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Port {
-    /// The usual one, or the next that is free.
+    /// The default port, or the next free one.
     Usual,
-    /// This one; 0: any that is free.
+    /// A specific port; 0 selects any free port.
     Exactly(u16),
 }
 
 #[derive(Debug)]
 struct Site {
     source: Handle,
-    /// Only who knows it may change something.
+    /// The access key, which is required to change the run.
     key: String,
 }
 
 impl Site {
-    /// Whether a request has the key.
+    /// Returns whether a request carries the access key.
     fn knows(&self, headers: &HeaderMap) -> bool {
         headers.get(KEY_HEADER).is_some_and(|key| key.as_bytes() == self.key.as_bytes())
     }
 }
 
-/// Serves a page on this machine, on a thread of its own. Returns its address, with the key.
+/// Serves the page on localhost from a new thread. Returns its URL, including the access key.
 pub(crate) fn open(port: Port, source: Handle) -> Result<String, Failure> {
     let listener = listen(port)?;
     let address = listener.local_addr()?;
@@ -63,7 +63,7 @@ pub(crate) fn open(port: Port, source: Handle) -> Result<String, Failure> {
     Ok(url)
 }
 
-/// A word that nobody can guess.
+/// Generates a random, unguessable access key.
 pub(crate) fn key() -> Result<String, Failure> {
     let mut key = [0; 16];
     getrandom::fill(&mut key).map_err(|error| Failure::environment(error.to_string()))?;
@@ -74,12 +74,12 @@ pub(crate) fn listen(port: Port) -> Result<TcpListener, Failure> {
     let bind = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     match port {
         Port::Exactly(port) => bind(port).map_err(|error| {
-            Failure::environment(format!("the page cannot be served on port {port}: {error}"))
+            Failure::environment(format!("cannot serve the page on port {port}: {error}"))
         }),
         Port::Usual => {
             let mut ports = USUAL_PORT..USUAL_PORT + PORTS_TRIED;
             ports.find_map(|port| bind(port).ok()).ok_or_else(|| {
-                Failure::environment(format!("all ports from {USUAL_PORT} on are taken"))
+                Failure::environment(format!("cannot find a free port at or above {USUAL_PORT}"))
             })
         }
     }
@@ -119,7 +119,8 @@ async fn rows(
     Query(since): Query<Since>,
     headers: HeaderMap,
 ) -> Response {
-    // Any page of the web can make a browser ask here: without the key, a run goes no further.
+    // Any website can make a browser send this request, so only requests with the key advance the
+    // run.
     let until_us = if site.knows(&headers) { since.until } else { 0 };
     let ask = Ask { branch: since.branch, rows: since.rows, until_us };
     let found = tokio::task::spawn_blocking(move || {
@@ -142,7 +143,7 @@ struct Act {
 
 async fn act(State(site): State<Arc<Site>>, headers: HeaderMap, body: String) -> Response {
     if !site.knows(&headers) || !squall_web::is_from_us(&headers) {
-        let text = "this page can only look: open the address that the terminal shows\n";
+        let text = "this page is read-only: open the URL shown in the terminal\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     let Ok(Act { at, words }) = serde_json::from_str(&body) else {

@@ -1,14 +1,15 @@
-//! What was judged, as the page shows it.
+//! Converts a run's results into the verdict that the page displays.
 
 use serde_json::{Value, json};
 use squall_check::ANOMALIES;
 
 use crate::out::with_you;
 
-/// A longer proof is left to `results.json`: the page shows the operations that the anomaly names.
+/// Maximum number of operations in a displayed counterexample. For a longer one, which remains in
+/// `results.json`, the page shows the operations that the anomaly names.
 const PROOF_OPS_MAX: usize = 7;
 
-/// The verdict of a run from its `results.json`:
+/// Builds the page's verdict from a run's `results.json`:
 ///
 /// ```json
 /// {"word":"broken","text":"client 0 read 1 in key 0, but the value was 4",
@@ -17,8 +18,8 @@ const PROOF_OPS_MAX: usize = 7;
 ///  "promises":[{"name":"every key …","verdict":"broken"}]}
 /// ```
 ///
-/// `ops` are places in the history. If a node has failed, and no promise is broken, `text` says
-/// what is wrong with it, and `node` and `code` name the node and the kind of failure.
+/// `ops` are indices into the history. If a node failed but no guarantee was violated, `text`
+/// describes the failure, and `node` and `code` identify the node and the kind of failure.
 pub(crate) fn of_results(results: &Value) -> Value {
     let promises = results["promises"].as_array().map(Vec::as_slice).unwrap_or_default();
     let brief = |promise: &Value| json!({"name": promise["name"], "verdict": promise["verdict"]});

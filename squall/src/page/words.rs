@@ -1,70 +1,72 @@
-//! What can be done to a cluster, as words: `kill n2`, `cut n1 n3`, `set x 7 at n3`. A click on the
-//! page says the same words.
+//! Text commands that act on a cluster: `kill n2`, `cut n1 n3`, `set x 7 at n3`. Clicks on the page
+//! send the same commands.
 
 use std::fmt;
 use std::time::Duration;
 
 use squall_history::trace::Line;
 
-/// What somebody wants to be done.
+/// A parsed user command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Deed {
-    /// `kill n2`: as by `kill -9` or a loss of power.
+    /// `kill n2`: stops a node abruptly, like `kill -9` or a power loss.
     Kill(String),
-    /// `start n2`, after it was killed.
+    /// `start n2`: starts a node that was killed.
     Start(String),
-    /// `restart n2`
+    /// `restart n2`: kills a node and starts it again immediately.
     Restart(String),
-    /// `pause n2`: it stands still, and messages for it wait.
+    /// `pause n2`: suspends a node. Its incoming messages are queued.
     Pause(String),
-    /// `resume n2`
+    /// `resume n2`: resumes a paused node.
     Resume(String),
-    /// `isolate n2`, `isolate n1 n2`: all links between these and the others are cut.
+    /// `isolate n2`, `isolate n1 n2`: cuts all links between the named nodes and the rest.
     Isolate(Vec<String>),
-    /// `cut n1 n3`, or `cut n1>n3`: what n1 sends to n3 is lost, and nothing else.
+    /// `cut n1 n3`: cuts a link. `cut n1>n3` drops only the messages from n1 to n3.
     Cut { from: String, to: String, is_one_way: bool },
-    /// `heal`, `heal n2`, `heal n1 n3`: every cut link, those of a node, or one.
+    /// `heal`, `heal n2`, `heal n1 n3`: restores all links, one node's links, or a single link.
     Heal(Vec<String>),
-    /// `drop n1 n2 append 5`: the message of this name on this way after 5 others.
+    /// `drop n1 n2 append 5`: acts on one message, here `append` number 5 (counting from 0) from n1
+    /// to n2.
     Message(Fate, Named),
-    /// `set x 7 at n3`: a client asks a node.
+    /// `set x 7 at n3`: sends a client request to a node.
     Ask { node: String, f: String, args: Vec<String> },
-    /// `put 100`: so many tasks for the workers of a queue.
+    /// `put 100`: adds this many tasks to a queue.
     Put(u64),
-    /// `load 12`: so many requests a second from other clients.
+    /// `load 12`: sets the background load, in requests per second.
     Load(u64),
-    /// `split`: several nodes ask for votes at the same time.
+    /// `split`: provokes a split vote, in which several nodes request votes at once.
     Split,
-    /// `wait 2s`: time passes.
+    /// `wait 2s`: lets time pass.
     Wait(Duration),
-    /// `step`: time passes until a node sends a message to another one.
+    /// `step`: advances time until a node sends a message to another node.
     Step,
-    /// `back 2s`: that time has not passed yet, and what was done in it has not happened.
+    /// `back 2s`: rewinds time and undoes the actions taken in that period.
     Back(Duration),
-    /// `return`: to the future that somebody has left by acting in the past.
+    /// `return`: switches back to the timeline that was abandoned by acting in the past.
     Return,
-    /// `finish`: all faults end, and the run is judged as a whole.
+    /// `finish`: ends all faults and checks the whole run.
     Finish,
-    /// `status`: what each node is doing.
+    /// `status`: shows the state of each node.
     Status,
-    /// `help`: what can be said here.
+    /// `help`: lists the available commands.
     Help(String),
 }
 
-/// What becomes of a single message.
+/// An action on a single message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It is lost.
+    /// Drops the message.
     Drop,
-    /// It waits until somebody delivers it.
+    /// Holds the message until it is explicitly delivered.
     Hold,
-    /// It goes on now.
+    /// Delivers the message now.
     Deliver,
-    /// It arrives twice.
+    /// Delivers the message twice.
     Double,
 }
 
-/// A message: between whom it goes, and after how many others of its name.
+/// Identifies a message by its sender, its receiver, its name and the number of earlier messages
+/// with that name on the link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) from: String,
@@ -80,7 +82,7 @@ impl fmt::Display for Named {
 }
 
 impl Named {
-    /// The message that a line of a trace sends.
+    /// Identifies the message sent in a trace line.
     pub(crate) fn of(line: &Line<'_>) -> Self {
         let text = |text: Option<&str>| text.unwrap_or_default().to_owned();
         let (from, to) = (text(Some(&line.a)), text(line.to.as_deref()));
@@ -89,7 +91,7 @@ impl Named {
 }
 
 impl fmt::Display for Deed {
-    /// The words that mean it.
+    /// Formats the command as a user would type it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kill(node) => write!(f, "kill {node}"),
@@ -131,10 +133,10 @@ impl fmt::Display for Deed {
     }
 }
 
-/// What clients of a system can ask for: its name, and those of its arguments.
+/// A client operation that a system supports: its name and the names of its arguments.
 pub(crate) type Function = (&'static str, &'static [&'static str]);
 
-/// What can be said here, for whoever has said something else.
+/// Returns example commands, for the help text and for errors about unknown commands.
 fn examples(nodes: &[String], functions: &[Function]) -> String {
     let Some(node) = nodes.get(1).or(nodes.first()) else { return "there are no nodes".into() };
     let mut all =
@@ -147,7 +149,7 @@ fn examples(nodes: &[String], functions: &[Function]) -> String {
     format!("try: {}, status, finish", all.join(", "))
 }
 
-/// How a client asks for this: `write x 7 at n3`.
+/// Returns an example request for an operation, such as `write x 7 at n3`.
 fn asking(f: &str, args: &[&str], node: &str) -> String {
     let value = |name: &&str| match *name {
         "key" => "x",
@@ -164,16 +166,17 @@ fn asking(f: &str, args: &[&str], node: &str) -> String {
 }
 
 impl Deed {
-    /// Reads a phrase about these nodes. `functions` are what clients of this system can ask for.
+    /// Parses a command for a cluster of `nodes` that supports the client operations in
+    /// `functions`.
     ///
     /// # Errors
-    /// What is wrong with it, and what can be said.
+    /// Returns a message that describes the problem and suggests a valid command.
     pub(crate) fn parse(
         phrase: &str,
         nodes: &[String],
         functions: &[Function],
     ) -> Result<Self, String> {
-        // People who know chats begin a command with a slash.
+        // Accept a leading slash, as in chat commands.
         let phrase = phrase.trim_start().trim_start_matches('/');
         let words: Vec<&str> = phrase.split_whitespace().collect();
         let Some((&verb, rest)) = words.split_first() else {
@@ -185,13 +188,13 @@ impl Deed {
         }
         let node = |name: &str| {
             let found = nodes.iter().find(|node| node.eq_ignore_ascii_case(name));
-            found.cloned().ok_or_else(|| {
-                format!("there is no node {name}: the nodes are {}", nodes.join(", "))
-            })
+            found
+                .cloned()
+                .ok_or_else(|| format!("unknown node {name}; the nodes are {}", nodes.join(", ")))
         };
         let one = |make: fn(String) -> Self| match rest {
             [name] => node(name).map(make),
-            _ => Err(format!("name one node: {verb} {}", nodes[0])),
+            _ => Err(format!("expected one node, as in: {verb} {}", nodes[0])),
         };
         let all = |make: fn(Vec<String>) -> Self| {
             rest.iter().map(|name| node(name)).collect::<Result<_, _>>().map(make)
@@ -210,13 +213,13 @@ impl Deed {
             "hold" => message(Fate::Hold, rest),
             "deliver" => message(Fate::Deliver, rest),
             "double" => message(Fate::Double, rest),
-            "put" if asked("enqueue", functions).is_some() => {
-                number(rest).map(Self::Put).ok_or_else(|| "say how many tasks: put 100".to_owned())
-            }
+            "put" if asked("enqueue", functions).is_some() => number(rest)
+                .map(Self::Put)
+                .ok_or_else(|| "expected a number of tasks, as in: put 100".to_owned()),
             "load" if rest == ["off"] => Ok(Self::Load(0)),
-            "load" => number(rest)
-                .map(Self::Load)
-                .ok_or_else(|| "say how many requests a second: load 12, or load off".to_owned()),
+            "load" => number(rest).map(Self::Load).ok_or_else(|| {
+                "expected a rate in requests per second, as in: load 12, or load off".to_owned()
+            }),
             "split" if rest.is_empty() => Ok(Self::Split),
             "finish" if rest.is_empty() => Ok(Self::Finish),
             "status" if rest.is_empty() => Ok(Self::Status),
@@ -228,26 +231,31 @@ impl Deed {
                 Some(function) => ask(&verb, function, rest, (nodes, node)),
                 None => {
                     let examples = examples(nodes, functions);
-                    Err(format!("there is no command {verb:?}; {examples}"))
+                    Err(format!("unknown command {verb:?}; {examples}"))
                 }
             },
         }
     }
 }
 
-/// `cut n1 n3`, or `cut n1>n3`.
+/// Parses the arguments of `cut n1 n3` or `cut n1>n3`.
 fn cut(rest: &[&str], node: impl Fn(&str) -> Result<String, String>) -> Result<Deed, String> {
-    // Only here it is a sign; values may have it, too.
+    // `>` is a separator only here; in other commands it may be part of a value.
     let link = rest.join(" ").replace('>', " > ");
     let (from, to, is_one_way) = match *link.split_whitespace().collect::<Vec<_>>() {
         [from, ">", to] if from != to => (from, to, true),
         [from, to] if from != to => (from, to, false),
-        _ => return Err("say which link: cut n1 n3, or cut n1>n3 for one direction".to_owned()),
+        _ => {
+            return Err(
+                "expected a link, as in: cut n1 n3, or cut n1>n3 for one direction".to_owned()
+            );
+        }
     };
     Ok(Deed::Cut { from: node(from)?, to: node(to)?, is_one_way })
 }
 
-/// What this verb asks for: systems call the same by different names.
+/// Looks up the operation for a verb. `set`/`write` and `get`/`read` are synonyms, since systems
+/// differ in naming.
 fn asked(verb: &str, functions: &[Function]) -> Option<Function> {
     let known = |name: &str| functions.iter().copied().find(|(f, _)| *f == name);
     known(verb).or_else(|| match verb {
@@ -259,7 +267,7 @@ fn asked(verb: &str, functions: &[Function]) -> Option<Function> {
     })
 }
 
-/// `set x 7 at n3`, or the same without `at`.
+/// Parses a client request such as `set x 7 at n3`. The `at` is optional.
 fn ask(
     verb: &str,
     (f, names): Function,
@@ -269,12 +277,18 @@ fn ask(
     let is_at = |word: &&str| word.eq_ignore_ascii_case("at");
     let first = nodes.first().map_or("n1", String::as_str);
     if rest.len() == names.len() && !rest.iter().any(is_at) {
-        return Err(format!("say where: {} at {first}", [&[verb], rest].concat().join(" ")));
+        return Err(format!(
+            "missing node; try: {} at {first}",
+            [&[verb], rest].concat().join(" ")
+        ));
     }
     let Some((at, args)) = rest.split_last().filter(|_| rest.len() > names.len()) else {
-        return Err(format!("say what, and where: {}", asking(verb, names, first)));
+        return Err(format!(
+            "expected arguments and a node, as in: {}",
+            asking(verb, names, first)
+        ));
     };
-    // People also write `to n1`, and `x = 7`: but these may be words of a text.
+    // Also accept `to n1` and `x = 7`, unless those words could be part of a free-text argument.
     let may_be_text = args.len() <= names.len() || names.last() == Some(&"text");
     let is_place = |word: &&str| {
         let is_near = ["to", "on", "in", "from"].iter().any(|it| it.eq_ignore_ascii_case(word));
@@ -288,20 +302,20 @@ fn ask(
     Ok(Deed::Ask { node: node(at)?, f: f.to_owned(), args })
 }
 
-/// Whether somebody wants to leave.
+/// Returns whether the line is `exit` or `quit`.
 pub(crate) fn is_exit(phrase: &str) -> bool {
     let word = phrase.trim().trim_start_matches('/').to_lowercase();
     ["exit", "quit"].contains(&word.as_str())
 }
 
-/// The only argument.
+/// Parses a command's single numeric argument.
 fn number(rest: &[&str]) -> Option<u64> {
     let [number] = rest else { return None };
     number.parse().ok()
 }
 
 fn message(fate: Fate, rest: &[&str]) -> Result<Deed, String> {
-    let wrong = || "name the message: drop n1 n2 append 5".to_owned();
+    let wrong = || "expected a message, as in: drop n1 n2 append 5".to_owned();
     let [from, to, name @ .., link] = rest else { return Err(wrong()) };
     if name.is_empty() {
         return Err(wrong());
@@ -311,7 +325,7 @@ fn message(fate: Fate, rest: &[&str]) -> Result<Deed, String> {
     Ok(Deed::Message(fate, Named { from, to, name, link }))
 }
 
-/// `2s`, or `2 s`.
+/// Parses a duration such as `2s` or `2 s`.
 fn duration(words: &[&str]) -> Result<Duration, String> {
     let text = words.concat().to_lowercase();
     let is_time = match words {
@@ -320,7 +334,7 @@ fn duration(words: &[&str]) -> Result<Duration, String> {
         _ => false,
     };
     let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
-    let wrong = || format!("say how long, such as 2s or 500ms, not {:?}", words.join(" "));
+    let wrong = || format!("expected a duration such as 2s or 500ms, found {:?}", words.join(" "));
     let number = digits.parse::<u64>().ok().filter(|_| is_time).ok_or_else(wrong)?;
     match &text[digits.len()..] {
         "ms" => Ok(Duration::from_millis(number)),
@@ -401,10 +415,10 @@ mod tests {
             ("drop n1 n2", "drop n1 n2 append 5"),
             ("wait long", "such as 2s or 500ms"),
             ("wait 1 2s", "such as 2s or 500ms"),
-            ("set x 7 at n7", "there is no node n7"),
-            ("set x 7", "say where: set x 7 at n1"),
-            ("write x", "say what, and where: write x 7 at n1"),
-            ("kill n2 n3", "name one node: kill n1"),
+            ("set x 7 at n7", "unknown node n7"),
+            ("set x 7", "missing node; try: set x 7 at n1"),
+            ("write x", "expected arguments and a node, as in: write x 7 at n1"),
+            ("kill n2 n3", "expected one node, as in: kill n1"),
         ] {
             let why = parse(phrase).expect_err(phrase);
             assert!(why.contains(part), "{phrase}: {why}");

@@ -1,4 +1,4 @@
-//! Where members are.
+//! Parses member addresses and allocates local ports.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
@@ -11,10 +11,11 @@ use crate::cli::RunArgs;
 use crate::exit::Failure;
 use crate::out::remark;
 
-/// Members talk to each other on ports so far above those of clients.
+/// The offset from a member's client port to its port for other members.
 const MEMBER_PORTS: u16 = 10_000;
 
-/// All members, in the order of their names: so it does not matter how people write them.
+/// Parses the member list and sorts it by name, so that the order on the command line does not
+/// matter.
 pub(super) fn peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
     let mut members = list.iter().map(|text| peer(text)).collect::<Result<Vec<_>, _>>()?;
     members.sort_by(|a, b| a.name.cmp(&b.name));
@@ -25,33 +26,35 @@ pub(super) fn peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
             _ => None,
         });
         if let Some(what) = twice {
-            return Err(Failure::usage(format!("{what} is there twice in --members")));
+            return Err(Failure::usage(format!("{what} appears twice in --members")));
         }
     }
     Ok(members)
 }
 
-/// `NAME=HOST:PORT`
+/// Parses a member in the form `NAME=HOST:PORT`.
 fn peer(text: &str) -> Result<Peer, Failure> {
-    let (name, at) = text
-        .split_once('=')
-        .ok_or_else(|| Failure::usage(format!("a member is NAME=HOST:PORT, not {text:?}")))?;
-    // It is the name of a folder, too.
+    let (name, at) = text.split_once('=').ok_or_else(|| {
+        Failure::usage(format!("expected a member as NAME=HOST:PORT, found {text:?}"))
+    })?;
+    // The name is also used as a directory name.
     let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.".contains(&b);
     if name.is_empty() || name.starts_with(['.', '-']) || !name.bytes().all(is_fit) {
-        let text = format!("the name of a member has letters, digits and -, not {name:?}");
+        let text = format!("invalid member name {name:?}: use letters, digits and hyphens");
         return Err(Failure::usage(text));
     }
-    // The others may not be there yet: where they are is looked up whenever they are called.
+    // Other members may not exist yet, so their host names are resolved on each connection attempt.
     let port = at.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     match port {
-        None => Err(Failure::usage(format!("{at:?} is no HOST:PORT"))),
-        Some(0) => Err(Failure::usage(format!("{at}: the others must know the port of {name}"))),
+        None => Err(Failure::usage(format!("{at:?} is not a HOST:PORT address"))),
+        Some(0) => Err(Failure::usage(format!(
+            "{at}: {name} needs a fixed port so that the other members can reach it"
+        ))),
         Some(_) => Ok(Peer { name: name.to_owned(), address: at.to_owned() }),
     }
 }
 
-/// Opens an address at which clients are served.
+/// Binds a listener for clients.
 pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, ServeError> {
     TcpListener::bind(address).map_err(|error| ServeError::Address(address.to_string(), error))
 }
@@ -59,22 +62,22 @@ pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, ServeError> {
 pub(crate) fn address(text: &str) -> Result<SocketAddr, Failure> {
     let found = text.to_socket_addrs().ok().and_then(|mut all| all.next());
     found.ok_or_else(|| {
-        Failure::usage(format!("{text:?} is no HOST:PORT, or there is no such host"))
+        Failure::usage(format!("{text:?} is not a HOST:PORT address, or its host is unknown"))
     })
 }
 
 /// The ports of a member on this machine.
 pub(super) struct Ports {
-    /// Those of its clients, in the order of the system's doors.
+    /// The client ports, in the order of the system's listeners.
     pub(super) doors: Vec<u16>,
-    /// That of other members.
+    /// The port for connections from other members.
     pub(super) member: u16,
-    /// Keeps them reserved for as long as this value lives.
+    /// Sockets that keep the ports reserved for as long as this value lives.
     _reserved: Vec<TcpSocket>,
 }
 
 impl Ports {
-    /// Closes these listeners, so that a member can open them, and reserves their ports.
+    /// Closes the listeners so that a member can bind their ports, and reserves those ports.
     fn reserved(doors: Vec<TcpListener>, member: TcpListener) -> io::Result<Self> {
         let port = |listener: TcpListener| listener.local_addr().map(|it| it.port());
         let doors = doors.into_iter().map(port).collect::<io::Result<Vec<_>>>()?;
@@ -84,10 +87,10 @@ impl Ports {
     }
 }
 
-/// Binds a port without listening. A member can still listen on it, and connections are refused
-/// while none does; but Linux gives it to no outgoing connection and to nobody who asks for any
-/// free port. Without this, a killed member may find its port taken when it is started again.
-/// Other systems would refuse the member, too.
+/// Reserves a port by binding it without listening. A member can still listen on it, and
+/// connections are refused while none does, but Linux will not assign it as an ephemeral port.
+/// Without this, a killed member may find its port in use when it restarts. Other operating systems
+/// would reject the member's bind too, so this is Linux-only.
 fn reserve(port: u16) -> Option<TcpSocket> {
     let socket = TcpSocket::new_v4().ok().filter(|_| cfg!(target_os = "linux"))?;
     socket.set_reuseaddr(true).ok()?;
@@ -95,7 +98,8 @@ fn reserve(port: u16) -> Option<TcpSocket> {
     Some(socket)
 }
 
-/// Looks whether all members have ports of their own, if these are those of the first one.
+/// Checks that `count` members can be given distinct ports, starting from the first member's
+/// `wanted` ports.
 pub(super) fn check_ports(wanted: &[u16], count: u16) -> Result<(), Failure> {
     let limits = [u16::MAX - MEMBER_PORTS - NODES_MAX, u16::MAX - NODES_MAX];
     for (at, port) in wanted.iter().enumerate() {
@@ -106,19 +110,19 @@ pub(super) fn check_ports(wanted: &[u16], count: u16) -> Result<(), Failure> {
         let is_near = |other: &&u16| **other > 0 && *port > 0 && other.abs_diff(*port) < count;
         if let Some(other) = wanted[..at].iter().find(is_near) {
             return Err(Failure::usage(format!(
-                "--port: {other} and {port} are too near to each other: each of {count} members \
-                 takes the next one"
+                "--port: {other} and {port} are too close together: {count} members need \
+                 consecutive ports starting at each"
             )));
         }
     }
     Ok(())
 }
 
-/// The ports of each member.
+/// Allocates the ports of each member.
 pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failure> {
     let listen = |port: u16| {
         TcpListener::bind((IpAddr::V4(Ipv4Addr::LOCALHOST), port))
-            .map_err(|error| Failure::environment(format!("port {port} cannot be used: {error}")))
+            .map_err(|error| Failure::environment(format!("cannot use port {port}: {error}")))
     };
     let mut wanted = system.ports(args);
     let is_free =
@@ -127,7 +131,7 @@ pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failu
         && let Some(door) = system.doors.last().filter(|door| door.is_extra && !is_free(door.port))
     {
         remark(&format!(
-            "port {} or one of the next cannot be used: {} is left out",
+            "port {} or one of the following ports is unavailable, so {} is disabled",
             door.port, door.protocol
         ));
         wanted.pop();
@@ -138,10 +142,11 @@ pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failu
         let doors = wanted.iter().map(|port| listen(of_first(*port)));
         let doors = doors.collect::<Result<Vec<_>, _>>()?;
         let member = if wanted[0] == 0 { 0 } else { wanted[0] + at + MEMBER_PORTS };
-        // Nobody has named this one. Connections that others have opened may have taken it.
+        // The user did not choose this port, and an outgoing connection may be using it, so fall
+        // back to any free one.
         held.push((doors, listen(member).or_else(|_| listen(0))?));
     }
-    // All were open at one time, so no two are the same.
+    // All listeners were open at the same time, so their ports are distinct.
     let ports = held.into_iter().map(|(doors, member)| Ports::reserved(doors, member));
     ports.collect::<io::Result<_>>().map_err(|error| Failure::environment(error.to_string()))
 }

@@ -1,4 +1,4 @@
-//! All members on this machine: their processes, their page, and what is typed.
+//! Runs all members on this machine, with their web page and terminal commands.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Write};
@@ -20,29 +20,27 @@ use crate::page::words::is_exit;
 use crate::page::{self, Handle, Port};
 use crate::stop;
 
-/// Members that have not begun to listen after so long are waited for no longer.
+/// How long to wait for the members to start listening.
 const READY_MAX: Duration = Duration::from_secs(10);
-/// Nor is the first leader, which is only named.
+/// How long to wait for the first leader, which is needed only for the startup message.
 const LEADER_MAX: Duration = Duration::from_secs(3);
-/// A background job of a shell cannot read what is typed. So often it is tried again.
+/// How often to retry reading from the terminal, which fails in a background job.
 const TYPED_EVERY: Duration = Duration::from_secs(1);
 
-/// Starts all members, and follows them until they end.
+/// Starts all members and supervises them until they exit.
 pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
     if let Some(folder) = &args.trace
         && fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some())
     {
-        let text = format!(
-            "--trace {}: there is something in this folder; name a new one",
-            folder.display()
-        );
+        let text =
+            format!("--trace {}: the directory is not empty; choose a new one", folder.display());
         return Err(Failure::cannot_create(text));
     }
     let ports = ports(system, args)?;
     let (members, watch) =
         Members::start(system.name, system.talk, launches(system, args, &ports)?)?;
     if let Some(code) = watch.until_open(READY_MAX) {
-        // It has said why.
+        // The member has already printed its error.
         return Ok(code);
     }
     let mut text = String::new();
@@ -51,13 +49,13 @@ pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
         let port = args.page.map_or(Port::Usual, Port::Exactly);
         match page::open(port, Handle::start(move || Ok(source))?) {
             Ok(address) => text.push_str(&format!("{address} shows the cluster\n")),
-            // Nobody has asked for it.
+            // The page was not requested explicitly, so only warn.
             Err(failure) if args.page.is_none() => remark(failure.text()),
             Err(failure) => return Err(failure),
         }
     }
     watch.until_led(LEADER_MAX);
-    let leader = members.leader().unwrap_or_else(|| "No member leads yet.".to_owned());
+    let leader = members.leader().unwrap_or_else(|| "No leader has been elected yet.".to_owned());
     let workers = match system.has_workers && !args.no_workers {
         true => workers::start(system.name, &ports)?,
         false => Vec::new(),
@@ -65,8 +63,8 @@ pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
     text.push_str(&format!("{leader}\n\n{}", listed(system, args, &ports)));
     text.push_str(&workers::listed(&workers));
     text.push_str(&format!(
-        "\nType what to do: kill n2, start n2, cut n1 n3, heal, {}, status.\n\
-         Ctrl-C ends them. Their data stays.",
+        "\nCommands: kill n2, start n2, cut n1 n3, heal, {}, status.\nPress Ctrl-C to stop the \
+         members. Their data is kept.",
         system.talk.example
     ));
     say(&text)?;
@@ -78,7 +76,7 @@ pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
     Ok(code)
 }
 
-/// How each member is started.
+/// Builds the command line of each member.
 fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Launch>, Failure> {
     let program =
         std::env::current_exe().map_err(|error| Failure::environment(error.to_string()))?;
@@ -95,7 +93,7 @@ fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Laun
         command.extend([members.join(",").into(), "--listen".into(), doors.join(",").into()]);
         command.extend(["--data".into(), data.clone().into()]);
         if io::stderr().is_terminal() {
-            // There it is said in sentences.
+            // In a terminal, the parent reports these events as sentences instead.
             command.push("--followed".into());
         }
         if let Some(folder) = &args.trace {
@@ -116,19 +114,19 @@ fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Laun
     Ok((1..).zip(&all).map(launch).collect())
 }
 
-/// Whether a member is started when somebody says so. One that has come once stays.
+/// Returns whether a member starts only on demand. One that has joined before starts right away.
 fn is_later(args: &RunArgs, number: u16, data: &Path) -> bool {
     args.founders.is_some_and(|founders| number > founders) && !data.exists()
 }
 
-/// Where clients reach the members.
+/// Formats the members' client addresses and data directories for the terminal.
 fn listed(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
     let mut text = format!("{}: {} members on this machine\n\n", system.name, ports.len());
     let data = system.data(args);
     for (number, ports) in (1..).zip(ports) {
         let data = data.join(format!("n{number}"));
         let joins = match is_later(args, number, &data) {
-            true => format!("    joins when you say: start n{number}"),
+            true => format!("    joins when you type: start n{number}"),
             false => String::new(),
         };
         let data = data.display().to_string();
@@ -139,11 +137,11 @@ fn listed(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
     text
 }
 
-/// Does what is typed, until nothing more comes.
+/// Executes typed commands on a new thread until end of file.
 fn read_words(members: Members) {
     thread::spawn(move || {
-        // A background job is stopped when it reads from the terminal, unless it blocks this
-        // signal: then it gets an error.
+        // A background job that reads from the terminal is stopped by SIGTTIN. With the signal
+        // blocked, the read fails instead.
         let mut stopping = SigSet::empty();
         stopping.add(Signal::SIGTTIN);
         stopping.thread_block().ok();
@@ -164,7 +162,7 @@ fn read_words(members: Members) {
     });
 }
 
-/// Does what a line says. A script is shown with its answers.
+/// Executes one line. Lines from a script are echoed before their output.
 fn answer(members: &Members, line: &str, is_script: bool) -> Result<(), Failure> {
     let is_remark = line.is_empty() || line.starts_with('#');
     if is_script {
@@ -177,7 +175,7 @@ fn answer(members: &Members, line: &str, is_script: bool) -> Result<(), Failure>
     if is_remark { Ok(()) } else { members.answer(line) }
 }
 
-/// Makes one trace of those that the members have written.
+/// Merges the members' traces into one.
 fn merge_traces(folder: &Path) -> Result<(), Failure> {
     let whole = folder.join("trace.jsonl");
     let merged = || -> io::Result<()> {
@@ -193,5 +191,5 @@ fn merge_traces(folder: &Path) -> Result<(), Failure> {
         out.flush()
     };
     merged().map_err(|error| Failure::input_output(format!("{}: {error}", whole.display())))?;
-    say(&format!("What has happened is in {}", shell_word(&whole.display().to_string())))
+    say(&format!("The merged trace is in {}", shell_word(&whole.display().to_string())))
 }

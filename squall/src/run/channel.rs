@@ -1,13 +1,13 @@
-//! What a member and the process that has started it tell each other, in lines.
+//! The line-based protocol between a member and its parent process.
 //!
-//! | to the member's standard input | |
+//! | member's standard input | effect |
 //! |---|---|
-//! | `status` | asks for one line on its standard output: a [`Told`] |
-//! | `deafen n1 n3` | from now on, messages of these members are lost, and of no others |
-//! | its end | the member ends, too |
+//! | `status` | the member writes a [`Told`] as one line to its standard output |
+//! | `deafen n1 n3` | the member drops messages from exactly these members from now on |
+//! | end of file | the member exits |
 //!
-//! Whoever asks for nothing hears nothing. A member that is paused reads nothing, either: so only
-//! one question at a time is open.
+//! A member writes only in response to a request. Because a paused member does not read its input,
+//! the parent keeps at most one request outstanding.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader};
@@ -21,26 +21,26 @@ use squall_tcp::{Handle, Status};
 use crate::out::say;
 use crate::stop;
 
-/// Asks for a [`Told`].
+/// The command that requests a [`Told`].
 pub(crate) const STATUS: &str = "status";
 const DEAFEN: &str = "deafen";
 
-/// What a member tells of itself: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
+/// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Told {
-    /// What its node shows.
+    /// The view of the member's node.
     pub(crate) node: Map<String, Value>,
-    /// How many messages it has sent to each other member in this life.
+    /// The number of messages sent to each other member in this incarnation.
     pub(crate) sent: BTreeMap<String, u64>,
 }
 
-/// Lets a member lose what these others say.
+/// Returns the command that makes a member drop messages from the given peers.
 pub(crate) fn deafen(to: &[String]) -> String {
     format!("{DEAFEN} {}", to.join(" "))
 }
 
-/// Does what the parent says, until it says nothing more: then this process ends. `names` are those
-/// of all members.
+/// Executes the parent's commands until standard input closes, then shuts this process down.
+/// `names` lists all members.
 pub(super) fn obey(handle: Handle, names: Vec<String>) {
     thread::spawn(move || {
         for line in BufReader::new(io::stdin()).split(b'\n').map_while(Result::ok) {
@@ -49,7 +49,7 @@ pub(super) fn obey(handle: Handle, names: Vec<String>) {
             match words.next() {
                 Some(STATUS) => {
                     let Some(status) = handle.status() else { break };
-                    // Whoever has gone is noticed by the end of the input.
+                    // Ignore write errors: if the parent has exited, standard input will close too.
                     say(&told(&status, &names)).ok();
                 }
                 Some(DEAFEN) => handle.deafen(words.map(str::to_owned).collect()),

@@ -1,4 +1,4 @@
-//! The chat: WebSockets, HTTP and the page at one port.
+//! Runs the chat server, which serves WebSockets, HTTP and its web page on one port.
 
 use squall_tcp::Handle;
 

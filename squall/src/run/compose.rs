@@ -1,16 +1,16 @@
-//! The same members as containers.
+//! Generates a Docker Compose file that runs the members as containers.
 
 use super::{System, workers};
 use crate::cli::RunArgs;
 
-/// A Compose file.
+/// Returns the text of the Compose file.
 pub(super) fn compose(system: &System, args: &RunArgs) -> String {
     let (name, count) = (system.name, args.node_count);
     let chosen = system.ports(args);
-    // Doors that nobody has chosen stay closed.
+    // Optional listeners that were not requested stay closed.
     let inside: Vec<_> = system.doors[..chosen.len()].iter().map(|door| door.port).collect();
     let chosen = chosen.into_iter().zip(&inside);
-    // Any that is free: nobody knows here which one that will be.
+    // Port 0 means any free port, which cannot be known in advance, so use the default.
     let chosen: Vec<_> =
         chosen.map(|(port, usual)| if port == 0 { *usual } else { port }).collect();
     let members: Vec<_> = (1..=count).map(|n| format!("n{n}=n{n}:17001")).collect();
@@ -19,26 +19,26 @@ pub(super) fn compose(system: &System, args: &RunArgs) -> String {
     let own = listen.replace("0.0.0.0", "127.0.0.1");
     let members = members.join(",");
     let mut text = format!(
-        "# {count} members of {name}. Build the image first, where the sources are:\n\
-         #   docker build -t squall -f deploy/Dockerfile .\n\
-         \nservices:\n"
+        "# {count} members of {name}. First build the image in the source directory:\n#   docker \
+         build -t squall -f deploy/Dockerfile .\n\nservices:\n"
     );
     let founders = args.founders.unwrap_or(count);
     let begun_by = args.founders.map(|it| format!(" \"--founders\", \"{it}\","));
-    // A text of JSON is one of YAML, too. Compose would replace what follows a single `$`.
+    // A JSON string is also valid YAML. `$` is doubled to prevent variable interpolation by
+    // Compose.
     let levels = args.level.iter().map(|it| format!("--level={}", it.replace('$', "$$")));
     let levels = levels.map(|flag| format!(" {},", serde_json::Value::from(flag)));
     let memory = args.max_memory.map(|bytes| format!(" \"--max-memory={bytes}\","));
     let choices: String = begun_by.into_iter().chain(levels).chain(memory).collect();
     for n in 1..=count {
-        // `docker compose up -d n4` starts it.
+        // A member that joins later is started by name: `docker compose up -d n4`.
         let later = if n > founders { "    profiles: [later]\n" } else { "" };
         let ports = chosen.iter().zip(&inside).map(|(port, inside)| {
             let port = port.saturating_add(n - 1);
             format!("\"127.0.0.1:{port}:{inside}\"")
         });
         let ports = ports.collect::<Vec<_>>().join(", ");
-        // Clients are outside: they know the ports that this file opens.
+        // Clients run outside the containers, so advertise the published port.
         let announced = match system.announces {
             true => format!(" \"--announce\", \"127.0.0.1:{}\",", chosen[0].saturating_add(n - 1)),
             false => String::new(),

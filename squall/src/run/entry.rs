@@ -1,4 +1,4 @@
-//! Who may enter: the passwords and the certificate that a member is given.
+//! Access control: a member's passwords and certificates.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -14,10 +14,10 @@ use crate::cli::RunArgs;
 use crate::exit::Failure;
 use crate::out::remark;
 
-/// Minimum bytes of a password: whoever reaches a member can try many.
+/// Minimum password length in bytes, since anyone who can reach a member can make many guesses.
 const PASSWORD_BYTES_MIN: usize = 16;
 
-/// Reads what the flags name.
+/// Loads the passwords and the TLS certificate named by the flags.
 pub(super) fn entry(args: &RunArgs) -> Result<Entry, Failure> {
     let tls = match (&args.tls_cert, &args.tls_key) {
         (Some(certificate), Some(key)) => Some(
@@ -30,16 +30,16 @@ pub(super) fn entry(args: &RunArgs) -> Result<Entry, Failure> {
     let Some(path) = &args.passwords else { return Ok(Entry { knows: None, tls, pages }) };
     let lines = passwords(path)?;
     if lines.iter().any(|line| line.len() < PASSWORD_BYTES_MIN) {
-        let text = format!("a password needs {PASSWORD_BYTES_MIN} characters or more");
+        let text = format!("passwords must be at least {PASSWORD_BYTES_MIN} characters long");
         return Err(Failure::configuration(format!("{}: {text}", path.display())));
     }
     let known: Vec<_> = lines.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
-    // How long it takes says nothing about a password but its length.
+    // Compare hashes, so that timing reveals nothing about a password except its length.
     let knows = move |said: &[u8]| known.contains(&Sha256::digest(said));
     Ok(Entry { knows: Some(Arc::new(knows)), tls, pages })
 }
 
-/// Recognizes the origins of a member that is announced as `HOST:PORT`.
+/// Returns a predicate that accepts the origins of a member announced as `HOST:PORT`.
 fn own_origin(announced: &str) -> Arc<Pages> {
     let announced = announced.to_owned();
     Arc::new(move |origin| {
@@ -50,7 +50,7 @@ fn own_origin(announced: &str) -> Arc<Pages> {
     })
 }
 
-/// The passwords in a file, one per line. Blank lines and `#` comments are skipped.
+/// Reads the passwords in a file, one per line. Blank lines and `#` comments are skipped.
 pub(crate) fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
     let wrong = |what: &str| Failure::configuration(format!("{}: {what}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(&error.to_string()))?;
@@ -58,32 +58,32 @@ pub(crate) fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
     for (number, line) in (1..).zip(lines.clone()) {
         if line.starts_with('#') && line.len() >= 16 && !line.contains(char::is_whitespace) {
             let file = path.display();
-            remark(&format!("squall: {file}:{number} begins with #, so it is not a password"));
+            remark(&format!(
+                "squall: {file}:{number} starts with #, so it is a comment, not a password"
+            ));
         }
     }
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     let lines: Vec<_> = lines.map(str::to_owned).collect();
     if lines.is_empty() {
-        Err(wrong(
-            "there is no password; write one per line (lines that begin with # are comments)",
-        ))
+        Err(wrong("no passwords found; write one per line (lines that start with # are comments)"))
     } else {
         Ok(lines)
     }
 }
 
-/// What members show to each other, if they do.
+/// Loads the certificates with which members authenticate each other, if configured.
 pub(super) fn security(args: &RunArgs) -> Result<Option<Security>, Failure> {
     let Some(authorities) = &args.members_ca else { return Ok(None) };
     let own = args.member_cert.as_ref().zip(args.member_key.as_ref());
     let Some((certificate, key)) = own.or(args.tls_cert.as_ref().zip(args.tls_key.as_ref())) else {
-        return Err(Failure::usage("--members-ca needs --member-cert or --tls-cert"));
+        return Err(Failure::usage("--members-ca requires --member-cert or --tls-cert"));
     };
     let security = Security::read(certificate, key, authorities);
     security.map(Some).map_err(|error| Failure::configuration(error.to_string()))
 }
 
-/// Looks whether other machines can reach an address that nothing protects.
+/// Rejects unprotected addresses that are reachable from other machines.
 pub(super) fn check(
     args: &RunArgs,
     entry: &Entry,
@@ -95,8 +95,8 @@ pub(super) fn check(
     });
     if let Some((Door { protocol, .. }, address)) = unguarded.next() {
         return Err(Failure::configuration(format!(
-            "{address} would let in everybody: {protocol} knows no passwords. Leave this address \
-             out of --listen, or let it be one of this machine"
+            "{address} would be open to anyone, because {protocol} does not support passwords. \
+             Remove this address from --listen, or use a loopback address"
         )));
     }
     if args.insecure {
@@ -105,18 +105,18 @@ pub(super) fn check(
     let has_both = entry.knows.is_some() && entry.tls.is_some();
     let why = |door: &Door| match door.has_passwords {
         true if has_both => None,
-        true => Some("give it --passwords, --tls-cert and --tls-key".to_owned()),
-        false => Some(format!("{} knows no passwords", door.protocol)),
+        true => Some("pass --passwords, --tls-cert and --tls-key".to_owned()),
+        false => Some(format!("{} does not support passwords", door.protocol)),
     };
     let doors = doors.iter().map(|(door, address)| (*address, why(door)));
-    let unsigned = "members do not ask each other for a certificate: give it --members-ca";
+    let unsigned = "members do not authenticate each other; pass --members-ca";
     let own = (own, args.members_ca.is_none().then(|| unsigned.to_owned()));
     let open = doors.chain([own]).filter(|(address, _)| !address.ip().is_loopback());
     match open.filter_map(|(address, why)| Some((address, why?))).next() {
         None => Ok(()),
         Some((address, why)) => Err(Failure::configuration(format!(
-            "{address} can be reached from other machines: {why}. Say --insecure if it is on a \
-             network that others cannot enter"
+            "{address} is reachable from other machines: {why}. On a trusted network, you can \
+             pass --insecure instead"
         ))),
     }
 }

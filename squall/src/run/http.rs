@@ -9,7 +9,7 @@ use crate::exit::Failure;
 use crate::page::members::HTTP;
 use crate::stop;
 
-/// What is the same for all clients of such a system.
+/// Holds the constant list of listeners for the system `S`.
 struct Doors<S>(PhantomData<S>);
 
 impl<S: squall_system::System> Doors<S> {
@@ -17,7 +17,7 @@ impl<S: squall_system::System> Doors<S> {
 }
 
 impl System {
-    /// The system of this type.
+    /// Returns the descriptor for the system `S`.
     pub(super) const fn http<S: squall_system::System>() -> Self {
         let (name, doors) = (S::NAME, Doors::<S>::ALL);
         let (has_workers, announces, grows) = (false, false, false);

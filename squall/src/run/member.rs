@@ -1,4 +1,4 @@
-//! One member, in this process.
+//! Runs a single member in this process.
 
 use std::net::SocketAddr;
 use std::sync::OnceLock;
@@ -14,12 +14,12 @@ use crate::cli::RunArgs;
 use crate::exit::Failure;
 use crate::out::remark;
 
-/// Runs one member in this process.
+/// Configures the member named `me` and runs it until it stops.
 pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
     let members = peers(&args.members)?;
     let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
     let place = names.iter().position(|name| name == me).ok_or_else(|| {
-        Failure::usage(format!("--me {me} is none of --members: {}", names.join(", ")))
+        Failure::usage(format!("--me {me} is not listed in --members: {}", names.join(", ")))
     })?;
     args.recover.as_ref().map_or(Ok(()), |name| is_among(name, &names))?;
     let own = address(&members[place].address)?;
@@ -65,7 +65,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         if let Some(figures) = figures.take() {
             match figures.serve(handle.clone()) {
                 Ok(running) => watched = Some(running),
-                Err(error) => remark(&format!("squall: there are no figures: {error}")),
+                Err(error) => remark(&format!("squall: cannot serve metrics: {error}")),
             }
         }
         if !args.deaf_to.is_empty() {
@@ -86,16 +86,17 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     ended.map(|()| 0)
 }
 
-/// The memory limit of each of `count` members that share this machine. The default leaves room for
-/// snapshots, buffers and the log.
+/// Returns the memory limit for each of `count` members that share this machine. The default leaves
+/// room for snapshots, buffers and the log.
 pub(super) fn memory_limit(args: &RunArgs, count: u16) -> Option<u64> {
     args.max_memory.or_else(|| Some(squall_tcp::available_memory()? / 3 / u64::from(count)))
 }
 
-/// Where figures are served.
+/// Describes the metrics listener for the access check.
 const METRICS: Door = Door::http(0);
 
-/// Clients put this into addresses, and the policy of a page names it.
+/// Validates `--announce`, whose value ends up in clients' URLs and in the page's content security
+/// policy.
 fn check_announced(address: &str) -> Result<(), Failure> {
     let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-.:[]".contains(&b);
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
@@ -105,10 +106,10 @@ fn check_announced(address: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The member that runs in this process.
+/// The name of the member that runs in this process.
 static NAME: OnceLock<String> = OnceLock::new();
 
-/// Prints a line of a member's log: members on one machine share a terminal.
+/// Prints a log line with a timestamp and the member's name, since local members share a terminal.
 fn log(text: &str) {
     let time = jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
     remark(&format!("{time} {}: {text}", NAME.get().map_or("", String::as_str)));

@@ -1,4 +1,4 @@
-//! `--metrics`: figures of a member, for programs that watch it. The format is that of Prometheus.
+//! `--metrics`: serves a member's metrics in the Prometheus format.
 
 use std::fmt::Write;
 use std::net::TcpListener;
@@ -13,7 +13,7 @@ use squall_tcp::{Handle, Status};
 use squall_web::{Entry, Limits, Running, start_api};
 use tokio::task::spawn_blocking;
 
-/// An address at which figures are to be served.
+/// The listener and settings of the metrics endpoint.
 pub(super) struct Figures {
     pub(super) listener: TcpListener,
     pub(super) entry: Entry,
@@ -28,7 +28,7 @@ struct Watched {
 }
 
 impl Figures {
-    /// Serves the figures of a member until the result is dropped.
+    /// Serves a member's metrics until the returned value is dropped.
     pub(super) fn serve(self, handle: Handle) -> std::io::Result<Running> {
         let watched = Watched { handle, members: self.members.into() };
         let router = Router::new().route("/metrics", get(metrics)).with_state(watched);
@@ -37,16 +37,18 @@ impl Figures {
 }
 
 async fn metrics(State(watched): State<Watched>) -> Result<String, StatusCode> {
-    // The member answers at its next turn.
+    // This blocks until the member's next turn.
     let status = spawn_blocking(move || Some((watched.handle.status()?, watched.members))).await;
     let (status, members) = status.ok().flatten().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     Ok(text(&status, &members))
 }
 
-/// Words that become labels. Each value makes a series of its own, so they must have few.
+/// The text fields that become labels. Each distinct value creates a time series, so they must have
+/// low cardinality.
 const LABELS: [&str; 2] = ["role", "leader"];
 
-/// Numbers are figures of their own; some words are labels of one that is always 1.
+/// Formats the metrics. Numeric fields become gauges, and the fields in [`LABELS`] become labels of
+/// an info metric that is always 1.
 fn text(status: &Status, members: &[String]) -> String {
     let (mut figures, mut labels) = (String::new(), Vec::new());
     for (name, field) in &status.node.fields {

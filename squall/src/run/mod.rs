@@ -1,4 +1,4 @@
-//! `squall run SYSTEM`: real members, on sockets and files.
+//! `squall run SYSTEM`: runs real members, with sockets and files.
 
 pub(crate) mod channel;
 
@@ -35,44 +35,44 @@ use crate::out::say;
 use crate::page::members::{KEYS, LEVELS, ROOMS, TASKS, Talk};
 use crate::stop;
 
-/// A system that runs on real machines.
+/// Describes a system that can run on real machines.
 struct System {
     name: &'static str,
-    /// How clients reach it. The page uses the first door, too.
+    /// The system's client listeners. The page uses the first one.
     doors: &'static [Door],
     serve: Serve,
-    /// What clients do with it.
+    /// The operations that the system's clients support.
     talk: &'static Talk,
-    /// Whether there is something to do for workers.
+    /// Whether the system has tasks for workers.
     has_workers: bool,
-    /// Whether its clients are told where all members are.
+    /// Whether the system advertises its members' addresses to clients.
     announces: bool,
-    /// Whether members can come later.
+    /// Whether members can join after the cluster has started.
     grows: bool,
 }
 
-/// Where clients reach a member in some protocol.
+/// A member's listener for one client protocol.
 struct Door {
     protocol: &'static str,
-    /// The usual port of the first member. The others have the next ones.
+    /// The default port of the first member. The others use the following ports.
     port: u16,
-    /// What people type before the port.
+    /// The client command or URL prefix that is shown before the port.
     client: &'static str,
-    /// Whether clients can say a password there.
+    /// Whether the protocol supports passwords.
     has_passwords: bool,
-    /// It has come later than the others: whoever chooses ports and does not name it has none, and
-    /// nothing fails if its usual port is taken.
+    /// Whether the listener is optional. It stays closed if the user chooses ports but none for it,
+    /// or if its default port is in use.
     is_extra: bool,
 }
 
 impl Door {
-    /// That of a web server.
+    /// Returns an HTTP listener.
     const fn http(port: u16) -> Self {
         let client = "http://127.0.0.1:";
         Self { protocol: "HTTP", port, client, has_passwords: true, is_extra: false }
     }
 
-    /// That of Redis clients, who type this before the port.
+    /// Returns a Redis listener. `client` is the command shown before the port.
     const fn redis(port: u16, client: &'static str) -> Self {
         Self { protocol: "Redis", port, client, has_passwords: true, is_extra: false }
     }
@@ -82,23 +82,23 @@ impl Door {
     }
 }
 
-/// Runs a member. The last argument gets the way to it before it begins.
+/// Runs a member. The callback receives the member's handle before it starts serving.
 type Serve = fn(Start, &mut dyn FnMut(Handle)) -> Result<(), Failure>;
 
-/// A member that is to run.
+/// The configuration for starting a member.
 struct Start {
     options: Options,
-    /// Its doors, as far as they are to be open. `options` has the first one.
+    /// The addresses of the listeners to open. The first is also in `options`.
     doors: Vec<SocketAddr>,
-    /// Where clients are told that it is, if that is not its first door.
+    /// The address to advertise to clients, if it differs from the first listener's.
     announced: Option<String>,
     entry: Entry,
-    /// So many members begin the cluster.
+    /// The number of founding members.
     founders: usize,
     levels: Levels,
 }
 
-/// Every system. One that implements `squall_system::System` is a line.
+/// All systems. One that implements `squall_system::System` needs only a single line here.
 const SYSTEMS: &[System] = &[
     System::http::<squall_poll::Poll>(),
     System {
@@ -149,18 +149,18 @@ const SYSTEMS: &[System] = &[
 ];
 
 const NODES_MAX: u16 = 9;
-/// A member that lets nobody connect for so long is not well.
+/// A member that does not accept a connection within this time is unhealthy.
 const PROBE_MAX: Duration = Duration::from_secs(2);
 
-/// The folder of a system's data, unless a program is there: `squall new` makes a folder of the
-/// same name, and whoever deletes it to begin anew would delete the program. A folder with data has
-/// only those of members, whatever their names are.
+/// Returns the default data directory, which is named after the system unless that directory holds
+/// a program. `squall new` uses the same name, so resetting the data would otherwise delete the
+/// program. A data directory contains only member directories, with arbitrary names.
 fn usual_data(at: &Path, system: &str) -> PathBuf {
     let inside = at.join(system).read_dir().into_iter().flatten().flatten();
     let inside: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     let has_program = inside.iter().any(|path| path.is_file());
     let has_members = inside.iter().any(|path| path.join("LOCK").is_file());
-    // `squall test` keeps its runs in a folder of that name.
+    // `store` is also the name of the run directory of `squall test`.
     if (has_program || system == "store") && !has_members {
         format!("{system}-data").into()
     } else {
@@ -169,13 +169,12 @@ fn usual_data(at: &Path, system: &str) -> PathBuf {
 }
 
 impl System {
-    /// Where the members keep their files.
+    /// Returns the directory that holds the members' data.
     fn data(&self, args: &RunArgs) -> PathBuf {
         args.data.clone().unwrap_or_else(|| usual_data(Path::new("."), self.name))
     }
 
-    /// The ports of the first member: those that were chosen, and the usual ones. 0: any that is
-    /// free.
+    /// Returns the first member's ports, using defaults for those not given. 0 means any free port.
     fn ports(&self, args: &RunArgs) -> Vec<u16> {
         let chosen = |at: usize| match args.port[..] {
             [0] => Some(0),
@@ -195,7 +194,7 @@ pub(crate) fn run(args: &RunArgs) -> Result<u8, Failure> {
         return Err(Failure::usage(unknown("system", &args.system, &names)));
     };
     if !(1..=NODES_MAX).contains(&args.node_count) {
-        return Err(Failure::usage(format!("--node-count must be from 1 to {NODES_MAX}")));
+        return Err(Failure::usage(format!("--node-count must be between 1 and {NODES_MAX}")));
     }
     if let Some(name) = &args.work_as {
         return workers::work(name, &args.listen, args.with_parent);
@@ -207,12 +206,15 @@ pub(crate) fn run(args: &RunArgs) -> Result<u8, Failure> {
         check_founders(system, args, founders)?;
     }
     if !store::levels(&args.level)?.is_empty() && system.name != "store" {
-        return Err(Failure::usage(format!("--level: {} has no levels; store has", system.name)));
+        return Err(Failure::usage(format!(
+            "--level: {} has no consistency levels; only store does",
+            system.name
+        )));
     }
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {
         if count > system.doors.len() {
             let known: Vec<_> = system.doors.iter().map(|door| door.protocol).collect();
-            let text = format!("{name}: {} speaks {} only", system.name, known.join(" and "));
+            let text = format!("{name}: {} supports only {}", system.name, known.join(" and "));
             return Err(Failure::usage(text));
         }
     }
@@ -232,22 +234,22 @@ pub(crate) fn run(args: &RunArgs) -> Result<u8, Failure> {
     }
 }
 
-/// Checks with how many members a cluster is to begin.
+/// Validates the number of founding members.
 fn check_founders(system: &System, args: &RunArgs, founders: u16) -> Result<(), Failure> {
     if !system.grows {
-        let text = format!("--founders: the members of {} do not change", system.name);
+        let text = format!("--founders: {} does not support membership changes", system.name);
         return Err(Failure::usage(text));
     }
     let all = if args.me.is_some() { args.members.len() } else { args.node_count.into() };
     if founders == 0 || usize::from(founders) > all {
         return Err(Failure::usage(format!(
-            "--founders must be from 1 to {all}, as many as there are"
+            "--founders must be between 1 and {all}, the number of members"
         )));
     }
     Ok(())
 }
 
-/// Whether a member listens at all of these addresses, for the health checks of containers.
+/// Returns exit code 0 if every address accepts connections. Used for container health checks.
 fn probe(addresses: &[String]) -> Result<u8, Failure> {
     let is_open = |address: &String| {
         let address = addresses::address(address)?;
@@ -257,12 +259,12 @@ fn probe(addresses: &[String]) -> Result<u8, Failure> {
     Ok(u8::from(all.contains(&false)))
 }
 
-/// Checks the name of a member that recovers.
+/// Checks that the name given to `--recover` is a member.
 fn is_among(name: &str, names: &[String]) -> Result<(), Failure> {
     match names.iter().any(|it| it == name) {
         true => Ok(()),
         false => Err(Failure::usage(format!(
-            "--recover {name}: there is no such member, but {}",
+            "--recover {name}: unknown member; the members are {}",
             names.join(", ")
         ))),
     }
@@ -277,16 +279,16 @@ mod tests {
         let at = std::env::temp_dir().join(format!("squall-usual-data-{}", std::process::id()));
         let folder = at.join("chat");
         assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
-        std::fs::create_dir_all(&folder).expect("a folder");
-        std::fs::write(folder.join("chat.py"), "").expect("a file");
+        std::fs::create_dir_all(&folder).expect("the directory is created");
+        std::fs::write(folder.join("chat.py"), "").expect("the file is written");
         assert_eq!(usual_data(&at, "chat"), Path::new("chat-data"));
-        std::fs::create_dir(folder.join("anna")).expect("a folder");
+        std::fs::create_dir(folder.join("anna")).expect("the directory is created");
         assert_eq!(usual_data(&at, "chat"), Path::new("chat-data"));
-        std::fs::write(folder.join("anna/LOCK"), "").expect("a file");
+        std::fs::write(folder.join("anna/LOCK"), "").expect("the file is written");
         assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
-        std::fs::remove_file(folder.join("chat.py")).expect("it is there");
-        std::fs::remove_file(folder.join("anna/LOCK")).expect("it is there");
+        std::fs::remove_file(folder.join("chat.py")).expect("the path exists");
+        std::fs::remove_file(folder.join("anna/LOCK")).expect("the path exists");
         assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
-        std::fs::remove_dir_all(&at).expect("it is there");
+        std::fs::remove_dir_all(&at).expect("the path exists");
     }
 }

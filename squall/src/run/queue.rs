@@ -1,4 +1,4 @@
-//! The queue: its doors, and what its owner can choose.
+//! Runs the queue with its listeners and its settings from the environment.
 
 use std::env;
 

@@ -1,4 +1,4 @@
-//! The store: its ports for Redis and HTTP.
+//! Runs the key-value store with its Redis and HTTP listeners.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::exit::Failure;
 use crate::out::remark;
 use crate::stop;
 
-/// A body over HTTP is a value.
+/// An HTTP request body holds one value, so it has the same size limit.
 const LIMITS: Limits = Limits { body_bytes: VALUE_BYTES_MAX };
 
 /// Runs a member.
@@ -27,8 +27,8 @@ pub(super) fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), F
     })
 }
 
-/// Runs a member with a Redis port, and one for HTTP if there is a second address. With TLS, Redis
-/// clients reach it through a tunnel, and their port is only open to this machine.
+/// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With
+/// TLS, Redis clients connect through a tunnel, and the plaintext port is bound to localhost only.
 pub(super) fn serve_redis(
     start: Start,
     ready: &mut dyn FnMut(Handle),
@@ -51,14 +51,14 @@ pub(super) fn serve_redis(
         if let (Some(listener), Some(tls)) = (listener.take(), tls.take()) {
             match start_tunnel(listener, tls, inside) {
                 Ok(running) => tunnel = Some(running),
-                Err(error) => remark(&format!("squall: nobody can connect: {error}")),
+                Err(error) => remark(&format!("squall: cannot accept TLS connections: {error}")),
             }
         }
         if let Some(listener) = web.take() {
             let routes = routes(handle.requests());
             match start_api(listener, routes, LIMITS, entry.clone()) {
                 Ok(running) => api = Some(running),
-                Err(error) => remark(&format!("squall: nobody is served over HTTP: {error}")),
+                Err(error) => remark(&format!("squall: cannot serve HTTP: {error}")),
             }
         }
         ready(handle);

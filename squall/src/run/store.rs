@@ -1,4 +1,4 @@
-//! The store whose keys are spread over groups: its Redis port.
+//! Runs the sharded store with its Redis listener.
 
 use std::net::SocketAddr;
 
@@ -18,8 +18,8 @@ pub(super) fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), F
     })
 }
 
-/// The address to advertise without `--announce`. Clients cannot connect to a wildcard address, so
-/// the member's host in `--members` replaces it.
+/// Returns the address to advertise without `--announce`. Clients cannot connect to a wildcard
+/// address, so the member's host in `--members` replaces it.
 fn reachable_address(start: &Start) -> Result<String, Failure> {
     let listen = start.doors[0];
     if !listen.ip().is_unspecified() {
@@ -30,12 +30,13 @@ fn reachable_address(start: &Start) -> Result<String, Failure> {
     match own.rsplit_once(':') {
         Some((host, _)) if !is_wildcard => Ok(format!("{host}:{}", listen.port())),
         _ => Err(Failure::usage(format!(
-            "clients cannot connect to {listen}: pass the address that they use as --announce"
+            "clients cannot connect to {listen}; use --announce to set the address that they \
+             should use"
         ))),
     }
 }
 
-/// What `--level` says: each is `LEVEL` for all keys, or `PREFIX=LEVEL`.
+/// Parses the `--level` values. Each is either `LEVEL`, for all keys, or `PREFIX=LEVEL`.
 pub(super) fn levels(choices: &[String]) -> Result<Levels, Failure> {
     choices.iter().try_fold(Levels::new(), |levels, choice| {
         let (prefix, name) = choice.rsplit_once('=').unwrap_or(("", choice));

@@ -1,5 +1,5 @@
-//! Workers that come with a queue, so that its tasks get done at once. Each is a process of its
-//! own: it can be killed, and the others go on.
+//! The workers that start with a queue, so that its tasks are processed right away. Each is a
+//! separate process and can be killed without affecting the others.
 
 use std::fmt::Write;
 use std::io::{self, Read};
@@ -14,22 +14,22 @@ use super::addresses::Ports;
 use crate::exit::Failure;
 use crate::page::members::Worker;
 
-/// How many there are.
+/// The number of workers.
 pub(super) const COUNT: usize = 3;
-/// How long a task belongs to one of them. Tasks take much less.
+/// The duration of a worker's lease on a task. Tasks take much less time.
 const LEASE: Duration = Duration::from_secs(5);
-/// How long one waits for a task in a request, and for the answer to that.
+/// How long a dequeue request waits for a task, and the timeout for that request.
 const WAIT: Duration = Duration::from_secs(20);
 const WAIT_PATIENCE: Duration = Duration::from_secs(25);
-/// How long it waits for other answers.
+/// The timeout for all other requests.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// A task keeps a worker busy for as long as its payload says in `takesMs`, but never longer than
-/// this: its lease must last.
+/// Upper bound on the working time that a payload requests with `takesMs`, so that the lease does
+/// not expire.
 const BUSY_MAX: Duration = Duration::from_secs(3);
-/// Before it asks the next member.
+/// The delay before retrying with the next member.
 const REST: Duration = Duration::from_millis(100);
 
-/// Starts the workers of a queue with these members.
+/// Starts the workers for the queue members that listen on `ports`.
 pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failure> {
     let program = std::env::current_exe()?;
     let members = ports.iter().map(|ports| format!("http://127.0.0.1:{}", ports.doors[0]));
@@ -42,28 +42,29 @@ pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failur
     Ok((1..=COUNT).map(start).collect::<io::Result<_>>()?)
 }
 
-/// Who they are, as lines for the terminal.
+/// Formats the list of workers for the terminal.
 pub(super) fn listed(workers: &[Worker]) -> String {
     if workers.is_empty() {
         return String::new();
     }
-    let mut text = "\nWorkers do every task at once:\n\n".to_owned();
+    let mut text = "\nThese workers process tasks as they arrive:\n\n".to_owned();
     for (worker, process) in workers.iter().filter_map(|it| Some((it, it.process()?))) {
-        writeln!(text, "  {}  process {process}", worker.name()).expect("a string takes it");
+        writeln!(text, "  {}  process {process}", worker.name())
+            .expect("writing to a string cannot fail");
     }
     text
 }
 
-/// Does tasks under this name; if it has a parent, until standard input ends.
+/// Processes tasks as worker `name`. With a parent process, exits when standard input closes.
 pub(super) fn work(name: &str, members: &[String], has_parent: bool) -> Result<u8, Failure> {
     if has_parent {
         thread::spawn(|| {
             io::stdin().read_to_end(&mut Vec::new()).ok();
-            // Nobody waits for what it is doing: its lease runs out.
+            // Exit without finishing the current task; its lease will expire.
             process::exit(0);
         });
     }
-    // Process 1 of a container receives only the signals that it has a handler for.
+    // PID 1 in a container receives only the signals for which it has a handler.
     thread::spawn(|| {
         crate::stop::wait();
         process::exit(0);
@@ -76,13 +77,13 @@ pub(super) fn work(name: &str, members: &[String], has_parent: bool) -> Result<u
         match client.ask("/dequeue", Some(&wanted), WAIT_PATIENCE) {
             Ok(Reply { status: 200, body: task }) => finish(&mut client, &task),
             Ok(Reply { status: 204, .. }) => {}
-            // The next member may know more.
+            // Retry with the next member.
             _ => thread::sleep(REST),
         }
     }
 }
 
-/// Does a task, and tells it until somebody has heard that: to say it twice does no harm.
+/// Runs a task and reports its result, retrying until a member responds. The report is idempotent.
 fn finish(client: &mut Client, task: &Value) {
     let busy = Duration::from_millis(task["payload"]["takesMs"].as_u64().unwrap_or(0));
     thread::sleep(busy.min(BUSY_MAX));
@@ -94,11 +95,11 @@ fn finish(client: &mut Client, task: &Value) {
     }
 }
 
-/// What comes of a task, by its type.
+/// Returns the simulated result of a task, based on its type.
 fn outcome(task: &Value) -> (&'static str, Value) {
     let payload = &task["payload"];
     let result = match task["type"].as_str().unwrap_or_default() {
-        "fail" => return ("fail", json!({ "error": "tasks of the type fail do that" })),
+        "fail" => return ("fail", json!({ "error": "tasks of type 'fail' always fail" })),
         "email" => json!({ "sent": true, "to": payload["to"] }),
         "image" => json!({ "processed": true, "url": payload["url"] }),
         "report" => json!({ "generated": true, "format": "pdf" }),

@@ -1,4 +1,4 @@
-//! A file as it is. Browsers show texts as texts, whatever is in them.
+//! Serves files unmodified. Browsers display text files as plain text, whatever they contain.
 
 use std::fs::File;
 use std::io;
@@ -10,17 +10,17 @@ use axum::response::{IntoResponse, Response};
 
 use super::flowing;
 
-/// What is sent.
+/// An open file that is ready to be sent.
 #[derive(Debug)]
 pub(super) struct Opened {
     pub(super) file: File,
     pub(super) kind: &'static str,
-    /// `None`: nobody knows yet.
+    /// The size in bytes, or `None` for a stream of unknown length.
     pub(super) size: Option<u64>,
 }
 
-/// Pages and pictures of a run may have scripts of their own, as the viewer does. They can reach
-/// neither this server nor any other, nor the page that they were opened from.
+/// A run's HTML and SVG files may contain scripts, as the viewer does. This policy keeps them from
+/// reaching any server, including this one, or the page that opened them.
 const SANDBOX: &str = "sandbox allow-scripts; default-src 'none'; img-src data:; \
                        style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                        base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -31,7 +31,8 @@ pub(super) fn open(path: &Path) -> io::Result<Opened> {
     Ok(Opened { file, kind: kind(path), size: Some(size) })
 }
 
-/// By the end of the name. What is unknown is a text: most files of a run are.
+/// Returns the content type for a file's extension. The default is plain text, which suits most
+/// files of a run.
 fn kind(path: &Path) -> &'static str {
     match path.extension().and_then(|end| end.to_str()) {
         Some("html") => "text/html; charset=utf-8",
@@ -46,7 +47,8 @@ fn kind(path: &Path) -> &'static str {
 }
 
 impl Opened {
-    /// The answer. A file that grows meanwhile is sent as long as it was.
+    /// Builds the response. A file that is still growing is sent only up to its size when it was
+    /// opened.
     pub(super) fn respond(self) -> Response {
         let Some(size) = self.size else {
             return ([(CONTENT_TYPE, self.kind)], flowing(self.file, u64::MAX)).into_response();

@@ -1,4 +1,4 @@
-//! The page of a folder: pictures small, texts by their first lines.
+//! The directory listing, with thumbnails of images and previews of text files.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -10,12 +10,12 @@ use super::page::{page, size};
 use super::place::{Folder, encoded, url};
 use crate::out::plain;
 
-/// So much of a text is shown.
+/// Maximum size of a text preview, in bytes.
 const SHOWN_BYTES: u64 = 4_096;
-/// So many entries are; the others are counted.
+/// Maximum number of entries listed. The rest are only counted.
 const ENTRIES_MAX: usize = 2_000;
 
-/// What is in a folder.
+/// A directory entry.
 struct Entry {
     name: String,
     path: PathBuf,
@@ -23,7 +23,7 @@ struct Entry {
     size: u64,
 }
 
-/// The page of a folder.
+/// Renders the listing of a directory.
 pub(super) fn page_of(folder: &Folder) -> io::Result<Markup> {
     let mut entries = entries(folder)?;
     let more = entries.len().saturating_sub(ENTRIES_MAX);
@@ -31,13 +31,13 @@ pub(super) fn page_of(folder: &Folder) -> io::Result<Markup> {
     let (folders, files): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.is_folder);
     let (pictures, others): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| it.is_picture());
     let content = html! {
-        // One click takes the whole path.
+        // A single click selects the whole path.
         p.path { code { (plain(&folder.path.display().to_string())) }
             @if !folder.names.is_empty() {
                 " " a href={ (url(&folder.names).trim_end_matches('/')) ".zip" } { "zip" }
             }
         }
-        @if entries.is_empty() { p { "This folder is empty." } }
+        @if entries.is_empty() { p { "This directory is empty." } }
         @if !folders.is_empty() {
             ul.folders {
                 @for entry in folders {
@@ -53,7 +53,7 @@ pub(super) fn page_of(folder: &Folder) -> io::Result<Markup> {
     Ok(page(&plain(title), &trail(folder), &content))
 }
 
-/// The way from the store to the folder, each step a link.
+/// Renders breadcrumb links from the run directory down to `folder`.
 fn trail(folder: &Folder) -> Markup {
     html! {
         span.trail {
@@ -84,7 +84,7 @@ fn picture(entry: &Entry) -> Markup {
     html! {
         section {
             (entry.heading())
-            // The heading is the link that is read out.
+            // Hide this link from screen readers, since the heading has the same one.
             a href=(link) tabindex="-1" aria-hidden="true" { img src=(link) alt="" loading="lazy"; }
         }
     }
@@ -97,15 +97,15 @@ fn file(entry: &Entry) -> Markup {
             @if let Some(text) = beginning(&entry.path) {
                 pre tabindex="0" { (plain(&text)) }
                 @if entry.size > SHOWN_BYTES {
-                    p.more { a href=(encoded(&entry.name)) { "All of it" } }
+                    p.more { a href=(encoded(&entry.name)) { "Show the whole file" } }
                 }
             }
         }
     }
 }
 
-/// By name. What is neither file nor folder is left out, and so are links that lead nowhere or out
-/// of the store.
+/// Lists files and directories, sorted by name. Skips special files, and links that dangle or lead
+/// outside the run directory.
 fn entries(folder: &Folder) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(&folder.path)? {
@@ -120,13 +120,13 @@ fn entries(folder: &Folder) -> io::Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// The first part of a file, if it is a text.
+/// Returns the start of a file, if it contains text.
 fn beginning(path: &Path) -> Option<String> {
     let mut bytes = Vec::new();
     File::open(path).ok()?.take(SHOWN_BYTES).read_to_end(&mut bytes).ok()?;
     let text = match std::str::from_utf8(&bytes) {
         Ok(text) => text,
-        // The last letter may be cut.
+        // The limit may have split the last character.
         Err(error) if error.error_len().is_none() => {
             std::str::from_utf8(&bytes[..error.valid_up_to()]).ok()?
         }

@@ -1,17 +1,17 @@
-//! `squall serve`: the store as web pages, for a browser on this machine.
+//! `squall serve`: serves the run directory as web pages for a local browser.
 //!
 //! ```text
-//! /              the runs, the newest first
-//! /view/RUN/     a run on the page of clusters, played back
-//! /files/PATH    a folder as a page, a file as it is, and PATH.zip: a whole folder
+//! /              all runs, newest first
+//! /view/RUN/     plays back a run on the cluster page
+//! /files/PATH    a directory listing or a raw file; PATH.zip is a whole directory
 //! ```
 //!
-//! - Nothing is ever changed: there are no other methods than GET and HEAD.
-//! - What nodes have printed is text, wherever it is shown. Only the page that plays a run back has
-//!   a script, and it comes from this server.
-//! - A path never leads out of the store, neither by its words nor by links.
-//! - A request must name this server by an address: a name that somebody's DNS points here is
-//!   refused, so that no page of the web can read the store.
+//! - The server is read-only: it supports only GET and HEAD.
+//! - Node output is always displayed as plain text. Only the playback page has a script, which
+//!   comes from this server.
+//! - A path can never escape the run directory, whether through `..` or through symbolic links.
+//! - A request must identify this server by address. Other host names that resolve to it are
+//!   rejected, so that websites cannot read the runs through DNS rebinding.
 
 mod files;
 mod folder;
@@ -42,27 +42,27 @@ use crate::out::{remark, say};
 use crate::page::assets;
 use crate::page::kept::Kept;
 
-/// What a handler needs to know.
+/// The state shared by all handlers.
 #[derive(Debug)]
 struct Site {
     store: PathBuf,
-    /// The name that was given for where to listen.
+    /// The host name given with `--host`.
     host: String,
 }
 
-/// Shows the store until somebody ends the program.
+/// Serves the run directory until the process is terminated.
 pub(crate) fn run(args: &ServeArgs) -> Result<u8, Failure> {
     let listener = listen(args)?;
     let address = listener.local_addr()?;
     if !address.ip().is_loopback() {
         remark(&format!(
-            "squall: everybody who can reach {address} can read all of {}",
+            "squall: anyone who can reach {address} can read everything in {}",
             args.store
         ));
     }
     let site = Site { store: PathBuf::from(&args.store), host: args.host.clone() };
     let _running = squall_web::start(listener, router(site), Limits::default())?;
-    say(&format!("http://{address} shows the runs in {}; Ctrl-C ends it", args.store))?;
+    say(&format!("http://{address} shows the runs in {}; press Ctrl-C to stop", args.store))?;
     loop {
         thread::park();
     }
@@ -71,15 +71,15 @@ pub(crate) fn run(args: &ServeArgs) -> Result<u8, Failure> {
 fn listen(args: &ServeArgs) -> Result<TcpListener, Failure> {
     let (host, port) = (args.host.as_str(), args.port);
     let addresses = (host, port).to_socket_addrs().map_err(|error| {
-        Failure::environment(format!("--host {host}: this machine has no such address: {error}"))
+        Failure::environment(format!("--host {host}: cannot resolve the address: {error}"))
     })?;
     TcpListener::bind(&addresses.collect::<Vec<_>>()[..]).map_err(|error| {
         Failure::environment(match error.kind() {
             io::ErrorKind::AddrInUse => format!(
-                "port {port} of {host} is taken; choose another one with -p, or -p 0 for any that \
-                 is free"
+                "port {port} on {host} is in use; choose another with -p, or pass -p 0 for any \
+                 free port"
             ),
-            _ => format!("cannot listen on port {port} of {host}: {error}"),
+            _ => format!("cannot listen on port {port} on {host}: {error}"),
         })
     })
 }
@@ -94,16 +94,16 @@ fn router(site: Site) -> Router {
         .route("/files/{*path}", get(inside))
         .route("/style.css", get(|| async { ([("content-type", "text/css")], page::STYLE) }))
         .route("/icon.svg", get(|| async { ([("content-type", "image/svg+xml")], page::ICON) }))
-        .fallback(|| async { page::missing("there is no such page") })
+        .fallback(|| async { page::missing("There is no such page") })
         .layer(middleware::from_fn_with_state(Arc::clone(&site), guard))
         .with_state(site)
 }
 
-/// What pages of ours may do: show what this server has, and nothing else.
+/// The content security policy: pages may load only styles and images from this server.
 const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
 
-/// Lets in who names this server by its address, and says to the browser what answers may do.
+/// Rejects requests for other host names, and adds security headers to responses.
 async fn guard(
     State(site): State<Arc<Site>>,
     request: Request,
@@ -123,14 +123,14 @@ async fn runs_page(State(site): State<Arc<Site>>, request: Request) -> Response 
     apart(move || runs::page_of(&site.store, after.flatten().as_deref()).into_response()).await
 }
 
-/// The page of a run, and beside it the rows that it asks for.
+/// Serves the playback page of a run, and the rows that the page requests.
 async fn played(State(site): State<Arc<Site>>, request: Request) -> Response {
     let path = request.uri().path().strip_prefix("/view/").unwrap_or_default().to_owned();
     apart(move || {
         let (folder, name) = path.rsplit_once('/').unwrap_or((&path, "?"));
         let run = match Place::find(&site.store, folder) {
             Some(Place::Folder(run)) if run.path.join("trace.jsonl").is_file() => run,
-            _ => return page::missing("there is no such run in the store"),
+            _ => return page::missing("There is no such run in the run directory"),
         };
         match name {
             "" => assets::page(),
@@ -140,7 +140,7 @@ async fn played(State(site): State<Arc<Site>>, request: Request) -> Response {
                 }
                 Err(failure) => page::failed(&io::Error::other(failure.into_text())),
             },
-            _ => page::missing("the page of a run ends with a slash"),
+            _ => page::missing("The URL of a run must end with a slash"),
         }
     })
     .await
@@ -152,11 +152,11 @@ async fn inside(State(site): State<Arc<Site>>, request: Request) -> Response {
         Some(Place::Folder(folder)) if path.is_empty() || path.ends_with('/') => {
             Ok(folder::page_of(&folder).map_or_else(|error| page::failed(&error), page::shown))
         }
-        // Links of the page are relative to the folder.
+        // Add the trailing slash, because the page's links are relative to the directory.
         Some(Place::Folder(folder)) => Ok(folder.redirect()),
         Some(Place::Zip(folder)) => Err(zip::stream(folder)),
         Some(Place::File(file)) => Err(files::open(&file)),
-        None => Ok(page::missing("there is no such file or folder in the store")),
+        None => Ok(page::missing("There is no such file or directory among the saved runs")),
     });
     match found.await {
         Ok(response) => response,
@@ -164,12 +164,12 @@ async fn inside(State(site): State<Arc<Site>>, request: Request) -> Response {
     }
 }
 
-/// Work with files, so that others need not wait for it.
+/// Runs blocking file I/O on a separate thread, so that other requests are not delayed.
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    tokio::task::spawn_blocking(work).await.expect("no page panics")
+    tokio::task::spawn_blocking(work).await.expect("handlers do not panic")
 }
 
-/// A body that comes from a file or a pipe, piece by piece, and has so many bytes at most.
+/// Streams up to `size` bytes from a file or pipe as a response body.
 fn flowing(file: std::fs::File, size: u64) -> Body {
     let file = tokio::fs::File::from_std(file).take(size);
     Body::from_stream(ReaderStream::with_capacity(file, 1 << 16))

@@ -1,4 +1,4 @@
-//! What all pages have in common.
+//! The layout and helpers shared by all pages.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, html};
 pub(super) const STYLE: &str = include_str!("style.css");
 pub(super) const ICON: &str = include_str!("icon.svg");
 
-/// A page with this title and heading. What is in it is escaped where it is put in.
+/// Renders a page with the given title and heading. Text is escaped as it is inserted into markup.
 pub(super) fn page(title: &str, heading: &Markup, content: &Markup) -> Markup {
     html! {
         (DOCTYPE)
@@ -36,20 +36,20 @@ pub(super) fn shown(page: Markup) -> Response {
     page.into_response()
 }
 
-/// There is nothing at this address.
+/// Returns a 404 page with the given message.
 pub(super) fn missing(what: &str) -> Response {
     let content = html! { p { (what) "." } p { a href="/" { "All runs" } } };
     (StatusCode::NOT_FOUND, page("Not found", &html! { "Not found" }, &content)).into_response()
 }
 
-/// It is there and cannot be read.
+/// Returns a 500 page for a path that exists but cannot be read.
 pub(super) fn failed(error: &io::Error) -> Response {
-    let content = html! { p { "This cannot be read: " (error) "." } };
-    let page = page("Not readable", &html! { "Not readable" }, &content);
+    let content = html! { p { "Cannot read this path: " (error) "." } };
+    let page = page("Read error", &html! { "Read error" }, &content);
     (StatusCode::INTERNAL_SERVER_ERROR, page).into_response()
 }
 
-/// A number of bytes for people.
+/// Formats a byte count in human-readable units.
 pub(super) fn size(bytes: u64) -> String {
     let units = ["bytes", "kB", "MB", "GB", "TB"];
     let (mut tenths, mut unit) = (bytes.saturating_mul(10), 0);

@@ -1,4 +1,4 @@
-//! From the path of a request to a place in the store, and never to one outside.
+//! Resolves request paths to locations inside the run directory, and never outside it.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -7,28 +7,29 @@ use std::path::{Path, PathBuf};
 use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-/// What a path names.
+/// The target of a request path.
 #[derive(Debug)]
 pub(super) enum Place {
     Folder(Folder),
-    /// A folder, as an archive: its path ends with `.zip`, and there is no such file.
+    /// A directory to send as an archive: the path ends in `.zip`, but no such file exists.
     Zip(Folder),
     File(PathBuf),
 }
 
-/// A folder of the store.
+/// A directory within the run directory.
 #[derive(Clone, Debug)]
 pub(super) struct Folder {
-    /// The store itself, all links followed.
+    /// The canonical path of the run directory.
     root: PathBuf,
-    /// Where it is, all links followed.
+    /// The canonical path of this directory.
     pub(super) path: PathBuf,
-    /// Its names from the store on, as the request has them.
+    /// The path components relative to the run directory, as given in the request.
     pub(super) names: Vec<String>,
 }
 
 impl Place {
-    /// Finds what the path of a request names; `None` if it is nothing, or outside.
+    /// Resolves a request path. Returns `None` if it does not exist or is outside the run
+    /// directory.
     pub(super) fn find(store: &Path, path: &str) -> Option<Self> {
         let root = store.canonicalize().ok()?;
         let names = names(path)?;
@@ -36,7 +37,7 @@ impl Place {
             return match fs::metadata(&found).ok()? {
                 data if data.is_dir() => Some(Self::Folder(Folder { root, path: found, names })),
                 data if data.is_file() => Some(Self::File(found)),
-                // Whoever opens a pipe or a device may wait for ever.
+                // Opening a pipe or a device could block forever.
                 _ => None,
             };
         }
@@ -49,7 +50,7 @@ impl Place {
 }
 
 impl Folder {
-    /// A file or folder in it, all links followed; `None` if it is outside the store.
+    /// Returns the canonical path of an entry, or `None` if it is outside the run directory.
     pub(super) fn entry(&self, name: &OsStr) -> Option<PathBuf> {
         let path = self.path.join(name).canonicalize().ok()?;
         path.starts_with(&self.root).then_some(path)
@@ -60,12 +61,14 @@ impl Folder {
     }
 }
 
-/// The path of a folder's page, by its names from the store on.
+/// Returns the URL path of a directory's listing, given its components relative to the run
+/// directory.
 pub(super) fn url(names: &[String]) -> String {
     names.iter().fold("/files/".to_owned(), |url, name| url + &encoded(name) + "/")
 }
 
-/// The names of a path, decoded once. None of them can lead upwards or somewhere else.
+/// Splits a path into components and decodes each once. Returns `None` if any could escape its
+/// directory.
 fn names(path: &str) -> Option<Vec<String>> {
     let path = path.strip_suffix('/').unwrap_or(path);
     if path.is_empty() {
@@ -78,18 +81,18 @@ fn is_name(name: &str) -> bool {
     !matches!(name, "" | "." | "..") && !name.contains(['/', '\\', '\0'])
 }
 
-/// What these names are, all links followed, if it is in the root.
+/// Returns the canonical path for the components, if it lies inside `root`.
 fn inside(root: &Path, names: &[String]) -> Option<PathBuf> {
     let path = root.join(names.iter().collect::<PathBuf>()).canonicalize().ok()?;
     path.starts_with(root).then_some(path)
 }
 
-/// A part of a URL as it is meant.
+/// Percent-decodes a URL component.
 pub(super) fn decoded(part: &str) -> Option<String> {
     percent_decode_str(part).decode_utf8().ok().map(|text| text.into_owned())
 }
 
-/// A name as a part of a URL.
+/// Percent-encodes a name as a URL component.
 pub(super) fn encoded(name: &str) -> String {
     const OTHERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(name, OTHERS).to_string()

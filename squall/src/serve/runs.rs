@@ -1,4 +1,4 @@
-//! The page of all runs, the newest first.
+//! The list of all runs, newest first.
 
 use std::fs;
 use std::path::Path;
@@ -13,20 +13,20 @@ use crate::out::plain;
 use crate::runs::{Run, all};
 use crate::test::report::cluster;
 
-/// So many runs are on a page.
+/// The number of runs per page.
 const PAGE_RUNS: usize = 128;
 
-/// What a run came to.
+/// A summary of a run's outcome.
 struct Summary {
-    /// Symbol, word, and the class of both.
+    /// The verdict's symbol, word and CSS class.
     word: (&'static str, String, &'static str),
-    /// What ran, in short.
+    /// A short description of the run.
     what: Option<String>,
-    /// Why it did not hold, in one sentence.
+    /// A one-sentence reason why the verdict is not `held`.
     why: Option<String>,
 }
 
-/// The runs after this one, or the newest.
+/// Renders the page of runs that follows the run named `after`, or else the newest runs.
 pub(super) fn page_of(store: &Path, after: Option<&str>) -> Markup {
     let mut runs = all(store);
     runs.reverse();
@@ -37,10 +37,10 @@ pub(super) fn page_of(store: &Path, after: Option<&str>) -> Markup {
     let next = shown.last().filter(|_| from + shown.len() < runs.len()).map(name_of);
     let content = html! {
         @if runs.is_empty() {
-            p { "There are no runs in " code { (store.display()) } " yet. Make one:" }
+            p { "There are no runs in " code { (store.display()) } " yet. To create one, run:" }
             pre { "squall test broadcast" }
         } @else {
-            p.count { (from + 1) "–" (from + shown.len()) " of " (runs.len()) ", the newest first" }
+            p.count { (from + 1) "–" (from + shown.len()) " of " (runs.len()) ", newest first" }
             ol.runs { @for run in shown { li { (entry(run)) } } }
             @if from > 0 || next.is_some() {
                 nav aria-label="Pages" {
@@ -153,8 +153,8 @@ impl Summary {
 }
 
 impl Results {
-    /// The first anomaly, else what was wrong with a node, what was asserted in vain, or why nobody
-    /// knows.
+    /// Returns the first anomaly, or else the first finding, failed assertion or reason for an
+    /// unknown verdict.
     fn why(self) -> Option<String> {
         if self.verdict == "held" {
             return None;
@@ -171,7 +171,7 @@ impl Results {
     }
 }
 
-/// The name of a run's folder as a time: `20261218T233410.312+0000`.
+/// Formats a run's directory name, such as `20261218T233410.312+0000`, as a date and time.
 fn time(name: &str) -> String {
     let part = |from: usize, to: usize| {
         name.get(from..to).filter(|part| part.bytes().all(|b| b.is_ascii_digit()))

@@ -1,4 +1,4 @@
-//! A folder as an archive, made while it is sent: nothing of it is kept.
+//! Streams a directory as a zip archive, without storing the archive.
 
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
@@ -14,7 +14,7 @@ use super::files::Opened;
 use super::place::Folder;
 use crate::out::remark;
 
-/// The end of a pipe from which the archive comes.
+/// Starts writing the archive to a pipe, and returns the pipe's read end.
 pub(super) fn stream(folder: Folder) -> io::Result<Opened> {
     let (reader, writer) = io::pipe()?;
     thread::spawn(move || {
@@ -22,9 +22,9 @@ pub(super) fn stream(folder: Folder) -> io::Result<Opened> {
         let mut archive = ZipWriter::new_stream(writer);
         let packed = pack(&folder.path, name, &mut archive);
         match packed.and_then(|()| archive.finish().map(drop).map_err(io::Error::from)) {
-            // Who leaves before the end is no news.
+            // A client that disconnects early is not worth reporting.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                remark(&format!("squall: {name}.zip is not whole: {error}"));
+                remark(&format!("squall: {name}.zip is incomplete: {error}"));
             }
             _ => {}
         }
@@ -33,11 +33,11 @@ pub(super) fn stream(folder: Folder) -> io::Result<Opened> {
     Ok(Opened { file, kind: "application/zip", size: None })
 }
 
-/// Files of this size and more need longer fields, which not every program reads.
+/// Files of at least this size need ZIP64 fields, which not every program supports.
 const LARGE: u64 = 1 << 32;
 
-/// Adds a folder under this name. Links are left out: they name what is there already, or what is
-/// outside.
+/// Adds a directory recursively under `name`. Skips symbolic links, since their targets are either
+/// already included or outside.
 fn pack<W: Write + Seek>(folder: &Path, name: &str, archive: &mut ZipWriter<W>) -> io::Result<()> {
     let mut entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
@@ -56,7 +56,8 @@ fn pack<W: Write + Seek>(folder: &Path, name: &str, archive: &mut ZipWriter<W>) 
     Ok(())
 }
 
-/// The time of a file goes with it, if archives can tell it: they begin in 1980.
+/// Returns a file's archive options, with its modification time if the zip format can represent it
+/// (1980 or later).
 fn options(file: &fs::Metadata) -> SimpleFileOptions {
     let written = file.modified().ok().and_then(|time| Zoned::try_from(time).ok());
     let written = written.and_then(|time| {

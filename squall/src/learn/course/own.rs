@@ -1,5 +1,5 @@
-//! Lessons from a folder in place of the embedded ones, for whoever writes them. The variable
-//! `SQUALL_LESSONS_DIR` names it.
+//! Loads lessons from the directory in `SQUALL_LESSONS_DIR` instead of the built-in ones, for
+//! lesson authors.
 
 use std::path::Path;
 use std::{env, fs};
@@ -7,11 +7,12 @@ use std::{env, fs};
 use super::{Lesson, Program};
 
 const FOLDER_VARIABLE: &str = "SQUALL_LESSONS_DIR";
-/// Languages, and the file of a program in each.
+/// Each language, with the name of its main file.
 const FILES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "main.rs")];
 
-/// All lessons of the folder that the environment names. What is read stays until the program ends.
+/// Loads all lessons from the configured directory, if any. The data is leaked, so it lives until
+/// the process exits.
 pub(super) fn lessons() -> Option<Vec<Lesson>> {
     let home = env::var_os(FOLDER_VARIABLE)?;
     let folders = fs::read_dir(home).ok()?.flatten();

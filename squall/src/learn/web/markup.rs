@@ -1,4 +1,4 @@
-//! The text of a lesson as a page: Markdown, with terminals, pictures and predictions.
+//! Renders a lesson's Markdown as HTML, with terminal blocks, diagrams and prediction tables.
 
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Tag, TagEnd, html::push_html};
@@ -8,28 +8,28 @@ use crate::learn::course::Lesson;
 use crate::learn::diagram::Diagram;
 use crate::learn::text::parser;
 
-/// A command of a text.
+/// A shell command in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Command {
-    /// As it is typed, in one line.
+    /// The command, joined into a single line.
     pub(super) line: String,
 }
 
 impl Command {
-    /// The commands of a text, in their order.
+    /// Returns the lesson's commands, in order.
     pub(super) fn all(lesson: &Lesson) -> Vec<Self> {
         let blocks = lesson.text.split("```console\n").skip(1);
         blocks.filter_map(|rest| Some(split(rest.split("```").next()?).0)).collect()
     }
 
-    /// Whether a cluster of squall's own nodes runs, which a page can show.
+    /// Returns whether the command is a single run of built-in nodes, which a page can display.
     pub(super) fn can_be_watched(&self) -> bool {
         let is_one_run = !self.line.contains("--seeds") && !self.line.contains("--bin");
         self.line.starts_with("squall test ") && is_one_run
     }
 }
 
-/// Divides a block of a terminal into the command and what it prints.
+/// Splits a console block into the command and its output.
 fn split(block: &str) -> (Command, &str) {
     let mut end = 0;
     for line in block.split_inclusive('\n') {
@@ -43,7 +43,8 @@ fn split(block: &str) -> (Command, &str) {
     (Command { line }, &block[end..])
 }
 
-/// The text after its title, as HTML. `key` lets the page start what it shows.
+/// Renders the text below the title as HTML. `key` authorizes the page to run the lesson's
+/// commands.
 pub(super) fn of(lesson: &Lesson, key: &str) -> String {
     let text = lesson.text.split_once('\n').map_or("", |(_, text)| text);
     let mut writer = Writer {
@@ -58,7 +59,7 @@ pub(super) fn of(lesson: &Lesson, key: &str) -> String {
     parser(text).for_each(|event| writer.take(event));
     let mut html = String::new();
     push_html(&mut html, writer.events.into_iter());
-    // A corner between the names of rows and columns has no name itself.
+    // An empty corner cell of a table is not a header.
     html.replace("<th></th>", "<td></td>")
 }
 
@@ -66,13 +67,13 @@ struct Writer<'t> {
     lesson: &'t Lesson,
     key: &'t str,
     events: Vec<Event<'t>>,
-    /// The language and the text of a block of code.
+    /// The language and text of the current code block.
     code: Option<(String, String)>,
-    /// So many commands have come.
+    /// The number of commands seen so far.
     commands: usize,
-    /// What the last paragraph emphasised: the answers of a prediction.
+    /// The emphasized phrases of the last paragraph, which are the choices for a prediction.
     choices: Vec<String>,
-    /// Whether this is the first row of a table.
+    /// Whether the current row is a table header.
     is_head: bool,
 }
 
@@ -161,17 +162,17 @@ impl<'t> Writer<'t> {
         }
     }
 
-    /// A command that one click takes whole, and what it prints.
+    /// Renders a command, selectable with a single click, and its output.
     fn terminal(&self, at: usize, command: &Command, printed: &str) -> Markup {
         html! {
             div.terminal {
                 p.command { @for part in parts(&command.line) { span { (part) } " " } }
-                pre tabindex="0" role="group" aria-label="What it prints" {
+                pre tabindex="0" role="group" aria-label="Command output" {
                     @for line in printed.trim_end().lines() {
                         @match line.trim_start().chars().next() {
                             Some('✓') => span.good { (line) },
                             Some('✗') => span.bad { (line) },
-                            // As a letter, not as a picture of double width.
+                            // Request text presentation instead of a double-width emoji.
                             _ => (line.replace('⚡', "⚡\u{fe0e}")),
                         }
                         "\n"
@@ -189,7 +190,7 @@ impl<'t> Writer<'t> {
         }
     }
 
-    /// An empty cell is a prediction: one of what the text before it offers.
+    /// Renders an empty cell as a prediction, with the choices from the preceding paragraph.
     fn field(&self) -> Markup {
         let name = format!("prediction-{}", self.events.len());
         html! {
@@ -202,13 +203,13 @@ impl<'t> Writer<'t> {
     }
 }
 
-/// The address of another lesson on this server, for a link from its folder.
+/// Converts a relative link to another lesson into its URL on this server.
 fn within(link: &str) -> Option<String> {
     let name = link.strip_prefix("../")?.split('/').next()?;
     Some(format!("/{name}"))
 }
 
-/// A command in parts that stay in one line: a flag with its value.
+/// Splits a command into parts that must not wrap, such as a flag and its value.
 fn parts(line: &str) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for word in line.split(' ') {

@@ -1,12 +1,12 @@
-//! `squall learn --web`: the lessons as pages, for a browser on this machine.
+//! `squall learn --web`: serves the lessons as web pages for a local browser.
 //!
 //! ```text
-//! GET  /              all lessons, and how to begin
-//! GET  /NN-name       a lesson               GET /NN-name/FILE   a picture of it
-//! POST /watch         runs a command of a lesson on a live page, which opens
+//! GET  /              the home page, with all lessons
+//! GET  /NN-name       a lesson               GET /NN-name/FILE   one of its images
+//! POST /watch         runs one of a lesson's commands and redirects to its live page
 //! ```
 //!
-//! A page can start only what stands in a lesson, and only with its key.
+//! A page can run only commands that appear in a lesson, and only with the access key.
 
 mod markup;
 mod page;
@@ -35,21 +35,22 @@ use crate::out::say;
 use crate::page::{Port, key, listen, open};
 use crate::play;
 
-/// What pages may do: show what this server has, and ask it to run something.
+/// The content security policy: pages may load resources from this server and submit forms to run
+/// commands.
 const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; \
                       base-uri 'none'; form-action 'self' http://127.0.0.1:*; \
                       frame-ancestors 'none'";
-/// Bytes of a form.
+/// Maximum size of a form submission, in bytes.
 const FORM_BYTES_MAX: usize = 4 << 10;
 
 #[derive(Debug)]
 struct Site {
-    /// Where the learner's progress is.
+    /// The directory that holds the learner's progress.
     home: PathBuf,
     key: String,
 }
 
-/// Serves the lessons until somebody ends the program.
+/// Serves the lessons until the process is terminated.
 pub(super) fn run(port: Port, home: PathBuf, first: Option<&Lesson>) -> Result<u8, Failure> {
     let listener = listen(port)?;
     let address = listener.local_addr()?;
@@ -57,7 +58,7 @@ pub(super) fn run(port: Port, home: PathBuf, first: Option<&Lesson>) -> Result<u
     let _running =
         squall_web::start(listener, router(site), Limits { body_bytes: FORM_BYTES_MAX })?;
     let lesson = first.map_or("", |lesson| lesson.name);
-    say(&format!("http://{address}/{lesson} shows the lessons; Ctrl-C ends it"))?;
+    say(&format!("http://{address}/{lesson} shows the lessons; press Ctrl-C to stop"))?;
     loop {
         thread::park();
     }
@@ -81,13 +82,13 @@ async fn guard(request: Request, next: middleware::Next) -> Response {
     }
     let mut response = next.run(request).await;
     squall_web::restrict(&mut response, POLICY);
-    // Without a referrer, a browser does not say which page a form comes from.
+    // With `no-referrer`, browsers would hide the origin of form submissions.
     response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     response
 }
 
 impl Site {
-    /// What has been reached by now. A file that cannot be read counts as none.
+    /// Returns the current progress. An unreadable file counts as no progress.
     fn progress(&self) -> Progress {
         Progress::read(&self.home).unwrap_or_default()
     }
@@ -102,7 +103,7 @@ async fn one(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Respons
         Ok(lesson) if lesson.name == name => {
             page::of(lesson, &site.progress(), &site.key).into_response()
         }
-        // `/7` is as good.
+        // Redirect short forms such as `/7`.
         Ok(lesson) => Redirect::to(&format!("/{}", lesson.name)).into_response(),
         Err(_) => (StatusCode::NOT_FOUND, "there is no such lesson\n").into_response(),
     }
@@ -116,7 +117,7 @@ async fn picture_of(Path((lesson, file)): Path<(String, String)>) -> Response {
     }
 }
 
-/// A command of a lesson, by its place in the text.
+/// A request to run one of a lesson's commands, identified by its index.
 #[derive(Debug, Deserialize)]
 struct Watched {
     key: String,
@@ -130,8 +131,7 @@ async fn watch(
     Form(asked): Form<Watched>,
 ) -> Response {
     if asked.key != site.key || !squall_web::is_from_us(&headers) {
-        return (StatusCode::FORBIDDEN, "open the lesson again, and try once more\n")
-            .into_response();
+        return (StatusCode::FORBIDDEN, "reload the lesson and try again\n").into_response();
     }
     let command = Lesson::find(&asked.lesson)
         .ok()
@@ -145,7 +145,7 @@ async fn watch(
     }
 }
 
-/// Runs a command at human speed. Returns the address of its page.
+/// Runs a command interactively and returns the URL of its page.
 fn live(command: &Command) -> Result<String, Failure> {
     let line = command.line.replacen("squall test", "squall play", 1);
     match Cli::try_parse_from(line.split_whitespace()).map(|cli| cli.verb) {

@@ -1,4 +1,5 @@
-//! Pages of the course: a lesson, or the beginning, with all lessons beside it.
+//! The course's web pages: the home page and the lessons, each with a sidebar that lists all
+//! lessons.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -11,7 +12,7 @@ use crate::learn::progress::Progress;
 pub(super) const STYLE: &str = include_str!("style.css");
 pub(super) const ICON: &str = include_str!("../../serve/icon.svg");
 
-/// A lesson.
+/// Renders a lesson's page.
 pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
     let (facts, number) = (lesson.facts(), lesson.number());
     let others: Vec<_> = lessons().collect();
@@ -32,26 +33,27 @@ pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
     whole(&format!("{number}. {}", facts.title), &content, progress, Some(lesson))
 }
 
-/// Where everybody begins.
+/// Renders the home page.
 pub(super) fn of_all(progress: &Progress) -> Markup {
     let mut shown = sections(progress).into_iter().flat_map(|section| section.lessons);
     let next = shown.find(|lesson| !progress.is_done(lesson));
     let content = html! {
         h1 { "Learn to build distributed systems" }
         p.lead {
-            "From a program that answers one message to a database that survives the death of its \
-             computers. In your own language, judged in seconds."
+            "Go from a program that answers a single message to a database that survives machine \
+             failures. Write it in your own language and get results in seconds."
         }
         ol {
-            li { "Read a lesson here. It shows you a system that breaks, and why." }
-            li { "Begin its program in a terminal: " code { "squall learn start 1 --lang python" } }
+            li { "Read a lesson here. It shows how a system fails, and why." }
+            li { "Create its starter program in a terminal: " code { "squall learn start 1 \
+                 --lang python" } }
             li {
-                "Write the few lines that are missing. " code { "squall learn watch" }
-                " judges them each time you save, and gives a hint that fits."
+                "Write the few missing lines. " code { "squall learn watch" }
+                " checks them each time you save, and gives you a hint if they fail."
             }
         }
-        p { "Everything runs on your machine: no account, no network. Two of three stars make a \
-             lesson done." }
+        p { "Everything runs on your machine, with no account or network needed. Earn two of the \
+             three stars to complete a lesson." }
         @if let Some(lesson) = next {
             p { a.go href={ "/" (lesson.name) } { (name(lesson)) " →" } }
         }
@@ -59,7 +61,7 @@ pub(super) fn of_all(progress: &Progress) -> Markup {
     whole("Learn", &content, progress, None)
 }
 
-/// The commands that go on from a text.
+/// Renders the commands for starting the lesson's exercise.
 fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
     let number = lesson.number();
     let stars = progress.stars(lesson);

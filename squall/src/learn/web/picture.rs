@@ -1,20 +1,20 @@
-//! A diagram as a picture: a line for each participant, and time from top to bottom.
+//! Renders a sequence diagram as SVG, with one lifeline per participant and time running downward.
 
 use maud::{Markup, html};
 
 use crate::learn::diagram::{Diagram, Step};
 
-/// Pixels of a letter, more or less: the text must not reach the next line.
+/// The approximate width of a character in pixels, used to keep labels clear of the next lifeline.
 const LETTER: usize = 8;
-/// Between two lines at least.
+/// Minimum distance between two lifelines, in pixels.
 const GAP_MIN: usize = 110;
-/// Above the first step, and for each line of it.
+/// Layout sizes in pixels: the header, a message row, a line of a note, and the margin.
 const HEAD: usize = 44;
 const ROW: usize = 30;
 const NOTE_LINE: usize = 17;
 const MARGIN: usize = 12;
 
-/// The picture, with its steps as words for those who do not see it.
+/// Renders the diagram, with a text description of its steps for screen readers.
 pub(super) fn of(diagram: &Diagram) -> Markup {
     let places = places(diagram);
     let name_width = |at: usize| diagram.names.get(at).map_or(0, |name| width(name) + 20);
@@ -44,7 +44,7 @@ fn width(text: &str) -> usize {
     text.chars().count() * LETTER
 }
 
-/// Where each participant's line is: far enough apart for what is said between them.
+/// Returns the x coordinate of each lifeline, spaced so that all labels fit.
 fn places(diagram: &Diagram) -> Vec<usize> {
     let half = |at: usize| diagram.names.get(at).map_or(0, |name| width(name) / 2 + 10);
     let mut places = vec![half(0) + MARGIN];
@@ -70,7 +70,7 @@ fn places(diagram: &Diagram) -> Vec<usize> {
     places.into_iter().map(|place| place + shift).collect()
 }
 
-/// How far notes over this line alone reach to each side.
+/// Returns how far the notes on this lifeline alone extend to each side.
 fn over(diagram: &Diagram, at: usize) -> usize {
     let notes = diagram.steps.iter().filter_map(|step| match step {
         Step::Note { first, last, lines } if *first == at && *last == at => Some(lines),
@@ -106,7 +106,7 @@ fn steps(diagram: &Diagram, places: &[usize]) -> (Markup, usize) {
     (html! { @for part in &parts { (part) } }, y + 12)
 }
 
-/// An arrow with its text above. A lost message ends with a cross before it arrives.
+/// Renders an arrow with its label above. A lost message ends in a cross short of its target.
 fn message((from, to): (usize, usize), y: usize, text: &str, is_lost: bool) -> Markup {
     let line = y + 18;
     let middle = usize::midpoint(from, to);

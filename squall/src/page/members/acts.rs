@@ -1,4 +1,4 @@
-//! What can be done to the members, by clicks and by words.
+//! Executes commands from the page and the terminal on the members.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
@@ -21,22 +21,22 @@ use crate::page::words::Deed;
 use crate::stop;
 use crate::test::now;
 
-/// A member that has not answered by then is not waited for.
+/// Timeout for a member's response.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// So often a member that was just started is tried.
+/// How often to retry connecting to a member that has just started.
 const DOOR_EVERY: Duration = Duration::from_millis(50);
-/// Maximum tasks that are added at once: a queue takes no more.
+/// Maximum number of tasks to add at once, which is the queue's capacity.
 const TASKS_MAX: u64 = 10_000;
 
-/// What an act has led to.
+/// The result of a command.
 pub(super) enum Done {
-    /// It was said to everybody.
+    /// A sentence that has already been published in the event log.
     Told(String),
-    /// It is for whoever has asked.
+    /// A response for the caller only.
     Answer(String),
 }
 
-/// Lets real time pass, unless somebody wants to stop.
+/// Sleeps for `time`, or until shutdown is requested.
 fn wait(time: Duration) {
     let deadline = now().saturating_add(time);
     while now() < deadline && !stop::is_asked() {
@@ -45,7 +45,7 @@ fn wait(time: Duration) {
 }
 
 impl Members {
-    /// Does what these words say.
+    /// Parses and executes a command.
     pub(super) fn obey(&self, words: &str) -> Result<Done, String> {
         let mut cluster = self.cluster();
         if let Some(done) = cluster.order(words) {
@@ -53,7 +53,7 @@ impl Members {
         }
         let deed = Deed::parse(words, &cluster.names, self.talk.functions)?;
         let before = cluster.story.news_count();
-        let failed = |error: io::Error| format!("that failed: {error}");
+        let failed = |error: io::Error| format!("command failed: {error}");
         match deed {
             Deed::Ask { node, f, args } => {
                 let request = (self.talk.parse)(&f, &args)?;
@@ -90,7 +90,7 @@ impl Members {
         Ok(Done::Told(cluster.story.news_from(before)))
     }
 
-    /// Asks a member by hand, and says what came of it.
+    /// Sends a user's request to a member and describes the outcome.
     fn ask(&self, at: usize, request: &dyn Request) -> String {
         let process = -1 - self.asked.fetch_add(1, Ordering::Relaxed);
         let asking = Asking { process, at, request };
@@ -104,7 +104,8 @@ impl Members {
         self.cluster().note_known(asking, &known, 0)
     }
 
-    /// A member that was just started has no door yet: whoever asks it now means the one to come.
+    /// Waits for a newly started member to open its client port, so that the request is not
+    /// refused.
     fn await_door(&self, at: usize, address: SocketAddr) {
         let deadline = now() + PATIENCE;
         let runs = || self.cluster().members[at].is_paused() == Some(false);
@@ -117,12 +118,12 @@ impl Members {
         }
     }
 
-    /// Changes how much clients of ours ask.
+    /// Sets the rate of the background load.
     fn set_load(&self, rate: u64) -> Result<String, String> {
         let load = self.load()?;
         let text = match rate {
-            0 => "Clients of ours have stopped.".to_owned(),
-            _ => format!("Clients of ours make {} requests a second.", grouped(rate)),
+            0 => "The background load has stopped.".to_owned(),
+            _ => format!("The background load is now {} requests per second.", grouped(rate)),
         };
         let mut cluster = self.cluster();
         cluster.story.say(Tone::Phase, &text);
@@ -134,41 +135,48 @@ impl Members {
         Ok(text)
     }
 
-    /// Adds tasks, and says later what became of them.
+    /// Adds tasks. Their outcome is reported later.
     fn put(&self, count: u64) -> Result<String, String> {
         if !(1..=TASKS_MAX).contains(&count) {
-            return Err(format!("from 1 to {} tasks can be added at once", grouped(TASKS_MAX)));
+            return Err(format!(
+                "the number of tasks must be between 1 and {}",
+                grouped(TASKS_MAX)
+            ));
         }
         self.load()?.put(count);
         let text = match count {
-            1 => "A task is added.".to_owned(),
-            _ => format!("{} tasks are added.", grouped(count)),
+            1 => "Adding 1 task.".to_owned(),
+            _ => format!("Adding {} tasks.", grouped(count)),
         };
         self.cluster().story.say(Tone::Phase, &text);
         Ok(text)
     }
 
-    /// Lets clients ask a little while a page is open, unless somebody has chosen a load before.
+    /// Starts a light load that runs while a page is open, unless the user has already set a load.
     pub(super) fn begin_page_load(&self) -> String {
         let rate = self.talk.page_rate;
         if rate == 0 || self.load.get().is_some() {
             return String::new();
         }
         let Ok(load) = self.load() else { return String::new() };
-        let text = format!("Clients of ours make {rate} requests a second while a page is open.");
+        let text =
+            format!("The background load is {rate} requests per second while a page is open.");
         self.cluster().story.say(Tone::Phase, &text);
         load.set_while_watched(rate);
         text
     }
 
     fn load(&self) -> Result<&Load, String> {
-        let begin = self.talk.load.ok_or("no clients of ours know this system: ask it by curl")?;
+        let begin = self
+            .talk
+            .load
+            .ok_or("there is no load generator for this system; send requests with curl")?;
         Ok(self.load.get_or_init(|| Load::new(Arc::clone(&self.cluster), begin)))
     }
 
-    /// Ends all faults and the load, and looks for every acknowledged write at each member.
+    /// Ends all faults and the load, then verifies that every member has every acknowledged write.
     fn finish(&self) -> Result<String, String> {
-        let load = self.load.get().ok_or("there is nothing to judge: begin with load 12")?;
+        let load = self.load.get().ok_or("there is nothing to check yet; start with load 12")?;
         let mut cluster = self.cluster();
         cluster.change_cuts(|cuts, nodes| cuts.heal(&[], nodes));
         for at in 0..cluster.members.len() {
@@ -180,7 +188,7 @@ impl Members {
             } else {
                 cluster.begin(at)
             };
-            begun.map_err(|error| format!("that failed: {error}"))?;
+            begun.map_err(|error| format!("command failed: {error}"))?;
         }
         drop(cluster);
         let is_whole = load.finish();
@@ -190,16 +198,17 @@ impl Members {
         let things = self.talk.things;
         let (tone, word, text) = match lost {
             _ if !is_whole => {
-                let text = "Not every member has answered the last reads.".to_owned();
+                let text = "Some members did not respond to the final reads.".to_owned();
                 (Tone::Unknown, Verdict::Unknown, text)
             }
             0 => {
-                let text = format!("{acknowledged} {things} were acknowledged, and none is lost.");
+                let text =
+                    format!("{acknowledged} {things} were acknowledged, and none were lost.");
                 (Tone::Ok, Verdict::Held, text)
             }
             lost => {
                 let lost = grouped(lost);
-                let text = format!("Of {acknowledged} acknowledged {things}, {lost} are lost.");
+                let text = format!("Lost {lost} of {acknowledged} acknowledged {things}.");
                 (Tone::Broken, Verdict::Broken, text)
             }
         };
@@ -210,7 +219,7 @@ impl Members {
 }
 
 impl Cluster {
-    /// Does what is wanted of a worker. `None`: these words are about something else.
+    /// Executes a command that targets a worker. Returns `None` if it targets something else.
     fn order(&mut self, words: &str) -> Option<Result<Done, String>> {
         let name = words.split_whitespace().nth(1)?;
         let worker = self.workers.iter_mut().find(|it| it.name().eq_ignore_ascii_case(name))?;
@@ -225,18 +234,18 @@ impl Cluster {
                 Ok(Done::Told(text))
             }
             Ok(Err(why)) => Err(why),
-            Err(error) => Err(format!("that failed: {error}")),
+            Err(error) => Err(format!("command failed: {error}")),
         })
     }
 
-    /// Does something to members or links. The outer error is the machine's, the inner one says why
-    /// there is nothing to do.
+    /// Applies an action to members or links. The outer error is an OS error; the inner one
+    /// explains why the action does not apply.
     fn strike(&mut self, deed: &Deed) -> io::Result<Result<(), String>> {
         let place = |name: &String| self.names.iter().position(|it| it == name).unwrap_or(0);
         let (is_done, why) = match deed {
             Deed::Kill(name) => {
                 let at = place(name);
-                (self.kill(at)?, format!("{name} does not run"))
+                (self.kill(at)?, format!("{name} is not running"))
             }
             Deed::Start(name) => {
                 let at = place(name);
@@ -244,7 +253,7 @@ impl Cluster {
                 if !runs {
                     self.begin(at)?;
                 }
-                (!runs, format!("{name} runs already"))
+                (!runs, format!("{name} is already running"))
             }
             Deed::Restart(name) => {
                 let at = place(name);
@@ -254,7 +263,7 @@ impl Cluster {
             }
             Deed::Pause(name) => {
                 let at = place(name);
-                let why = if self.runs(at) { "is paused already" } else { "does not run" };
+                let why = if self.runs(at) { "is already paused" } else { "is not running" };
                 (self.pause(at, true)?, format!("{name} {why}"))
             }
             Deed::Resume(name) => {
@@ -262,7 +271,7 @@ impl Cluster {
                 (self.pause(at, false)?, format!("{name} is not paused"))
             }
             Deed::Isolate(_) | Deed::Cut { .. } | Deed::Heal(_) => self.change_links(deed),
-            _ => (false, "real members cannot do that: it needs a simulated cluster".to_owned()),
+            _ => (false, "this command needs a simulated cluster, not real members".to_owned()),
         };
         Ok(if is_done { Ok(()) } else { Err(why) })
     }
@@ -287,9 +296,9 @@ impl Cluster {
             changes
         });
         let why = match deed {
-            Deed::Heal(_) => "nothing is cut there",
-            Deed::Isolate(names) if names.len() >= self.names.len() => "there is no other member",
-            _ => "it is cut",
+            Deed::Heal(_) => "no matching link is cut",
+            Deed::Isolate(names) if names.len() >= self.names.len() => "there are no other members",
+            _ => "those links are already cut",
         };
         (count > 0, why.to_owned())
     }

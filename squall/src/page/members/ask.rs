@@ -1,4 +1,4 @@
-//! Requests to one member, as clients make them.
+//! Client requests to a single member.
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -11,35 +11,37 @@ use squall_queue::client::{Client, NoReply, Reply};
 
 use super::cluster::Cluster;
 
-/// Something that clients of a system can ask for.
+/// A client request to a system.
 pub(crate) trait Request: Debug {
-    /// Asks a member, on a connection of its own.
+    /// Sends the request to a member over a new connection.
     fn ask(&self, at: SocketAddr, patience: Duration) -> Known;
 
-    /// Its function and value, as in histories. `found`: what the answer was.
+    /// Returns the operation's function and value as recorded in a history. `found` is the value in
+    /// the response.
     fn event(&self, found: Option<&str>) -> (&'static str, Value);
 }
 
 /// A request over HTTP.
 pub(super) trait WebRequest: Request {
-    /// Asks by this client.
+    /// Sends the request through `client`.
     fn ask_by(&self, client: &mut Client, patience: Duration) -> Known;
 }
 
-/// What is known of a request in the end.
+/// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Known {
-    /// It was done. A `Get` has found this.
+    /// The request succeeded. Holds the returned value, if any.
     Done(Option<String>),
-    /// It has certainly not happened, for this reason.
+    /// The request definitely had no effect, for the given reason.
     Refused(String),
-    /// A `Set` may have happened, or happen yet.
+    /// The write may have taken effect, or may still do so.
     Unknown(String),
 }
 
 impl Known {
-    /// What a web server has answered. `changes`: nobody can know what the request has done if
-    /// there is no answer. `found`: what the body of a good one says.
+    /// Classifies an HTTP response. If `changes` is set, the request is a write, and a missing
+    /// response makes its outcome unknown. `found` extracts the value from a successful response's
+    /// body.
     pub(super) fn of(
         reply: Result<Reply, NoReply>,
         changes: bool,
@@ -58,23 +60,23 @@ impl Known {
     }
 }
 
-/// A request of a client.
+/// A request, with its client and its target member.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Asking<'r> {
-    /// Negative: by hand.
+    /// The client's id, which is negative for interactive requests.
     pub(super) process: i64,
-    /// The member.
+    /// The index of the target member.
     pub(super) at: usize,
     pub(super) request: &'r dyn Request,
 }
 
 impl Cluster {
-    /// A request begins. `index` is its place in a history.
+    /// Records the invocation of a request at position `index` in the history.
     pub(super) fn note_asked(&mut self, asking: Asking<'_>, index: u64) {
         self.note_request(asking, "invoke", None, None, index);
     }
 
-    /// It ends. Returns the sentence about it.
+    /// Records the completion of a request, and returns a sentence that describes it.
     pub(super) fn note_known(&mut self, asking: Asking<'_>, known: &Known, index: u64) -> String {
         let (done, found, error) = match known {
             Known::Done(found) => ("ok", found.as_deref(), None),

@@ -1,4 +1,4 @@
-//! The members: what is done to them, and what they tell of themselves.
+//! The state of the cluster: controls the member processes and tracks the status that they report.
 
 use std::collections::BTreeMap;
 use std::process::ExitStatus;
@@ -18,22 +18,23 @@ use crate::page::{Ask, Look};
 use crate::run::channel::{self, Told};
 use crate::stop;
 
-/// A page that has not asked for so long is closed.
+/// A page that has not polled for this long is considered closed.
 const WATCHED_FOR: Duration = Duration::from_secs(1);
-/// Members are asked so often how they are while somebody looks, and while nobody does.
+/// How often members are polled for their status, with and without an open page.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 const GLANCE_EVERY: Duration = Duration::from_millis(200);
-/// What is noted of a member while nobody looks: who leads.
+/// The fields that are recorded even while no page is open. They identify the leader.
 const GLANCED_AT: [&str; 3] = ["role", "term", "leader"];
-/// The life of a member that was never started.
+/// The lifecycle state of a member that has never been started.
 const ABSENT: &str = "absent";
-/// Who leads how many groups is said when it has not changed for so long.
+/// How long the distribution of group leaders must be stable before it is reported.
 const SHARED_AFTER: Duration = Duration::from_secs(2);
 
-/// How many groups each member has a copy of.
+/// The number of group replicas on each member.
 type Copies = BTreeMap<String, u64>;
 
-/// How much has gone to other members, as a sentence. Nothing had, before there were any copies.
+/// Describes how many replicas have moved between members. Returns an empty string if none have, or
+/// if `before` is empty.
 fn moved(before: &Copies, now: &Copies) -> String {
     let new =
         |(name, count): (&String, &u64)| count.saturating_sub(*before.get(name).unwrap_or(&0));
@@ -41,87 +42,88 @@ fn moved(before: &Copies, now: &Copies) -> String {
     if before.is_empty() || moved == 0 {
         return String::new();
     }
-    format!(" {moved} of {all} copies have moved, with {} % of the keys.", moved * 100 / all)
+    format!(" {moved} of {all} copies have moved, holding {} % of the keys.", moved * 100 / all)
 }
 
-/// The cluster.
+/// The members, workers and cut links of a local cluster.
 #[derive(Debug)]
 pub(super) struct Cluster {
     pub(super) names: Vec<String>,
     pub(super) members: Vec<Member>,
-    /// Those who do the tasks of a queue.
+    /// The workers that process a queue's tasks.
     pub(super) workers: Vec<Worker>,
-    /// What a queue is doing, for pages; see `jobs.rs`.
+    /// The queue's state, for pages; see `jobs.rs`.
     pub(super) tasks: Value,
     cuts: Cuts,
     pub(super) story: Story,
-    /// What was judged of the answers to clients.
+    /// The verdict on the responses that clients have received.
     pub(super) verdict: Value,
-    /// What came of the last `finish`, as pages have it: `{"word":"held","text":"280 writes …"}`.
-    /// `None`: there was none, or clients have asked again since.
+    /// The result of the last `finish` in the page's format: `{"word":"held","text":"280 writes
+    /// …"}`. `None` if there was none, or if the load has resumed since.
     pub(super) finished: Option<Value>,
     events: Sender<Event>,
-    /// When a page has last asked, and when members were.
+    /// When a page last polled, and when the members were last polled.
     watched: Option<Instant>,
     asked: Option<Instant>,
-    /// Whether nobody waits any more until all are open. Before, a member that ends has said why,
-    /// and ends the others.
+    /// Whether startup is complete. During startup, a member that exits prints its own error, and
+    /// the others are stopped.
     pub(super) has_begun: bool,
     is_ending: bool,
-    /// Who leads how many groups and who has copies, and since when that is so if it was not said.
+    /// The current distribution of leaders and replicas, and when it last changed if it has not
+    /// been reported yet.
     shared: ((String, Copies), Option<Instant>),
-    /// Who had copies when that was last said.
+    /// The distribution of replicas at the last report.
     copies: Copies,
-    /// The gravest exit code of a member that has ended by itself.
+    /// The highest exit code of any member that exited on its own.
     worst: u8,
 }
 
-/// A member.
+/// A member's process and its last known status.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) launch: Launch,
     process: Option<Process>,
-    /// How many lives it has begun.
+    /// The number of times that it has been started.
     lives: u64,
-    /// Whether somebody has ended it, or has not started it yet, and may do so.
+    /// Whether it is down on purpose: killed by the user, or not yet started.
     was_killed: bool,
-    /// Whether it has not answered yet how it is.
+    /// Whether a status request is outstanding.
     is_asked: bool,
-    /// What it has last told in this life.
+    /// The last status that the current incarnation reported.
     told: Option<Told>,
-    /// What pages know of its node.
+    /// The view of its node that pages already have.
     shown: Map<String, Value>,
 }
 
 impl Member {
-    /// A member that was never started.
+    /// Creates a member that has not been started yet.
     fn new(launch: Launch) -> Self {
         let (process, told, shown) = (None, None, Map::new());
         let was_killed = launch.is_later;
         Self { launch, process, lives: 0, was_killed, is_asked: false, told, shown }
     }
 
-    /// Whether it is paused. `None`: it does not run.
+    /// Returns whether the member is paused, or `None` if it is not running.
     pub(super) fn is_paused(&self) -> Option<bool> {
         self.process.as_ref().map(|process| process.is_paused)
     }
 
-    /// Whether it does not run, and nobody has wanted that.
+    /// Returns whether the member is down unexpectedly.
     const fn is_lost(&self) -> bool {
         self.process.is_none() && !self.was_killed
     }
 
-    /// Whether it was never started.
+    /// Returns whether the member has never been started.
     pub(super) const fn is_absent(&self) -> bool {
         self.lives == 0
     }
 
-    /// What its node shows of itself.
+    /// Returns the last view that the member's node reported.
     pub(super) fn node(&self) -> Option<&Map<String, Value>> {
         self.told.as_ref().map(|told| &told.node)
     }
 
-    /// The values that pages do not know yet; null stands for one that is gone.
+    /// Returns the fields that changed since pages were last updated. Removed fields are null.
     fn news(&self) -> Map<String, Value> {
         let nothing = Map::new();
         let node = self.node().unwrap_or(&nothing);
@@ -168,9 +170,9 @@ impl Cluster {
         Ok(cluster)
     }
 
-    // What is done to members.
+    // Controlling members.
 
-    /// Starts a member that does not run.
+    /// Starts a member that is not running.
     pub(super) fn begin(&mut self, at: usize) -> std::io::Result<()> {
         let member = &mut self.members[at];
         let life = Life { member: at, number: member.lives };
@@ -183,7 +185,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills a member. `false`: it does not run.
+    /// Kills a member. Returns `false` if it is not running.
     pub(super) fn kill(&mut self, at: usize) -> std::io::Result<bool> {
         let member = &mut self.members[at];
         let Some(process) = member.process.take() else { return Ok(false) };
@@ -193,7 +195,7 @@ impl Cluster {
         Ok(true)
     }
 
-    /// Pauses a member, or lets it go on. `false`: there is nothing to do.
+    /// Pauses or resumes a member. Returns `false` if it is down or already in that state.
     pub(super) fn pause(&mut self, at: usize, is_paused: bool) -> std::io::Result<bool> {
         let member = &mut self.members[at];
         let process = member.process.as_mut().filter(|process| process.is_paused != is_paused);
@@ -213,7 +215,7 @@ impl Cluster {
         self.tell_cuts();
     }
 
-    /// Tells every member whom it does not hear. One that is paused is told when it goes on.
+    /// Sends each member the list of peers to ignore. A paused member receives it on resuming.
     fn tell_cuts(&mut self) {
         for Member { launch, process, .. } in &mut self.members {
             if let Some(process) = process.as_mut().filter(|process| !process.is_paused) {
@@ -222,7 +224,7 @@ impl Cluster {
         }
     }
 
-    /// Asks all members to end. Says whether they have.
+    /// Asks all members to shut down. Returns whether all have exited.
     pub(super) fn dismiss(&mut self) -> bool {
         self.is_ending = true;
         self.workers.clear();
@@ -230,34 +232,35 @@ impl Cluster {
         running.map(Process::dismiss).count() == 0
     }
 
-    // How they are.
+    // Querying status.
 
-    /// Whether no member runs, and nobody has wanted that: then the gravest exit code.
+    /// Returns the highest exit code if all members have exited unexpectedly.
     pub(super) fn failure(&self) -> Option<u8> {
         self.members.iter().all(Member::is_lost).then_some(self.worst)
     }
 
-    /// The gravest exit code so far.
+    /// Returns the highest exit code so far.
     pub(super) const fn worst(&self) -> u8 {
         self.worst
     }
 
-    /// Whether every member has answered: then its ports are open.
+    /// Returns whether every started member has reported its status, which means that its ports are
+    /// open.
     pub(super) fn is_open(&self) -> bool {
         self.members.iter().all(|member| member.told.is_some() || member.was_killed)
     }
 
-    /// Whether a member does not run that somebody wants to run.
+    /// Returns whether any member is down unexpectedly.
     pub(super) fn has_lost_one(&self) -> bool {
         self.members.iter().any(Member::is_lost)
     }
 
-    /// Whether this member runs, or is paused.
+    /// Returns whether a member is running or paused.
     pub(super) fn runs(&self, at: usize) -> bool {
         self.members[at].process.is_some()
     }
 
-    /// Links that are cut, as somebody would type them.
+    /// Lists the cut links in command syntax, such as `n1>n3`.
     pub(super) fn links_cut(&self) -> Vec<String> {
         let unheard = |name: &String| {
             let from = self.cuts.unheard_by(name).into_iter();
@@ -266,7 +269,7 @@ impl Cluster {
         self.names.iter().flat_map(unheard).collect()
     }
 
-    /// Who leads, and in which term, as far as the members know that run.
+    /// Returns the leader and its term, according to the running members.
     pub(super) fn leader(&self) -> Option<(&str, u64)> {
         let term = |member: &Member| {
             let node = member.process.as_ref().and(member.node())?;
@@ -277,9 +280,10 @@ impl Cluster {
         leaders.max_by_key(|(_, term)| *term)
     }
 
-    /// Who leads how many groups, if the keys are spread over some, and each has a leader.
+    /// Describes how many groups each member leads, if the system is sharded and every group has a
+    /// leader.
     pub(super) fn shares(&self) -> Option<String> {
-        // `3 of 12`
+        // The field has the form `3 of 12`.
         let led = |member: &Member| {
             let (led, groups) = member.node()?.get("leads")?.as_str()?.split_once(" of ")?;
             Some((led.parse::<u64>().ok()?, groups.parse::<u64>().ok()?))
@@ -291,10 +295,11 @@ impl Cluster {
         let shares = led.iter().map(|(name, (count, _))| format!("{name} {count}"));
         let shares = shares.collect::<Vec<_>>().join(", ");
         let is_whole = led.iter().map(|(_, (count, _))| count).sum::<u64>() == *groups;
-        is_whole.then(|| format!("Groups that each member leads: {shares}."))
+        is_whole.then(|| format!("Groups led by each member: {shares}."))
     }
 
-    /// Who has copies now. A member that does not run keeps its own.
+    /// Returns the current number of replicas per member. A member that is down keeps its last
+    /// count.
     fn copies(&self) -> Copies {
         let running = self.members.iter().filter(|member| member.process.is_some());
         let count = |member: &Member| member.node()?.get("copies")?.as_u64();
@@ -302,11 +307,12 @@ impl Cluster {
         self.copies.clone().into_iter().chain(now).collect()
     }
 
-    /// Says who leads how many groups, and what has moved, once that has changed and stays so.
+    /// Reports the distribution of leaders and any moved replicas, once a change has settled.
     fn tell_shares(&mut self) {
         let Some(shares) = self.shares() else { return };
         let now = (shares, self.copies());
-        // A newcomer may be started before the beginning has been said.
+        // Record the initial distribution early, since a new member may start before it is
+        // reported.
         let running = self.members.iter().filter(|member| member.process.is_some()).count();
         if self.copies.is_empty() && now.1.values().filter(|count| **count > 0).count() == running {
             self.copies = now.1.clone();
@@ -322,8 +328,8 @@ impl Cluster {
         }
     }
 
-    /// Asks members how they are, if it is time. Then a story that is too long begins again,
-    /// whether or not a page is open.
+    /// Polls the members for their status if due. Also truncates an overlong event log, whether or
+    /// not a page is open.
     pub(super) fn maybe_ask(&mut self) {
         let every = if self.is_watched() { LOOK_EVERY } else { GLANCE_EVERY };
         if self.asked.is_some_and(|at| at.elapsed() < every) {
@@ -334,7 +340,7 @@ impl Cluster {
         self.tell_shares();
         for worker in &mut self.workers {
             if let Some(status) = worker.take_end() {
-                let text = format!("{} has ended: {status}.", worker.name());
+                let text = format!("{} exited: {status}.", worker.name());
                 self.story.say(Tone::Fault, &text);
             }
         }
@@ -347,12 +353,12 @@ impl Cluster {
         }
     }
 
-    /// Whether a page is open.
+    /// Returns whether a page is open.
     pub(super) fn is_watched(&self) -> bool {
         self.watched.is_some_and(|at| at.elapsed() < WATCHED_FOR)
     }
 
-    /// A member has said something. What comes from a life that is over counts no more.
+    /// Handles an event from a member's process. Events from earlier incarnations are ignored.
     pub(super) fn hear(&mut self, event: Event) {
         let (Event::Told(life, _) | Event::Ended(life, _)) = event;
         let member = &mut self.members[life.member];
@@ -404,13 +410,13 @@ impl Cluster {
             return;
         }
         let name = &self.names[at];
-        remark(&format!("{name} has ended: {status}"));
-        // A member that ends by its own decision says why. One that was ended cannot.
+        remark(&format!("{name} exited: {status}"));
+        // A member that exits on its own prints the reason; for a killed one, use the exit status.
         let why = last.strip_prefix("squall: ").map_or_else(|| status.to_string(), str::to_owned);
         self.story.life(name, self.members[at].lives - 1, "exit", Some(&why));
     }
 
-    /// What has happened since a page has last asked.
+    /// Returns everything that has happened since the page last polled.
     pub(super) fn look(&mut self, ask: Ask) -> Look {
         self.watched = Some(Instant::now());
         let mut verdict = self.verdict.clone();
@@ -424,7 +430,7 @@ impl Cluster {
         self.story.look(ask, verdict)
     }
 
-    /// Replaces a story that is too long by what is true now.
+    /// Replaces an overlong event log with a snapshot of the current state.
     fn maybe_renew(&mut self) {
         if !self.story.is_long() {
             return;
@@ -456,7 +462,8 @@ mod tests {
 
     #[test]
     fn a_story_that_is_too_long_begins_again_while_no_page_is_open() {
-        let mut cluster = Cluster::start(Vec::new(), mpsc::channel().0).expect("no member fails");
+        let mut cluster =
+            Cluster::start(Vec::new(), mpsc::channel().0).expect("an empty cluster always starts");
         while !cluster.story.is_long() {
             cluster.story.count("n1", "n2", 1);
         }

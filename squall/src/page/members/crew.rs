@@ -1,5 +1,4 @@
-//! Workers on this machine. Each is a process of its own, which can be killed, paused and started
-//! again; the others go on.
+//! Local worker processes, each of which can be killed, paused and restarted independently.
 
 use std::ffi::OsString;
 use std::io;
@@ -12,19 +11,19 @@ use serde_json::{Value, json};
 
 use crate::page::words::Deed;
 
-/// A worker. It ends with this.
+/// A worker process, which is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Worker {
     name: String,
     program: PathBuf,
     args: Vec<OsString>,
-    /// `None`: it does not run.
+    /// The process, or `None` if the worker is not running.
     child: Option<Child>,
     is_paused: bool,
 }
 
 impl Worker {
-    /// Starts a worker. It ends when its standard input does.
+    /// Starts a worker, which exits when its standard input is closed.
     pub(crate) fn start(name: &str, program: PathBuf, args: Vec<OsString>) -> io::Result<Self> {
         let (child, is_paused) = (None, false);
         let mut worker = Self { name: name.to_owned(), program, args, child, is_paused };
@@ -36,7 +35,7 @@ impl Worker {
         &self.name
     }
 
-    /// The number of its process, if it runs.
+    /// Returns the process id, if the worker is running.
     pub(crate) fn process(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
@@ -49,10 +48,10 @@ impl Worker {
         Ok(())
     }
 
-    /// Ends it as `kill -9` does.
+    /// Kills the process, like `kill -9`.
     fn end(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // One that was killed by somebody else is gone already.
+            // The process may already have been killed externally.
             child.kill().ok();
             child.wait().ok();
         }
@@ -66,23 +65,23 @@ impl Worker {
         Ok(())
     }
 
-    /// How it has ended, if it has since somebody last asked.
+    /// Returns the exit status if the process has exited since the last call.
     pub(super) fn take_end(&mut self) -> Option<String> {
         let status = self.child.as_mut()?.try_wait().ok()??;
         self.child = None;
         Some(status.to_string())
     }
 
-    /// Does what somebody wants of it, and says what has happened. The outer error is the
-    /// machine's, the inner one says why there is nothing to do.
+    /// Executes an action on the worker and describes the result. The outer error is an OS error;
+    /// the inner one explains why the action does not apply.
     pub(super) fn obey(&mut self, deed: &Deed) -> io::Result<Result<String, String>> {
         let (name, runs) = (self.name.clone(), self.child.is_some());
         let refused = |why: &str| Ok(Err(format!("{name} {why}")));
         let verb = match deed {
             Deed::Kill(_) | Deed::Pause(_) | Deed::Resume(_) if !runs => {
-                return refused("does not run");
+                return refused("is not running");
             }
-            Deed::Start(_) if runs => return refused("runs already"),
+            Deed::Start(_) if runs => return refused("is already running"),
             Deed::Kill(_) => {
                 self.end();
                 "was killed"
@@ -90,7 +89,7 @@ impl Worker {
             Deed::Start(_) | Deed::Restart(_) => {
                 self.end();
                 self.begin()?;
-                "started again"
+                "restarted"
             }
             Deed::Pause(_) => {
                 self.pause(true)?;
@@ -98,14 +97,18 @@ impl Worker {
             }
             Deed::Resume(_) => {
                 self.pause(false)?;
-                "went on"
+                "resumed"
             }
-            _ => return refused("is a worker: it can be killed, started, paused and resumed"),
+            _ => {
+                return refused(
+                    "is a worker, which can only be killed, started, paused or resumed",
+                );
+            }
         };
         Ok(Ok(format!("{name} {verb}.")))
     }
 
-    /// For pages.
+    /// Returns the worker's name and state, for pages.
     pub(super) fn shown(&self) -> Value {
         let life = match &self.child {
             None => "down",
@@ -129,17 +132,18 @@ mod tests {
     #[test]
     fn a_worker_can_be_killed_and_started_again() {
         let args = vec!["-c".into(), "read end".into()];
-        let mut worker = Worker::start("worker-1", "/bin/sh".into(), args).expect("a shell starts");
+        let mut worker =
+            Worker::start("worker-1", "/bin/sh".into(), args).expect("the shell starts");
         let mut says = |deed: fn(String) -> Deed| {
-            let said = worker.obey(&deed("worker-1".to_owned())).expect("the machine does it");
+            let said = worker.obey(&deed("worker-1".to_owned())).expect("no OS error occurs");
             (said.unwrap_or_else(|why| why), worker.shown()["life"].clone())
         };
         for (deed, text, life) in [
-            (Deed::Start as fn(String) -> Deed, "worker-1 runs already", "up"),
+            (Deed::Start as fn(String) -> Deed, "worker-1 is already running", "up"),
             (Deed::Pause, "worker-1 was paused.", "paused"),
             (Deed::Kill, "worker-1 was killed.", "down"),
-            (Deed::Pause, "worker-1 does not run", "down"),
-            (Deed::Start, "worker-1 started again.", "up"),
+            (Deed::Pause, "worker-1 is not running", "down"),
+            (Deed::Start, "worker-1 restarted.", "up"),
         ] {
             assert_eq!(says(deed), (text.to_owned(), life.into()));
         }

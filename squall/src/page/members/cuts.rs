@@ -1,17 +1,17 @@
-//! Links between members that were cut by hand.
+//! Links between members that the user has cut.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-/// A way from one member to another, by their names.
+/// A directed link, as the names of its sender and receiver.
 type Link = (String, String);
 
-/// Every cut that is in force.
+/// All active cuts.
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
     cuts: Vec<Cut>,
-    /// How many there ever were.
+    /// The total number of cuts so far, which is also the next id.
     count: u64,
 }
 
@@ -21,7 +21,7 @@ struct Cut {
     links: BTreeSet<Link>,
 }
 
-/// A cut begins or ends, in the words of a trace: see `docs/trace.md`.
+/// The start or end of a cut, in the terms of the trace format; see `docs/trace.md`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Change {
     pub(super) id: u64,
@@ -30,7 +30,7 @@ pub(super) struct Change {
 }
 
 impl Cuts {
-    /// Cuts what is not cut yet. `None`: all of it is.
+    /// Cuts those of `links` that are still intact. Returns `None` if all are already cut.
     pub(super) fn cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> Option<Change> {
         let known: BTreeSet<_> = self.cuts.iter().flat_map(|cut| &cut.links).cloned().collect();
         let links: BTreeSet<_> = links.difference(&known).cloned().collect();
@@ -44,8 +44,8 @@ impl Cuts {
         Change { id, begins: true, targets }
     }
 
-    /// Heals the links between these members, all those of one, or every one. A cut of which only a
-    /// part is healed ends, and another one begins with the rest.
+    /// Heals the link between two members, all links of one member, or all links. A partly healed
+    /// cut ends, and a new one starts with the remaining links.
     pub(super) fn heal(&mut self, names: &[String], nodes: &[String]) -> Vec<Change> {
         let is_healed = |(from, to): &Link| names.iter().all(|name| [from, to].contains(&name));
         let mut changes = Vec::new();
@@ -63,13 +63,13 @@ impl Cuts {
         changes
     }
 
-    /// Whom a member does not hear.
+    /// Returns the peers whose messages a member must ignore.
     pub(super) fn unheard_by(&self, name: &str) -> Vec<String> {
         let links = self.cuts.iter().flat_map(|cut| &cut.links);
         links.filter(|(_, to)| to == name).map(|(from, _)| from.clone()).collect()
     }
 
-    /// Every cut that is in force, as it began.
+    /// Returns the start event of every active cut.
     pub(super) fn in_force(&self, nodes: &[String]) -> Vec<Change> {
         let begun =
             |cut: &Cut| Change { id: cut.id, begins: true, targets: targets(&cut.links, nodes) };
@@ -77,18 +77,19 @@ impl Cuts {
     }
 }
 
-/// All links between these members and the others, in both directions.
+/// Returns all links between the named members and the rest, in both directions.
 pub(super) fn links_of(names: &[String], nodes: &[String]) -> BTreeSet<Link> {
     let others = nodes.iter().filter(|node| !names.contains(node));
     others.flat_map(|other| names.iter().flat_map(|name| both(name, other))).collect()
 }
 
-/// A link in both directions.
+/// Returns both directions of a link.
 pub(super) fn both(a: &str, b: &str) -> [Link; 2] {
     [(a.to_owned(), b.to_owned()), (b.to_owned(), a.to_owned())]
 }
 
-/// A member that is alone, or for each member those that it does not hear.
+/// Describes the links for the trace: as two groups if one member is isolated, or else as each
+/// member's blocked senders.
 fn targets(links: &BTreeSet<Link>, nodes: &[String]) -> Value {
     if let Some(alone) =
         nodes.iter().find(|node| *links == links_of(std::slice::from_ref(node), nodes))
@@ -118,13 +119,13 @@ mod tests {
         let alone = json!({"groups": [["n2"], ["n1", "n3"]]});
         let isolated = cuts.cut(links_of(&["n2".to_owned()], &nodes), &nodes);
         assert_eq!(isolated, Some(Change { id: 0, begins: true, targets: alone.clone() }));
-        assert_eq!(cuts.cut(both("n1", "n2").into(), &nodes), None, "it is cut already");
+        assert_eq!(cuts.cut(both("n1", "n2").into(), &nodes), None, "the link is already cut");
         let rest = json!({"blocked": {"n2": ["n3"], "n3": ["n2"]}});
         let ended = Change { id: 0, begins: false, targets: alone };
         let begun = Change { id: 1, begins: true, targets: rest };
         assert_eq!(cuts.heal(&[name(0), name(1)], &nodes), [ended, begun]);
         assert_eq!(cuts.unheard_by("n2"), ["n3"]);
-        assert_eq!(cuts.heal(&[name(0)], &nodes), [], "nothing of n1 is cut any more");
+        assert_eq!(cuts.heal(&[name(0)], &nodes), [], "n1 has no cut links left");
         assert_eq!(cuts.heal(&[], &nodes).len(), 1);
         assert_eq!(cuts.unheard_by("n2"), [""; 0]);
     }

@@ -1,4 +1,5 @@
-//! What a queue is doing, for pages: how many tasks are where, and which worker has which.
+//! Polls a queue's state for pages: the task count in each state, and the task that each worker
+//! holds.
 
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -10,11 +11,11 @@ use squall_queue::client::Client;
 use super::cluster::Cluster;
 use super::lock;
 
-/// So often a member is asked while a page is open.
+/// The polling interval while a page is open.
 const ASKED_EVERY: Duration = Duration::from_millis(150);
-/// One that has not answered by then is not waited for.
+/// Timeout for a member's response.
 const PATIENCE: Duration = Duration::from_millis(800);
-/// Where the first tasks that workers have are named.
+/// The route that lists the first 50 running tasks.
 const RUNNING: &str = "/running?limit=50";
 
 /// Keeps [`Cluster::tasks`] up to date while a page is open.
@@ -33,7 +34,8 @@ pub(super) fn follow(cluster: Arc<Mutex<Cluster>>) {
     });
 }
 
-/// `None`: this member does not know at the moment. The next question goes to the next one.
+/// Fetches the queue's state. Returns `None` if the member cannot provide it; the next request then
+/// goes to the next member.
 fn ask(client: &mut Client) -> Option<Value> {
     let mut known = |path| {
         let reply = client.ask(path, None, PATIENCE).ok()?;

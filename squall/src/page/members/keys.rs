@@ -1,4 +1,4 @@
-//! What clients ask of a store: the values of keys.
+//! Key-value requests: reading and writing keys.
 
 use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
@@ -9,17 +9,17 @@ use squall_raft_kv::client::{Answer, Client};
 
 use super::ask::{Known, Request};
 
-/// The names of the keys that the load writes begin with this. No application is likely to use it:
-/// the load deletes what it finds there.
+/// The prefix of the keys that the background load writes. The load deletes these keys when it
+/// starts, so the prefix is one that applications are unlikely to use.
 pub(super) const LOAD_KEYS: &str = "squall-load";
 
-/// What somebody wants of a key.
+/// A request for a single key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum KeyRequest {
     Get {
         key: String,
     },
-    /// What the member has itself, which may be old.
+    /// Reads the member's local value, which may be stale.
     Peek {
         key: String,
     },
@@ -29,12 +29,12 @@ pub(super) enum KeyRequest {
     },
 }
 
-/// A read or write of a store that one copy is enough for: it is answered during a partition, too.
+/// A read or write that needs only one replica, and therefore succeeds during a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Anyway(KeyRequest);
 
 impl Anyway {
-    /// `peek` and `poke` with their arguments, and the requests of any store.
+    /// Parses `peek` and `poke`, as well as the ordinary key-value requests.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         match (f, KeyRequest::new(f, args)?) {
             ("peek" | "poke", request) => Ok(Box::new(Self(request))),
@@ -65,17 +65,17 @@ impl Request for Anyway {
     }
 }
 
-/// Nothing was sent that could change a key.
+/// Classifies a connection error as a definite failure, since no write was sent.
 fn unreached(error: &Error) -> Known {
     Known::Refused(match error.kind() {
-        ErrorKind::ConnectionRefused => "it does not run".to_owned(),
-        ErrorKind::WouldBlock | ErrorKind::TimedOut => "no answer".to_owned(),
+        ErrorKind::ConnectionRefused => "the member is not running".to_owned(),
+        ErrorKind::WouldBlock | ErrorKind::TimedOut => "no response".to_owned(),
         _ => error.to_string(),
     })
 }
 
 impl KeyRequest {
-    /// `set` and `get` with their arguments.
+    /// Parses `set`, `get` or `peek` and its arguments.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         Ok(Box::new(Self::new(f, args)?))
     }
@@ -84,20 +84,21 @@ impl KeyRequest {
         match (f, args) {
             ("get", [key]) => Ok(Self::Get { key: key.clone() }),
             ("peek", [key]) => Ok(Self::Peek { key: key.clone() }),
-            ("peek", _) => Err("say which key, and where: peek x at n1".to_owned()),
-            ("get", _) => Err("say which key, and where: get x at n1".to_owned()),
-            // Whoever writes there makes the load find values that it has not written.
+            ("peek", _) => Err("expected a key and a node, as in: peek x at n1".to_owned()),
+            ("get", _) => Err("expected a key and a node, as in: get x at n1".to_owned()),
+            // Writing to these keys would make the load read values that it never wrote.
             (_, [key, ..]) if key.starts_with(LOAD_KEYS) => {
-                Err(format!("{key} belongs to the load: choose another key"))
+                Err(format!("{key} is reserved for the background load; choose another key"))
             }
             (_, [key, value @ ..]) if !value.is_empty() => {
                 Ok(Self::Set { key: key.clone(), value: value.join(" ") })
             }
-            _ => Err(format!("say which key, its value, and where: {f} x 7 at n3")),
+            _ => Err(format!("expected a key, a value and a node, as in: {f} x 7 at n3")),
         }
     }
 
-    /// Asks a member, on this connection if there is one. If it can be used again, it is put back.
+    /// Sends the request to a member, reusing `connection` if it is open. The connection is put
+    /// back if it is still usable.
     pub(super) fn ask_on(
         &self,
         at: SocketAddr,
@@ -124,14 +125,14 @@ impl KeyRequest {
             Ok(Answer::Text(_)) => Known::Done(None),
             Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => Known::Refused(text),
             Ok(Answer::Error(text)) => Known::Unknown(text),
-            Ok(_) => return Known::Unknown("an answer to something else".to_owned()),
+            Ok(_) => return Known::Unknown("unexpected response".to_owned()),
             Err(error) => {
                 let why = match error.kind() {
-                    ErrorKind::WouldBlock | ErrorKind::TimedOut => "no answer".to_owned(),
-                    _ => "the connection has broken".to_owned(),
+                    ErrorKind::WouldBlock | ErrorKind::TimedOut => "no response".to_owned(),
+                    _ => "connection lost".to_owned(),
                 };
                 return match self {
-                    // A read that nobody answers has changed nothing.
+                    // An unanswered read has no effect, so it counts as failed.
                     Self::Get { .. } | Self::Peek { .. } => Known::Refused(why),
                     Self::Set { .. } => Known::Unknown(why),
                 };
@@ -156,7 +157,7 @@ impl Request for KeyRequest {
     }
 }
 
-/// A value as people mean it: digits are a number.
+/// Converts a value to JSON, as a number if it parses as one.
 fn shown(value: &str) -> Value {
     value.parse::<i64>().map_or_else(|_| value.into(), Into::into)
 }

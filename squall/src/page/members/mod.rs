@@ -1,14 +1,14 @@
-//! Real members on this machine, for the page and for the terminal.
+//! Controls a cluster of real member processes on this machine, from the page and the terminal.
 //!
 //! ```text
 //! page     ─┐                    ┌─ process of n1
-//! terminal ─┼─ words → Cluster ──┼─ process of n2
+//! terminal ─┼─ command → Cluster ┼─ process of n2
 //!           │  ← rows, sentences └─ process of n3
 //! ```
 //!
-//! Members are asked how they are 20 times a second, and less often while no page is open. Links
-//! are cut by the receiver, which is told whom not to hear. `run/channel.rs` has the lines for
-//! both.
+//! Members are polled for their status 20 times per second, or less often while no page is open. A
+//! link is cut at the receiver, which is given a list of peers to ignore. `run/channel.rs` defines
+//! the protocol for both.
 
 mod process;
 
@@ -59,32 +59,31 @@ pub(crate) use self::process::Launch;
 pub(crate) use self::talk::{HTTP, KEYS, LEVELS, ROOMS, TASKS, Talk};
 pub(crate) use self::watch::Watch;
 
-/// A page is told the answer to a request if it comes within this time. Later ones are among the
-/// events.
+/// How long a page waits for the response to a request. Later responses appear in the event list.
 const PAGE_PATIENCE: Duration = Duration::from_millis(300);
-/// What a page is told then.
-const LATE: &str = "This takes a while: what comes of it will be among the events.";
-/// What a page says by itself when it was opened. People say `load 12`, which goes on without a
-/// page.
+/// The reply to a page when the response takes longer.
+const LATE: &str = "This is taking a while; the result will appear in the event list.";
+/// The command that a page sends automatically when it opens. Users type `load 12` instead, which
+/// continues without a page.
 const PAGE_LOAD: &str = "load while watched";
 
-/// The members, for whoever wants to see or disturb them.
+/// A shared handle for observing the members and injecting faults.
 #[derive(Clone, Debug)]
 pub(crate) struct Members {
     system: &'static str,
     talk: &'static Talk,
     cluster: Arc<Mutex<Cluster>>,
     load: Arc<OnceLock<Load>>,
-    /// Whether somebody follows the system's own news: [`Talk::follow`].
+    /// Ensures that [`Talk::follow`] is started only once.
     is_followed: Arc<Once>,
-    /// How much was asked by hand.
+    /// The number of requests that the user has sent.
     asked: Arc<AtomicI64>,
-    /// Held by whoever prints.
+    /// Held while printing to the terminal.
     terminal: Arc<Mutex<()>>,
 }
 
 impl Members {
-    /// Starts all members of a system. What they say comes to the [`Watch`].
+    /// Starts all members of a system. Their output goes to the returned [`Watch`].
     pub(crate) fn start(
         system: &'static str,
         talk: &'static Talk,
@@ -108,12 +107,12 @@ impl Members {
         lock(&self.cluster)
     }
 
-    /// Gives the cluster its workers. What is typed reaches them, too.
+    /// Adds workers to the cluster, so that commands can target them too.
     pub(crate) fn employ(&self, workers: Vec<Worker>) {
         self.cluster().workers = workers;
     }
 
-    /// Who leads, in a sentence.
+    /// Returns a sentence that names the current leader or leaders.
     pub(crate) fn leader(&self) -> Option<String> {
         let cluster = self.cluster();
         if let Some(shares) = cluster.shares() {
@@ -122,7 +121,7 @@ impl Members {
         cluster.leader().map(|(name, term)| format!("{name} leads in term {term}."))
     }
 
-    /// Does what somebody has typed, and answers.
+    /// Executes a typed command and prints the result.
     pub(crate) fn answer(&self, words: &str) -> Result<(), Failure> {
         let done = self.obey(words);
         self.tell()?;
@@ -133,12 +132,12 @@ impl Members {
         }
     }
 
-    /// Prints nothing of what has happened so far.
+    /// Discards the events that have not been printed yet.
     pub(crate) fn skip_news(&self) {
         self.cluster().story.take_news();
     }
 
-    /// Prints what has happened since the last time.
+    /// Prints the events since the last call.
     pub(crate) fn tell(&self) -> Result<(), Failure> {
         let _terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
         let news = self.cluster().story.take_news();
@@ -182,9 +181,10 @@ impl Source for Members {
         }
         let (members, words) = (self.clone(), words.to_owned());
         let (answer, done) = mpsc::channel();
-        // Other pages look on while a member thinks.
+        // Use a separate thread, so that other pages can poll while a member is slow to respond.
         thread::spawn(move || {
-            // What was done is among the events already; why it was not would be lost.
+            // The page has stopped waiting. A success is already in the event list, but an error
+            // would be lost.
             if let Err(SendError(Err(why))) = answer.send(members.obey(&words)) {
                 members.cluster().story.say(Tone::Refused, &format!("{words}: {why}"));
             }

@@ -1,4 +1,4 @@
-//! The process of a member.
+//! Starts and controls a member's process.
 
 use std::ffi::OsString;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -13,47 +13,47 @@ use nix::unistd::Pid;
 
 use crate::out::remark;
 
-/// How a member is started.
+/// The settings for starting a member.
 #[derive(Clone, Debug)]
 pub(crate) struct Launch {
-    /// Its name.
+    /// The member's name.
     pub(crate) name: String,
-    /// Where its clients reach it.
+    /// The address on which the member serves clients.
     pub(crate) clients: SocketAddr,
-    /// The program, and its arguments.
+    /// The executable and its arguments.
     pub(crate) program: PathBuf,
     pub(crate) args: Vec<OsString>,
-    /// Whether it is started when somebody wants it, and not at once.
+    /// Whether the member starts on demand rather than with the cluster.
     pub(crate) is_later: bool,
 }
 
-/// One life of a member: its place, and how many lives it had before.
+/// One incarnation of a member: the member's index and its number of earlier incarnations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Life {
     pub(crate) member: usize,
     pub(crate) number: u64,
 }
 
-/// Something that a member has said.
+/// An event from a member's process.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// A line on its standard output: see `run/channel.rs`.
+    /// A line of standard output; see `run/channel.rs`.
     Told(Life, String),
-    /// Its standard error has ended, and so has it. Its last line there.
+    /// The process has exited and closed its standard error. Holds the last line written there.
     Ended(Life, String),
 }
 
-/// A process that runs, or is paused.
+/// A running or paused process.
 #[derive(Debug)]
 pub(super) struct Process {
     child: Child,
-    /// `None`: it is to end.
+    /// Standard input, or `None` once the process has been asked to exit.
     input: Option<ChildStdin>,
     pub(super) is_paused: bool,
 }
 
 impl Process {
-    /// Starts a member that does not hear the members `deaf_to`.
+    /// Starts a member that ignores messages from the members in `deaf_to`.
     pub(super) fn start(
         launch: &Launch,
         deaf_to: &[String],
@@ -86,20 +86,20 @@ impl Process {
         Ok(Self { child, input, is_paused: false })
     }
 
-    /// Says one line to it. One that has ended does not hear it.
+    /// Writes a line to the member's standard input. Does nothing if the process has exited.
     pub(super) fn tell(&mut self, line: &str) {
         if let Some(input) = &mut self.input {
             input.write_all(format!("{line}\n").as_bytes()).ok();
         }
     }
 
-    /// As a loss of power does. Returns when it is gone.
+    /// Kills the process abruptly, like a power loss, and waits for it to exit.
     pub(super) fn kill(mut self) -> io::Result<ExitStatus> {
         self.child.kill()?;
         self.child.wait()
     }
 
-    /// Lets it stand still, or go on.
+    /// Suspends or resumes the process.
     pub(super) fn pause(&mut self, is_paused: bool) -> io::Result<()> {
         let signal = if is_paused { Signal::SIGSTOP } else { Signal::SIGCONT };
         let id = i32::try_from(self.child.id()).map_err(io::Error::other)?;
@@ -108,22 +108,22 @@ impl Process {
         Ok(())
     }
 
-    /// Asks it to end.
+    /// Asks the process to exit by closing its standard input.
     pub(super) fn dismiss(&mut self) {
         if self.is_paused {
-            // One that is gone needs nothing.
+            // This fails harmlessly if the process has already exited.
             self.pause(false).ok();
         }
         self.input = None;
     }
 
-    /// How it has ended.
+    /// Waits for the process and returns its exit status.
     pub(super) fn status(&mut self) -> io::Result<ExitStatus> {
         self.child.wait()
     }
 }
 
-/// The lines of a pipe, until it ends.
+/// Iterates over the lines of a pipe until it is closed.
 fn lines(pipe: Option<impl Read>) -> impl Iterator<Item = String> {
     let lines = pipe.into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n'));
     lines.map_while(Result::ok).map(|line| String::from_utf8_lossy(&line).into_owned())

@@ -1,4 +1,4 @@
-//! What clients ask of a chat: that something is said in a room, and what was said there.
+//! Chat requests: posting a message to a room, and reading a room's history.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use squall_queue::client::Client;
 
 use super::ask::{Known, Request, WebRequest};
 
-/// Where the load speaks, and in which name.
+/// The room and the sender name that the background load uses.
 pub(super) const LOAD_ROOM: &str = "squall-load";
-/// The name of whoever types here: nobody can own it.
+/// The sender name for typed messages. No user can claim it.
 const SENDER: &str = "Anonymous";
-/// Messages that somebody sees who asks for a room.
+/// The number of messages that `history` shows.
 const SHOWN: usize = 5;
 
-/// What somebody wants of a chat.
+/// A request to a chat server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RoomRequest {
-    /// `id`: whoever says it again means the same message. Empty: none.
+    /// Posts a message. `id` deduplicates retries, unless it is empty.
     Say {
         room: String,
         sender: &'static str,
@@ -32,7 +32,7 @@ pub(super) enum RoomRequest {
 }
 
 impl RoomRequest {
-    /// `say` and `history` with their arguments.
+    /// Parses `say` or `history` and its arguments.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         match (f, args) {
             ("say", [room, text @ ..]) if !text.is_empty() => Ok(Box::new(Self::Say {
@@ -42,21 +42,22 @@ impl RoomRequest {
                 id: String::new(),
             })),
             ("say", _) => {
-                Err("say in which room, what, and where: say lobby hello at n1".to_owned())
+                Err("expected a room, a message and a node, as in: say lobby hello at n1"
+                    .to_owned())
             }
             (_, [room]) => Ok(Box::new(Self::History { room: room.clone() })),
-            _ => Err("say which room, and where: history lobby at n2".to_owned()),
+            _ => Err("expected a room and a node, as in: history lobby at n2".to_owned()),
         }
     }
 }
 
-/// Where the messages of a room are.
+/// Returns the URL path of a room's messages.
 fn path(room: &str) -> String {
     format!("/rooms/{}/messages", utf8_percent_encode(room, NON_ALPHANUMERIC))
 }
 
 impl WebRequest for RoomRequest {
-    /// Finds the number of a new message; or messages, as JSON.
+    /// Sends the request. The result is the new message's sequence number, or the history as JSON.
     fn ask_by(&self, client: &mut Client, patience: Duration) -> Known {
         match self {
             Self::Say { room, sender, text, id } => {

@@ -1,4 +1,4 @@
-//! What has happened: rows for pages, sentences for the terminal.
+//! The event log: rows for pages, and sentences for the terminal.
 
 use std::time::Instant;
 
@@ -10,34 +10,34 @@ use squall_view::{Scene, Tone};
 use super::cuts::Change;
 use crate::page::{Ask, Look};
 
-/// Rows that are kept. Beyond it, pages begin again with what is true now.
+/// Maximum number of rows. Beyond this, the log restarts from the current state.
 const ROWS_MAX: usize = 1_000_000;
 
-/// Everything that was noted since the start, or since there were too many rows.
+/// All events recorded since the start, or since the log was last truncated.
 #[derive(Debug)]
 pub(super) struct Story {
     names: Vec<String>,
     scene: Scene,
-    /// How many scenes there were before.
+    /// The number of times that the log has been truncated.
     branch: u64,
     begun: Instant,
-    /// Sentences that the terminal has not said.
+    /// Sentences that have not been printed in the terminal yet.
     news: Vec<String>,
 }
 
 impl Story {
-    /// A story in which nothing has happened to the members of these names.
+    /// Creates an empty log for the named members.
     pub(super) fn new(names: &[String]) -> Self {
         let (names, scene) = (names.to_vec(), scene(names));
         Self { names, scene, branch: 0, begun: Instant::now(), news: Vec::new() }
     }
 
-    /// Nanoseconds since the start.
+    /// Returns the nanoseconds since the start.
     pub(super) fn now_ns(&self) -> u64 {
         u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// A member starts, is killed, pauses, goes on or has ended, in its life of this number.
+    /// Records a start, kill, pause, resume or exit of a member's incarnation `number`.
     pub(super) fn life(&mut self, name: &str, number: u64, what: &str, status: Option<&str>) {
         let mut line = Line::new(0, self.now_ns(), Kind::Life, name);
         (line.what_is_done, line.incarnation) = (Some(what.into()), Some(number));
@@ -45,7 +45,7 @@ impl Story {
         self.add(&line);
     }
 
-    /// Links are cut, or healed.
+    /// Records that links were cut or healed.
     pub(super) fn cut(&mut self, change: &Change) {
         let targets = RawValue::from_string(change.targets.to_string()).ok();
         let mut line = Line::new(0, self.now_ns(), Kind::Fault, "nemesis");
@@ -55,7 +55,7 @@ impl Story {
         self.add(&line);
     }
 
-    /// These values of a member have changed.
+    /// Records changes to a member's view.
     pub(super) fn view(&mut self, name: &str, changed: &Map<String, Value>) {
         let Ok(fields) = to_raw_value(changed) else { return };
         let mut line = Line::new(0, self.now_ns(), Kind::View, name);
@@ -63,47 +63,47 @@ impl Story {
         self.add(&line);
     }
 
-    /// A member has sent another one so many messages since it was last asked.
+    /// Records that `from` has sent `count` messages to `to` since it was last polled.
     pub(super) fn count(&mut self, from: &str, to: &str, count: u64) {
         self.scene.count(self.now_ns(), from, to, count);
     }
 
-    /// Adds a line of the trace. Returns what was said about it.
+    /// Adds a trace line and returns the sentences that describe it.
     pub(super) fn add(&mut self, line: &Line<'_>) -> String {
         let row = self.scene.len();
         self.scene.add(line);
         let said = self.scene.sentences_from(row).into_iter().map(|(_, text)| text);
         let said: Vec<_> = said.collect();
         let text = said.join(" ");
-        // What clients do is said to them.
+        // The outcome of an operation is reported only to its client.
         if line.k != Kind::Op {
             self.news.extend(said);
         }
         text
     }
 
-    /// Adds a sentence that follows from no line.
+    /// Adds a sentence that has no corresponding trace line.
     pub(super) fn say(&mut self, tone: Tone, text: &str) {
         self.scene.say(self.now_ns(), tone, text);
         self.news.push(text.to_owned());
     }
 
-    /// What the terminal has not said.
+    /// Takes the sentences that have not been printed yet.
     pub(super) fn take_news(&mut self) -> Vec<String> {
         std::mem::take(&mut self.news)
     }
 
-    /// How many sentences that are.
+    /// Returns the number of unprinted sentences.
     pub(super) const fn news_count(&self) -> usize {
         self.news.len()
     }
 
-    /// Those after so many.
+    /// Joins the unprinted sentences, skipping the first `count`.
     pub(super) fn news_from(&self, count: usize) -> String {
         self.news[count..].join(" ")
     }
 
-    /// What has happened since a page has last asked.
+    /// Returns everything that has happened since the page last polled.
     pub(super) fn look(&self, ask: Ask, verdict: Value) -> Look {
         let keep = if ask.branch == self.branch { ask.rows.min(self.scene.len()) } else { 0 };
         Look {
@@ -116,12 +116,12 @@ impl Story {
         }
     }
 
-    /// Whether it should begin again.
+    /// Returns whether the log should be truncated.
     pub(super) fn is_long(&self) -> bool {
         self.scene.len() > ROWS_MAX
     }
 
-    /// Forgets what has happened. `tell` says what is true now, which is no news.
+    /// Clears the log. `tell` then records the current state, which is not printed in the terminal.
     pub(super) fn renew(&mut self, tell: impl FnOnce(&mut Self)) {
         self.scene = scene(&self.names);
         self.branch += 1;
@@ -131,7 +131,7 @@ impl Story {
     }
 }
 
-/// A scene in which nothing has happened.
+/// Creates an empty scene.
 fn scene(names: &[String]) -> Scene {
     let actor = |name: &String| Member { name: name.clone(), role: Role::Node };
     Scene::new(&Header {
@@ -160,10 +160,10 @@ mod tests {
         story.life("n1", 0, "kill", None);
         assert_eq!(story.news_from(0), "n1 was killed.");
         let look = |story: &Story, rows| story.look(Ask { rows, ..Ask::default() }, json!({}));
-        // The member, its death, and the sentence.
+        // The three rows are the member, the kill and its sentence.
         assert_eq!((look(&story, 1).keep, rows(look(&story, 1))), (1, 2));
         story.renew(|story| story.life("n1", 0, "kill", None));
-        assert_eq!(story.take_news().len(), 1, "it is no news");
+        assert_eq!(story.take_news().len(), 1, "the restored state is not reported again");
         let all = look(&story, 3);
         assert_eq!((all.branch, all.keep, rows(all)), (1, 0, 3));
     }

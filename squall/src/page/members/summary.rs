@@ -1,4 +1,4 @@
-//! How everything is, in a few lines for a terminal.
+//! A short summary of the cluster's status for the terminal.
 
 use std::fmt::Write;
 
@@ -8,8 +8,8 @@ use super::cluster::{Cluster, Member};
 use crate::out::grouped;
 
 impl Cluster {
-    /// A line for each member, one for the links that are cut, and one for the load. `things`: what
-    /// is acknowledged to that.
+    /// Returns one line per member, one for the cut links and one for the load. `things` names the
+    /// load's operations, such as "writes".
     pub(super) fn summary(&self, things: &str) -> String {
         let width = self.names.iter().map(String::len).max().unwrap_or(0);
         let lines = self
@@ -19,7 +19,7 @@ impl Cluster {
         let mut text: String = lines.collect();
         let cut = self.links_cut();
         if !cut.is_empty() {
-            writeln!(text, "cut: {}", cut.join(", ")).expect("a string takes everything");
+            writeln!(text, "cut: {}", cut.join(", ")).expect("writing to a string cannot fail");
         }
         let names = ["acknowledged", "refused", "unknown", "lost"];
         let counts = names.map(|name| self.verdict["counts"][name].as_u64().unwrap_or(0));
@@ -27,14 +27,15 @@ impl Cluster {
             let counts = names.iter().zip(counts);
             let counts = counts.map(|(name, count)| format!("{} {name}", grouped(count)));
             let counts = counts.collect::<Vec<_>>().join(", ");
-            writeln!(text, "{things} of the load: {counts}").expect("a string takes everything");
+            writeln!(text, "background {things}: {counts}")
+                .expect("writing to a string cannot fail");
         }
         text
     }
 }
 
 fn state(member: &Member) -> String {
-    let Some(is_paused) = member.is_paused() else { return "does not run".to_owned() };
+    let Some(is_paused) = member.is_paused() else { return "not running".to_owned() };
     if is_paused {
         return "paused".to_owned();
     }

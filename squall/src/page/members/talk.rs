@@ -1,4 +1,4 @@
-//! What clients do with a system, by hand and as steady load.
+//! The client operations of each system, for interactive requests and background load.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,29 +11,29 @@ use super::rooms::RoomRequest;
 use super::tasks::TaskRequest;
 use crate::page::words::Function;
 
-/// What the page and the terminal must know of the clients of a system.
+/// Describes a system's clients to the page and the terminal.
 #[derive(Debug)]
 pub(crate) struct Talk {
-    /// What can be asked by hand.
+    /// The operations that users can request.
     pub(super) functions: &'static [Function],
-    /// Reads a request: the name of a function, and its arguments.
+    /// Parses a request from an operation name and its arguments.
     pub(super) parse: Parse,
-    /// Sets clients to work. `None`: nobody knows here what they should ask for.
+    /// Starts the load generator, or is `None` if the system has none.
     pub(super) load: Option<Begin>,
-    /// Requests a second while a page is open, unless somebody chooses a load; 0: none.
+    /// Default requests per second while a page is open, or 0 for no load.
     pub(super) page_rate: u64,
-    /// Tells pages more than members say of themselves.
+    /// Starts collecting system-specific state for pages, beyond the members' status.
     pub(super) follow: Option<fn(Arc<Mutex<Cluster>>)>,
-    /// What is acknowledged to them.
+    /// The plural noun for the acknowledged operations, such as "writes".
     pub(super) things: &'static str,
-    /// What people can type.
+    /// Example commands.
     pub(crate) example: &'static str,
 }
 
-/// Says what is wrong if it is no request.
+/// Parses a request, or returns a usage hint.
 type Parse = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
 
-/// Clients of a store: keys and values.
+/// Clients of a key-value store.
 pub(crate) const KEYS: Talk = Talk {
     functions: &[("set", &["key", "value"]), ("get", &["key"]), ("peek", &["key"])],
     parse: KeyRequest::parse,
@@ -44,7 +44,7 @@ pub(crate) const KEYS: Talk = Talk {
     example: "set x 7 at n3, load 12",
 };
 
-/// The same where a write, too, can do without a majority.
+/// Clients of a key-value store in which writes can also succeed without a majority.
 pub(crate) const LEVELS: Talk = Talk {
     functions: &[
         ("set", &["key", "value"]),
@@ -56,10 +56,10 @@ pub(crate) const LEVELS: Talk = Talk {
     ..KEYS
 };
 
-/// Clients of any system with HTTP routes: `curl`, not this page.
+/// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.
 pub(crate) const HTTP: Talk = Talk {
     functions: &[],
-    parse: |_, _| Err("ask it over HTTP".to_owned()),
+    parse: |_, _| Err("send requests to this system over HTTP".to_owned()),
     load: None,
     page_rate: 0,
     follow: None,
@@ -67,12 +67,12 @@ pub(crate) const HTTP: Talk = Talk {
     example: "isolate n3",
 };
 
-/// Clients of a chat.
+/// Clients of a chat server.
 pub(crate) const ROOMS: Talk = Talk {
     functions: &[("say", &["room", "text"]), ("history", &["room"])],
     parse: RoomRequest::parse,
     load: Some(rooms),
-    // People see all rooms.
+    // No default load, since its room would be visible to users.
     page_rate: 0,
     follow: None,
     things: "messages",
@@ -84,7 +84,7 @@ pub(crate) const TASKS: Talk = Talk {
     functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
     parse: TaskRequest::parse,
     load: Some(tasks),
-    // People count their own tasks.
+    // No default load, since it would distort the user's task counts.
     page_rate: 0,
     follow: Some(jobs::follow),
     things: "tasks",

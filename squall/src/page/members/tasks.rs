@@ -1,4 +1,4 @@
-//! What clients ask of a queue: that a task is done, and what became of it.
+//! Queue requests: enqueuing a task, and looking up its status.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use squall_queue::client::Client;
 
 use super::ask::{Known, Request, WebRequest};
 
-/// What somebody wants of a queue.
+/// A request to a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TaskRequest {
     Enqueue { kind: String, payload: Value, key: Option<String> },
@@ -16,7 +16,7 @@ pub(super) enum TaskRequest {
 }
 
 impl TaskRequest {
-    /// `enqueue` and `look` with their arguments.
+    /// Parses `enqueue` or `look` and its arguments.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         match (f, args) {
             ("enqueue", [kind, payload @ ..]) => {
@@ -25,13 +25,13 @@ impl TaskRequest {
                 Ok(Box::new(Self::Enqueue { kind: kind.clone(), payload, key: None }))
             }
             ("enqueue", _) => {
-                Err("say which type, what it is about, and where: enqueue email you at n1".into())
+                Err("expected a type, a payload and a node, as in: enqueue email you at n1".into())
             }
             (_, [id]) => {
                 let number = id.trim_start_matches("task-");
                 Ok(Box::new(Self::Look { id: format!("task-{number}") }))
             }
-            _ => Err("say which task, and where: look task-1 at n2".to_owned()),
+            _ => Err("expected a task and a node, as in: look task-1 at n2".to_owned()),
         }
     }
 }

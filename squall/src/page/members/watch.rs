@@ -1,4 +1,4 @@
-//! Follows the processes of the members.
+//! Supervises the member processes.
 
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
@@ -9,10 +9,10 @@ use super::process::Event;
 use crate::out::remark;
 use crate::stop;
 
-/// Between two looks at whether somebody wants to stop.
+/// How often to check whether shutdown was requested.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Follows the members until they end.
+/// Supervises the members until they exit.
 #[derive(Debug)]
 pub(crate) struct Watch {
     members: Members,
@@ -20,13 +20,13 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// `inbox` gets what the members say.
+    /// Creates a supervisor that receives the members' events from `inbox`.
     pub(super) const fn new(members: Members, inbox: Receiver<Event>) -> Self {
         Self { members, inbox }
     }
 
-    /// Waits until all members can be reached, but no longer than this. If one cannot start, the
-    /// others are ended: what it was refused for is meant for all. Then this is its exit code.
+    /// Waits up to `most` until all members are reachable. If one fails to start, stops the others,
+    /// since the cause probably applies to all of them, and returns its exit code.
     pub(crate) fn until_open(&self, most: Duration) -> Option<u8> {
         let begun = Instant::now();
         while begun.elapsed() < most && !stop::is_asked() {
@@ -42,12 +42,12 @@ impl Watch {
                 break;
             }
         }
-        // From now on, a member that ends is reported.
+        // From now on, report any member that exits.
         self.members.cluster().has_begun = true;
         None
     }
 
-    /// Waits until somebody leads, but no longer than this.
+    /// Waits up to `most` for a leader to be elected.
     pub(crate) fn until_led(&self, most: Duration) {
         let begun = Instant::now();
         while begun.elapsed() < most && !stop::is_asked() && self.members.leader().is_none() {
@@ -55,24 +55,26 @@ impl Watch {
         }
     }
 
-    /// Says what happens, until somebody wants to stop or no member is left. Returns the gravest
-    /// exit code of those that have ended by themselves.
+    /// Prints events until shutdown is requested or no member is left. Returns the highest exit
+    /// code of the members that exited on their own.
     pub(crate) fn until_over(&self) -> u8 {
         let (bell, rung) = mpsc::sync_channel(1);
         let members = self.members.clone();
-        // Somebody who does not read what is printed stops nobody but this thread.
+        // Print from a separate thread, so that unread output blocks nothing else.
         thread::spawn(move || rung.into_iter().all(|()| members.tell().is_ok()));
         while !stop::is_asked() {
             self.turn();
             let cluster = self.members.cluster();
             if cluster.story.news_count() > 0 {
-                // A full bell has rung.
+                // If the channel is full, a wake-up is already pending.
                 bell.try_send(()).ok();
             }
             if let Some(code) = cluster.failure() {
                 drop(cluster);
                 self.members.tell().ok();
-                remark("no member is left: the same command starts them again, with their data");
+                remark(
+                    "all members have exited; run the same command to restart them with their data",
+                );
                 return code;
             }
         }
@@ -80,7 +82,7 @@ impl Watch {
         self.members.cluster().worst()
     }
 
-    /// Hears members for a moment.
+    /// Polls the members if due, and briefly handles their events.
     fn turn(&self) {
         self.members.cluster().maybe_ask();
         match self.inbox.recv_timeout(LOOK_EVERY) {
@@ -95,7 +97,7 @@ impl Watch {
         }
     }
 
-    /// Ends all members: they have heard Ctrl-C themselves, or hear that their input ends.
+    /// Stops all members. Each exits on its own Ctrl-C signal or when its standard input closes.
     fn end(&self) {
         while !self.members.cluster().dismiss() {
             self.turn();
@@ -116,14 +118,14 @@ mod tests {
             name: "n1".to_owned(),
             clients: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             program: "/bin/sh".into(),
-            // It ends when it is asked how it is.
+            // This process exits on its first status request.
             args: ["-c", "read status; echo 'squall: the disk is full' >&2; exit 74"]
                 .map(Into::into)
                 .into(),
             is_later: false,
         };
         let (members, watch) =
-            Members::start("raft-kv", &KEYS, vec![launch]).expect("a shell starts");
+            Members::start("raft-kv", &KEYS, vec![launch]).expect("the shell starts");
         assert_eq!(watch.until_open(Duration::ZERO), None);
         while members.cluster().runs(0) {
             watch.turn();

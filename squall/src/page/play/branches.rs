@@ -1,4 +1,4 @@
-//! Deeds, each of which makes the plan longer, and branches: a deed in the past makes a new one.
+//! Applies actions to the plan and manages branches. An action in the past starts a new branch.
 
 use std::sync::Arc;
 
@@ -10,24 +10,26 @@ use super::verdict::SoFar;
 use super::{Done, Play, hands};
 use crate::page::words::Deed;
 
-/// So many copies of earlier moments are kept, made so far apart, ns.
+/// Maximum number of snapshots, and the interval between them in ns.
 const MARKS_MAX: usize = 6;
 const MARK_EVERY_NS: u64 = 300_000_000;
-/// A run with more rows is copied no more.
+/// No more snapshots are taken once a run has more rows than this.
 const MARK_ROWS_MAX: usize = 200_000;
-/// Who acts by so much in the past leaves a future that can be found again. Pages look ahead by
-/// less.
+/// Acting further in the past than this saves the abandoned timeline for `return`. Pages read ahead
+/// by less.
 const FUTURE_NS: u64 = 2_000_000_000;
 
 impl Play {
-    /// Does something at a moment of the run, ns since the start. Gives the place in what was said.
+    /// Applies an action at `at_ns` since the start. Returns the index of the first sentence at or
+    /// after that time.
     pub(super) fn strike(&mut self, at_ns: u64, deed: Deed) -> Result<usize, String> {
         if self.is_over && at_ns >= self.stage.known_ns {
             return Err("this run is over".to_owned());
         }
         let mut at_us = self.stage.plan_us(at_ns);
         let (mut done, plan) = self.before(at_us)?;
-        // No two deeds have the same moment: then their order is that of the plan.
+        // Give each action a distinct time, since ties would be resolved by their position in the
+        // plan.
         at_us = at_us.max(done.last().map_or(0, |last| last.at_us + 1));
         let at_ns = self.stage.at_ns(at_us);
         let is_past = at_ns < self.stage.known_ns || done.len() < self.done.len();
@@ -54,7 +56,7 @@ impl Play {
         Ok(said.partition_point(|said| said.at_us < at_ns / 1_000))
     }
 
-    /// What was done until this moment of the plan, and the plan that came of it.
+    /// Returns the actions up to plan time `at_us`, and the resulting plan.
     pub(super) fn before(&self, at_us: u64) -> Result<(Vec<Done>, Arc<Plan>), String> {
         let done: Vec<_> = self.done.iter().filter(|done| done.at_us <= at_us).cloned().collect();
         if done.len() == self.done.len() {
@@ -67,9 +69,9 @@ impl Play {
         Ok((done, Arc::new(plan)))
     }
 
-    /// Repeats the run with another plan until right after this moment: from the latest copy before
-    /// it, or from the start. A message that is touched then was sent before: perhaps before the
-    /// copy was made.
+    /// Replays the run with a new plan until just after `at_ns`, from the latest earlier snapshot
+    /// or from the start. An edited message may have been sent before that snapshot, so older ones
+    /// are tried too.
     pub(super) fn again(
         &self,
         plan: &Arc<Plan>,
@@ -93,11 +95,11 @@ impl Play {
         if is_right(&stage) {
             Ok(stage)
         } else {
-            Err("this message is not on its way now; step lists those that are".to_owned())
+            Err("that message is not in flight; type step to list the ones that are".to_owned())
         }
     }
 
-    /// Keeps a copy of this moment now and then.
+    /// Takes a snapshot if one is due.
     pub(super) fn mark(&mut self) {
         let last_ns = self.marks.back().map_or(0, |mark| mark.known_ns + MARK_EVERY_NS);
         if self.stage.known_ns < last_ns || self.stage.watch.scene.len() > MARK_ROWS_MAX {
@@ -109,7 +111,7 @@ impl Play {
         }
     }
 
-    /// Goes on with another run, which is the same until this moment.
+    /// Switches to a new branch that matches the current one up to `at_ns`.
     fn leave(&mut self, stage: Stage, at_ns: u64) {
         if self.stage.known_ns > at_ns + FUTURE_NS {
             self.keep_future();
@@ -126,7 +128,7 @@ impl Play {
         self.left = Some((self.done.clone(), self.stage.known_ns));
     }
 
-    /// Goes back to a moment, ns since the start: nothing that comes after it has happened yet.
+    /// Rewinds the run to `at_ns` since the start, undoing everything after it.
     pub(super) fn go_back(&mut self, at_ns: u64) -> Result<String, String> {
         let at_us = self.stage.plan_us(at_ns);
         let (done, plan) = self.before(at_us)?;
@@ -136,15 +138,19 @@ impl Play {
         let is_undone = done.len() < self.done.len();
         self.done = done;
         let ms = self.stage.known_ns / 1_000_000;
-        let undone =
-            if is_undone { " What you did later is undone: return brings it back." } else { "" };
-        Ok(format!("It is {}.{:03} s.{undone}", ms / 1_000, ms % 1_000))
+        let undone = if is_undone {
+            " Your later actions were undone; type return to restore them."
+        } else {
+            ""
+        };
+        Ok(format!("The time is now {}.{:03} s.{undone}", ms / 1_000, ms % 1_000))
     }
 
-    /// Returns to the future that was left last, and leaves the present one.
+    /// Swaps the current timeline with the most recently abandoned one.
     pub(super) fn go_forth(&mut self) -> Result<String, String> {
         let Some((done, known_ns)) = self.left.take() else {
-            return Err("there is no other future: go back, and do something there".to_owned());
+            return Err("there is no other timeline; go back in time and act there to create one"
+                .to_owned());
         };
         let mut plan = (*self.base).clone();
         for Done { at_us, deed, .. } in &done {
@@ -156,10 +162,10 @@ impl Play {
         self.marks.clear();
         self.leave(stage, known_ns);
         self.left = Some(left);
-        Ok("The other future goes on.".to_owned())
+        Ok("Switched to the other timeline.".to_owned())
     }
 
-    /// How many of the rows of this branch are still true.
+    /// Returns how many of a page's `rows` from `branch` are still valid.
     pub(super) fn keep_of(&self, branch: u64, rows: usize) -> usize {
         let since = usize::try_from(branch).unwrap_or(usize::MAX);
         let shared = self.shared.get(since..).unwrap_or_default().iter().copied().min();

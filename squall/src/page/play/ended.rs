@@ -1,4 +1,4 @@
-//! What is left of a run that is over and kept.
+//! The outcome of a finished and saved run.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,20 +13,20 @@ use crate::needed::Smallest;
 use crate::page::of_results;
 use crate::test::{Shown, now, report, stamp};
 
-/// A run that is over.
+/// A finished run.
 #[derive(Debug)]
 pub(super) struct Ended {
     pub(super) word: Word,
-    /// For the page.
+    /// The verdict for the page.
     pub(super) verdict: Value,
-    /// For the terminal.
+    /// The report for the terminal.
     pub(super) report: String,
-    /// Where it is kept.
+    /// The directory in which the run is saved.
     pub(super) folder: PathBuf,
 }
 
 impl Ended {
-    /// Runs a whole plan in virtual time into a folder of this store.
+    /// Runs the whole plan in virtual time and saves it in the run directory `store`.
     pub(super) fn keep(plan: &Arc<Plan>, store: &Path) -> Result<Self, Failure> {
         let begun = now();
         let kept = Store::new(store).begin(&plan.workload, &stamp())?;
@@ -38,7 +38,7 @@ impl Ended {
             Ok(judged)
         };
         let judged = run().inspect_err(|_| kept.abandon())?;
-        // The run is worth more than its pictures.
+        // Keep the run even if its diagrams cannot be written.
         kept.draw(&judged).ok();
         Self::of(plan, &judged, now().saturating_sub(begun), &kept.path)
     }
@@ -69,7 +69,8 @@ impl Ended {
     }
 }
 
-/// What came of a run whose trace was written to its end: on a full disk it is not.
+/// Returns the report, or an error if the trace could not be written completely (on a full disk,
+/// for example).
 pub(super) fn written(mut report: Report, kept: &Kept) -> Result<Report, Failure> {
     match report.trace_error.take() {
         Some(error) => Err(StoreError::Write(kept.path.join("trace.jsonl"), error).into()),

@@ -1,6 +1,7 @@
-//! What is done by hand, as an edit of the plan.
+//! Translates user actions into changes to the plan.
 //!
-//! Nothing that was there before the deed changes, so the run until then is the same.
+//! An action never changes the plan before its own time, so the run up to that point stays the
+//! same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +16,10 @@ use crate::page::words::{Deed, Fate, Named};
 /// Sender and receiver.
 type Link = (ActorId, ActorId);
 
-/// Adds a deed to a plan, at this moment after the begin of the main phase.
+/// Adds an action to the plan, `at_us` after the start of the main phase.
 ///
 /// # Errors
-/// Why it cannot be done now.
+/// Returns the reason if the action is not possible at that time.
 pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String> {
     refuse_if_ended(plan, at_us, deed)?;
     let mut hands = Hands { plan, at_us };
@@ -26,8 +27,7 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String
         Deed::Kill(node) => hands.kill(node, None),
         Deed::Restart(node) => hands.kill(node, Some(0)),
         Deed::Start(node) => {
-            let else_why =
-                format!("was not killed; if it has ended by itself, say: restart {node}");
+            let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
             hands.end_all("kill", node, &else_why)
         }
         Deed::Pause(node) => hands.pause(node),
@@ -44,7 +44,7 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String
         }
         Deed::Ask { node, f, args } => hands.ask(node, f, args),
         Deed::Load(rate) => hands.load(*rate),
-        Deed::Put(_) => Err("that needs a real queue: squall run queue".to_owned()),
+        Deed::Put(_) => Err("this command needs a real queue; try: squall run queue".to_owned()),
         Deed::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
         Deed::Split
         | Deed::Wait(_)
@@ -56,8 +56,8 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String
     }
 }
 
-/// After the main phase there are no faults, and clients ask for the last time. A run that comes to
-/// its end by itself can still be finished.
+/// Rejects actions in the final phase, which has no faults and only the clients' final requests.
+/// `finish` is still allowed if the main phase ended on its own.
 fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Deed) -> Result<(), String> {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
     let is_ended = match ByHand::of(plan)?.finish_us {
@@ -65,18 +65,18 @@ fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Deed) -> Result<(), String> {
         None => main_us <= at_us && *deed != Deed::Finish,
     };
     if is_ended {
-        return Err("all faults have ended, and nothing can be done any more".to_owned());
+        return Err("all faults have ended, and the run can no longer be changed".to_owned());
     }
     Ok(())
 }
 
-/// The links that are cut at this moment.
+/// Returns the links that are cut at `at_us`.
 pub(super) fn cut_links(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
     let in_force = plan.events.iter().filter(|event| is_in_force(event, at_us));
     in_force.flat_map(|event| links(plan, event)).collect()
 }
 
-/// How many requests a second the other clients make in the end. 0: none.
+/// Returns the most recently set background load in requests per second, or 0 if there is none.
 pub(super) fn load_of(plan: &Plan) -> u64 {
     let loads = ByHand::of(plan).map(|it| it.loads).unwrap_or_default();
     let gap_max_ns = loads.last().map_or(plan.ops.gap_max_ns, |load| load.gap_max_ns);
@@ -101,7 +101,8 @@ struct Hands<'a> {
 }
 
 impl Hands<'_> {
-    /// Begins a fault. Without a length it lasts until somebody ends it, or the main phase is over.
+    /// Starts a fault. Without a duration, it lasts until the user ends it or the main phase is
+    /// over.
     fn begin(&mut self, what: &str, words: Value, for_us: Option<u64>) {
         let id = self.plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
         let rest = self.plan.phases.main_ms.saturating_mul(1_000).saturating_sub(self.at_us);
@@ -110,7 +111,7 @@ impl Hands<'_> {
         self.plan.events.push(EventPlan { id, what: what.to_owned(), words, ..event });
     }
 
-    /// The faults of this kind that strike a node now.
+    /// Returns the indices of the faults of kind `what` that currently affect `node`.
     fn strikes(&self, what: &str, node: &str) -> Vec<usize> {
         let is_struck = |event: &EventPlan| {
             let nodes = event.words.get("nodes").and_then(Value::as_array);
@@ -140,14 +141,15 @@ impl Hands<'_> {
         if self.strikes("kill", node).is_empty() {
             return Ok(());
         }
-        Err(format!("{node} is down; say: start {node}"))
+        Err(format!("{node} is down; try: start {node}"))
     }
 
     fn kill(&mut self, node: &str, for_us: Option<u64>) -> Result<(), String> {
         self.refuse_if_down(node)?;
-        // Of a program only the power of its whole machine takes more than a kill.
+        // A kill cannot simulate a power loss for an external program; only cutting its machine's
+        // power would.
         let power = self.plan.clock == ClockKind::Virtual;
-        // Whoever starts a node by hand means it, also if that has ended by itself.
+        // An explicit start also revives a node that exited on its own.
         let words = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
         self.begin("kill", words, for_us);
         Ok(())
@@ -156,7 +158,7 @@ impl Hands<'_> {
     fn pause(&mut self, node: &str) -> Result<(), String> {
         self.refuse_if_down(node)?;
         if !self.strikes("pause", node).is_empty() {
-            return Err(format!("{node} is paused; say: resume {node}"));
+            return Err(format!("{node} is paused; try: resume {node}"));
         }
         self.begin("pause", json!({ "kind": "one", "nodes": [node] }), None);
         Ok(())
@@ -165,7 +167,7 @@ impl Hands<'_> {
     fn isolate(&mut self, nodes: &[String]) -> Result<(), String> {
         let others: Vec<_> = self.plan.nodes.iter().filter(|name| !nodes.contains(name)).collect();
         if others.is_empty() {
-            return Err(format!("there is no node beside {}", nodes.join(", ")));
+            return Err(format!("there are no nodes other than {}", nodes.join(", ")));
         }
         let kind = match nodes.len() {
             1 => "one",
@@ -182,7 +184,9 @@ impl Hands<'_> {
         let (a, b) = (id(from), id(to));
         let cut = cut_links(self.plan, self.at_us);
         if cut.contains(&(a, b)) && (is_one_way || cut.contains(&(b, a))) {
-            return Err(format!("{from} and {to} are cut off already; say: heal {from} {to}"));
+            return Err(format!(
+                "the link between {from} and {to} is already cut; try: heal {from} {to}"
+            ));
         }
         let links = if is_one_way { vec![(a, b)] } else { vec![(a, b), (b, a)] };
         self.block(if is_one_way { "partition-one-way" } else { "partition" }, &links);
@@ -199,8 +203,8 @@ impl Hands<'_> {
         self.begin(what, words, None);
     }
 
-    /// Heals every link, those of a node, or one. A fault that has cut others, too, ends, and each
-    /// of these is cut anew.
+    /// Heals all links, one node's links, or a single link. A fault that also cuts other links is
+    /// ended, and each of those links is cut again separately.
     fn heal(&mut self, nodes: &[String]) -> Result<(), String> {
         let ids: Vec<_> = nodes.iter().filter_map(|name| node_id(&self.plan.nodes, name)).collect();
         let is_meant = |(from, to): &Link| ids.iter().all(|id| id == from || id == to);
@@ -229,7 +233,7 @@ impl Hands<'_> {
         }
         Err(match nodes {
             [] => "no link is cut".to_owned(),
-            [node] => format!("no link of {node} is cut"),
+            [node] => format!("none of {node}'s links is cut"),
             _ => format!("the link between {} is not cut", nodes.join(" and ")),
         })
     }
@@ -252,14 +256,15 @@ impl Hands<'_> {
         self.by_hand(|it| it.asks.get_or_insert_default().push(asked))
     }
 
-    /// Gaps between requests are uniform from 0 to twice their mean.
+    /// Sets the background load. Gaps between requests are uniformly distributed from 0 to twice
+    /// their mean.
     fn load(&mut self, rate: u64) -> Result<(), String> {
         let main_ms = self.plan.phases.main_ms.max(1);
         let rate_max = MEAN_MAX.saturating_mul(1_000) / main_ms;
         if rate > rate_max {
             return Err(format!(
-                "a run of {} s has room for {rate_max} requests a second; a shorter one \
-                 (--time-limit) has room for more",
+                "a run of {} s allows at most {rate_max} requests per second; shorten it with \
+                 --time-limit to allow more",
                 main_ms / 1_000
             ));
         }
@@ -277,13 +282,14 @@ impl Hands<'_> {
     }
 }
 
-/// The other clients can make so many requests at least, whatever the load is.
+/// Minimum number of slots for background requests, regardless of the load.
 const SLOTS_MIN: u64 = 20_000;
-/// With more requests on average, a run might need more slots than plans can have.
+/// Maximum expected number of requests. Above this, a run might need more slots than a plan can
+/// hold.
 const MEAN_MAX: u64 = OpsPlan::SLOTS_MAX / 16 * 15;
 
-/// Slots for all requests of the other clients, as if the highest load were there from the start.
-/// The gaps are drawn, so there may be some more than on average.
+/// Returns enough slots for all background requests, assuming the highest load from the start. The
+/// gaps are random, so a margin is added to the mean.
 fn slots(plan: &Plan, by_hand: &ByHand) -> u64 {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
     let end_us = by_hand.finish_us.map_or(main_us, |finish_us| finish_us.min(main_us));
@@ -293,7 +299,7 @@ fn slots(plan: &Plan, by_hand: &ByHand) -> u64 {
     mean.saturating_add(mean / 16 + 1_000).clamp(SLOTS_MIN, OpsPlan::SLOTS_MAX)
 }
 
-/// A plan in which people can do something.
+/// Prepares a plan for interactive use.
 pub(super) fn prepared(mut plan: Plan) -> Plan {
     let mut by_hand = ByHand { asks: Some(Vec::new()), ..ByHand::default() };
     if plan.ops.to == 0 {

@@ -1,7 +1,7 @@
-//! Programs as nodes: a World that goes by the machine's clock.
+//! An interactive run with external programs as nodes, on the wall clock.
 //!
-//! It runs on a thread of its own, since messages wait for nobody who looks. Whoever wants
-//! something of it sends it a job.
+//! The World runs on its own thread, because message delivery cannot wait for a page to poll. Other
+//! threads access it by sending it a job.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -25,15 +25,16 @@ use crate::page::{Ask, Look, Source};
 use crate::stop;
 use crate::test::{Homes, now, report, stamp, with_processes};
 
-/// An act is answered with what came of it if that happens within this time. Pages get no rows
-/// meanwhile.
+/// How long an action waits for its result before returning. Pages receive no rows during this
+/// time.
 const PATIENCE: Duration = Duration::from_millis(300);
-/// The terminal waits so long for the answer to a request. Pages get their rows meanwhile.
+/// How long the terminal waits for the response to a request. Pages keep receiving rows during this
+/// time.
 const ANSWER: Duration = Duration::from_secs(10);
-/// Between two looks at what the nodes have done.
+/// How often to poll the trace for new events.
 const GLANCE: Duration = Duration::from_millis(5);
 
-/// A cluster of programs in real time.
+/// A cluster of external programs in real time.
 #[derive(Debug)]
 pub(crate) struct Live {
     base: Arc<Plan>,
@@ -48,25 +49,25 @@ pub(crate) struct Live {
     exit: u8,
 }
 
-/// Typed words of which the outcome is still to come.
+/// A typed command whose result is pending.
 #[derive(Debug)]
 struct Awaited {
     begun: Instant,
     time: Duration,
-    /// How much had been said before.
+    /// The number of sentences before the command.
     from: usize,
-    /// What is said of a request that has no answer after this time. `None`: it was no request.
+    /// The text to print if the request times out, or `None` if the command is not a request.
     unanswered: Option<String>,
 }
 
-/// Done by the thread of the World.
+/// A job for the World's thread.
 type Job = Box<dyn FnOnce(&mut Running) + Send>;
 
-/// A World that runs, and its plan until now.
+/// A running World and its plan so far.
 struct Running {
     world: World,
     plan: Arc<Plan>,
-    /// The moment of the last deed, µs after the begin of the main phase.
+    /// The time of the last action, in µs since the start of the main phase.
     last_us: u64,
 }
 
@@ -76,7 +77,7 @@ impl Running {
         self.world.now_ns().saturating_sub(main_ns) / 1_000
     }
 
-    /// Does something now.
+    /// Applies an action at the current time.
     fn strike(&mut self, deed: &Deed) -> Result<(), String> {
         let at_us = self.plan_us().max(self.last_us + 1);
         let mut plan = (*self.plan).clone();
@@ -89,7 +90,7 @@ impl Running {
 }
 
 impl Live {
-    /// Starts the programs of this plan. The run is kept in this store.
+    /// Starts the plan's programs. The run is saved in the run directory `store`.
     pub(crate) fn new(plan: Plan, store: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
         let plan = Arc::new(hands::prepared(plan));
         let watch = Watch::new(&squall_workbench::header(&plan), &plan.nodes);
@@ -98,7 +99,7 @@ impl Live {
         let (base, trace) = (Arc::clone(&plan), watch.inbox.clone());
         let thread = thread::spawn(move || run(plan, &store, shows_stderr, trace, (ready, inbox)));
         let Ok(bell) = is_ready.recv() else {
-            // The programs could not be started, or did not answer.
+            // The programs failed to start or did not respond.
             return Err(match thread.join() {
                 Ok(Ok(ended)) => {
                     Failure::environment(format!("the run has ended:\n{}", ended.report))
@@ -121,7 +122,8 @@ impl Live {
         })
     }
 
-    /// Lets the thread of the World do something, and waits for it. `None`: the run is over.
+    /// Runs a job on the World's thread and waits for the result. Returns `None` if the run is
+    /// over.
     fn with<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Running) -> T + Send + 'static,
@@ -132,7 +134,7 @@ impl Live {
         done.recv().ok()
     }
 
-    /// Waits a little until something was said about a deed.
+    /// Waits briefly for an action's effect to appear in the trace, and describes it.
     fn hear(&mut self, from: usize, is_ask: bool) -> String {
         let begun = Instant::now();
         loop {
@@ -149,13 +151,13 @@ impl Live {
         }
     }
 
-    /// Leaves it to [`Source::outcome`] to say what comes of typed words.
+    /// Defers the result of a typed command to [`Source::outcome`].
     fn wait(&mut self, time: Duration, from: usize, unanswered: Option<String>) -> String {
         self.awaited = Some(Awaited { begun: Instant::now(), time, from, unanswered });
         String::new()
     }
 
-    /// The run may have ended by itself.
+    /// Collects the result if the run has ended on its own.
     fn look_whether_over(&mut self) {
         if self.thread.as_ref().is_some_and(JoinHandle::is_finished) {
             self.join();
@@ -229,25 +231,30 @@ impl Source for Live {
             }
             Deed::Wait(_) if self.thread.is_none() => return Err(over()),
             Deed::Wait(_) if at_us.is_some() => {
-                return Ok("Programs run in real time: it passes by itself.".to_owned());
+                return Ok(
+                    "External programs run in real time, so there is no need to advance it."
+                        .to_owned(),
+                );
             }
             Deed::Wait(time) => return Ok(self.wait(*time, from, None)),
             Deed::Message(..) | Deed::Split | Deed::Step | Deed::Back(_) | Deed::Return => {
                 return Err(
-                    "programs run by the machine's clock, which nobody can stop or turn back; \
-                            embedded nodes (--impl) can do that"
+                    "external programs run on the wall clock, which cannot be paused or rewound; \
+                     use built-in nodes (--impl) for this command"
                         .to_owned(),
                 );
             }
             _ => {}
         }
         let asked = match &deed {
-            Deed::Ask { .. } => format!("{} is under way.", words.trim()),
-            Deed::Finish => "All faults end. Then the clients ask for the last time.".to_owned(),
+            Deed::Ask { .. } => format!("{} is in progress.", words.trim()),
+            Deed::Finish => {
+                "Ending all faults. The clients will then send their final requests.".to_owned()
+            }
             _ => unseen(&deed).unwrap_or_default(),
         };
         let is_ask = matches!(deed, Deed::Ask { .. });
-        // No kill ends that could bring it back.
+        // A node that exited on its own has no kill fault to end, so restart it instead.
         let again = match &deed {
             Deed::Start(node) if self.watch.has_ended(node) => Some(Deed::Restart(node.clone())),
             _ => None,
@@ -286,7 +293,7 @@ impl Source for Live {
         self.report.take()
     }
 
-    /// Programs end with their run, which is always kept.
+    /// Finishes the run and stops its programs. The run is always saved.
     fn end(&mut self) {
         if !stop::is_asked() {
             self.with(|running| running.strike(&Deed::Finish).ok());
@@ -299,7 +306,7 @@ impl Source for Live {
     }
 }
 
-/// Runs the programs until the end of the run, then judges and keeps it.
+/// Runs the programs until the run ends, then checks and saves it.
 fn run(
     plan: Arc<Plan>,
     store: &Path,
@@ -320,7 +327,7 @@ fn run(
         let mut running = Running { world, plan: Arc::clone(&plan), last_us: 0 };
         while running.world.end().is_none() {
             running.world.turn();
-            // Nobody can do anything before the clients begin.
+            // Actions are accepted only once the clients have started.
             if running.world.main_ns().is_some()
                 && let Some(ready) = ready.take()
             {
@@ -331,7 +338,7 @@ fn run(
             }
             running.world.flush_trace();
         }
-        // Nobody waits for a job while the run is judged.
+        // Close the channel so that no caller blocks on a job while the run is being checked.
         drop(jobs);
         let Running { world, plan, .. } = running;
         let report = world.run_on();
@@ -346,7 +353,8 @@ fn run(
     perform().inspect_err(|_| kept.abandon())
 }
 
-/// The first line of a trace names the plan of its run. That was shorter when it was written.
+/// Updates the plan digest in the trace's first line, since the plan has grown after that line was
+/// written.
 fn name_plan(trace: &Path, plan: &Plan) -> Result<(), Failure> {
     const KEY: &[u8] = b"\"plan\":\"";
     let mut file = File::options().read(true).write(true).open(trace)?;
@@ -359,7 +367,7 @@ fn name_plan(trace: &Path, plan: &Plan) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A trace that is kept, and read while it is written.
+/// A writer that sends the trace both to its file and to a live reader.
 struct Both(Box<dyn Write>, Inbox);
 
 impl Write for Both {

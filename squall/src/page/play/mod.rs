@@ -1,7 +1,8 @@
-//! A World that passes at human speed.
+//! An interactive simulation that runs slowly enough to watch.
 //!
-//! A simulated cluster is its plan. What is done by hand makes the plan longer: at the end of what
-//! is known the World goes on with it, and in the past the run is repeated up to that moment.
+//! A simulated run is fully determined by its plan, and each interactive action extends that plan.
+//! After an action in the present, the World simply continues. For an action in the past, the run
+//! is replayed up to that time.
 
 mod branches;
 mod ended;
@@ -39,61 +40,61 @@ use crate::test::report;
 
 pub(crate) use self::live::Live;
 
-/// A look runs the World for so long at most; the next one goes on.
+/// Maximum real time that one poll spends running the World. The next poll continues from there.
 const LOOK: Duration = Duration::from_millis(100);
-/// In between it lets so much of virtual time pass, ns.
+/// Virtual time to simulate between two checks of that limit, in ns.
 const STEP_NS: u64 = 20_000_000;
-/// A page asks for so much more than it shows, virtual ns.
+/// How far a page requests ahead of the time that it displays, in virtual ns.
 const PAGE_NS: u64 = 1_000_000_000;
-/// A page that has not asked for so long is closed.
+/// A page that has not polled for this long is considered closed.
 const PAGE_PATIENCE: Duration = Duration::from_secs(3);
-/// A page may act at a moment that is so far from being known, virtual ns.
+/// How far beyond the simulated time a page may act, in virtual ns.
 const AHEAD_NS: u64 = 10_000_000_000;
-/// A client that is asked in a terminal has so long to answer, virtual ns.
+/// How long the terminal waits for the response to a request, in virtual ns.
 const ANSWER_NS: u64 = 10_000_000_000;
 
-/// A cluster of embedded nodes in virtual time.
+/// A cluster of built-in nodes in virtual time.
 #[derive(Debug)]
 pub(crate) struct Play {
-    /// Where runs are kept.
+    /// The run directory.
     store: PathBuf,
-    /// What was there before anybody did anything.
+    /// The initial plan, before any user action.
     base: Arc<Plan>,
-    /// What was done by hand, by time.
+    /// The user's actions, in time order.
     done: Vec<Done>,
     stage: Stage,
-    /// Copies of earlier moments, the oldest first. Pages look ahead,
-    /// so most deeds are done a little in the past.
+    /// Snapshots of earlier states, oldest first. Pages read ahead, so most actions take place
+    /// slightly in the past.
     marks: VecDeque<Stage>,
-    /// Number of the present branch, and how many rows each one shares with the next.
+    /// The number of the current branch, and how many rows each branch shares with the next.
     branch: u64,
     shared: Vec<usize>,
-    /// The future that was left last: what was done in it, and how far it was known, ns.
+    /// The most recently abandoned timeline: its actions, and how far it was simulated, in ns.
     left: Option<(Vec<Done>, u64)>,
     verdict: SoFar,
-    /// The moment that a page shows, ns since the start, and when it said so.
+    /// The time that a page displays, in ns since the start, and when the page reported it.
     shown: Option<(u64, Instant)>,
-    /// What the terminal has still to say.
+    /// The report that the terminal has yet to print.
     report: Option<String>,
     is_over: bool,
-    /// Whether it is over, but could not be kept.
+    /// Whether the run has ended but could not be saved.
     is_unkept: bool,
-    /// The exit code of the run that was over last.
+    /// The exit code of the most recently finished run.
     exit: Option<u8>,
 }
 
-/// Something that was done by hand.
+/// An action that the user has taken.
 #[derive(Clone, Debug)]
 struct Done {
-    /// µs after the begin of the main phase.
+    /// The time of the action, in µs since the start of the main phase.
     at_us: u64,
     deed: Deed,
-    /// The fault or edit that came of it, if it has disturbed anything.
+    /// The fault or edit that the action added to the plan, if any.
     blow: Option<Blow>,
 }
 
 impl Play {
-    /// A run of this plan, in which people can do something. It is kept in this store.
+    /// Creates an interactive run of `plan`, to be saved in the run directory `store`.
     pub(crate) fn new(plan: Plan, store: PathBuf) -> Result<Self, Failure> {
         let plan = Arc::new(hands::prepared(plan));
         Ok(Self {
@@ -114,14 +115,15 @@ impl Play {
         })
     }
 
-    /// Whether nodes of this kind elect a leader.
+    /// Returns whether this node implementation elects a leader.
     fn has_votes(&self) -> bool {
         let mut nodes = nodes::of_workload(&self.base.workload);
         let node = nodes.find(|node| Some(node.name) == self.base.text_knob("impl"));
         node.is_some_and(|node| node.promises.contains(&"vote-reply"))
     }
 
-    /// What each node was doing right before this moment. Pages look ahead, so more may be known.
+    /// Describes the state of each node just before `until_ns`. Pages read ahead, so the simulation
+    /// may be further along.
     fn status(&self, until_ns: u64) -> Result<String, String> {
         let at_us = self.stage.plan_us(until_ns);
         let (_, plan) = self.before(at_us)?;
@@ -132,17 +134,19 @@ impl Play {
         Ok(status(&plan, at_us, &stage.watch))
     }
 
-    /// Stops the leader at a moment that splits the vote.
+    /// Kills the leader at a time that causes a split vote.
     fn split(&mut self, at_ns: u64) -> Result<String, String> {
         if !self.has_votes() {
-            return Err("these nodes elect nobody; try: squall play lin-kv --impl raft".to_owned());
+            return Err(
+                "these nodes do not elect a leader; try: squall play lin-kv --impl raft".to_owned()
+            );
         }
         let (_, plan) = self.before(self.stage.plan_us(at_ns))?;
         let is_past = at_ns < self.stage.known_ns;
         let stage = is_past.then(|| self.again(&plan, at_ns, false)).transpose()?;
         let found = split::find(stage.as_ref().unwrap_or(&self.stage), at_ns)?;
         let Some(deeds) = found else {
-            return Err("no way was found to split the vote now: wait a little".to_owned());
+            return Err("cannot split the vote right now; wait a moment and try again".to_owned());
         };
         let mut from = None;
         for (at_ns, deed) in deeds {
@@ -150,10 +154,11 @@ impl Play {
             from.get_or_insert(said);
         }
         let done = self.stage.watch.sentences(from.unwrap_or(0), false);
-        Ok(done + "\nSo several nodes ask for votes at the same time.")
+        Ok(done + "\nAs a result, several nodes request votes at the same time.")
     }
 
-    /// Lets time pass until a node sends a message to another one, and lists those on their way.
+    /// Advances time until a node sends a message to another node, and lists the messages in
+    /// flight.
     fn step(&mut self) -> Result<String, String> {
         if self.is_over {
             return Err("this run is over".to_owned());
@@ -164,18 +169,19 @@ impl Play {
         let mut lines = vec![self.stage.watch.sentences(from, true)];
         let flying = &self.stage.watch.flying;
         lines.push(match flying.len() {
-            0 => format!("No message was seen on its way for {} s.", ANSWER_NS / 1_000_000_000),
-            _ => "On their way; say hold, drop, double or deliver with one of these:".to_owned(),
+            0 => format!("No messages were in flight for {} s.", ANSWER_NS / 1_000_000_000),
+            _ => "In flight; type hold, drop, double or deliver, followed by one of these:"
+                .to_owned(),
         });
         lines.extend(flying.values().map(|message| format!("  {}", plain(&message.to_string()))));
         Ok(lines.join("\n").trim_start_matches('\n').to_owned())
     }
 
-    /// Asks a node by hand. In a terminal, time passes until there is an answer.
+    /// Sends a user's request to a node. In a terminal, advances time until the response arrives.
     fn ask(&mut self, at_us: Option<u64>, at_ns: u64, deed: Deed) -> Result<String, String> {
         let Deed::Ask { node, f, args } = deed.clone() else { return Ok(String::new()) };
         let from = self.strike(at_ns, deed)?;
-        let asked = format!("{node} is asked: {}.", [&[f], &args[..]].concat().join(" "));
+        let asked = format!("Sent to {node}: {}.", [&[f], &args[..]].concat().join(" "));
         if at_us.is_some() {
             return Ok(asked);
         }
@@ -190,13 +196,13 @@ impl Play {
         let hint = match self.shown_ns() {
             _ if self.stage.world.end().is_some() => return self.finish(self.stage.known_ns),
             Some(_) => "press play on the page",
-            None => "say wait 10s",
+            None => "type wait 10s",
         };
-        Ok(format!("{asked} Time stands still: {hint}."))
+        Ok(format!("{asked} Time is paused: {hint}."))
     }
 
-    /// Lets time pass in small steps until something is found, the run ends, or [`ANSWER_NS`] are
-    /// over.
+    /// Advances time in small steps until `find` succeeds, the run ends or [`ANSWER_NS`] has
+    /// elapsed.
     fn pass_until<T>(&mut self, find: impl Fn(&Stage) -> Option<T>) -> Option<T> {
         let until_ns = self.stage.known_ns + ANSWER_NS;
         while self.stage.known_ns < until_ns && self.stage.world.end().is_none() {
@@ -208,7 +214,7 @@ impl Play {
         None
     }
 
-    /// What helps if this node cannot answer yet.
+    /// Returns a hint for when `node` cannot serve a request yet.
     fn how_to_go_on(&self, node: &str) -> String {
         let Stage { plan, watch, known_ns, .. } = &self.stage;
         let cut = hands::cut_links(plan, self.stage.plan_us(*known_ns));
@@ -222,14 +228,14 @@ impl Play {
         };
         if plan.nodes.iter().filter(is_reached).count() <= plan.nodes.len() / 2 {
             return format!(
-                "{node} reaches no majority: heal links, start nodes, or ask elsewhere."
+                "{node} cannot reach a majority: heal links, start nodes, or try another node."
             );
         }
-        "Time stands still: say wait 2s first.".to_owned()
+        "Time is paused: type wait 2s first.".to_owned()
     }
 
-    /// All faults end, clients ask for the last time, and the run is kept and judged. One that
-    /// could not be kept is kept now.
+    /// Ends all faults, runs the final phase, then saves and checks the run. If an earlier attempt
+    /// to save it failed, only retries saving.
     fn finish(&mut self, at_ns: u64) -> Result<String, String> {
         if !self.is_unkept {
             self.strike(at_ns, Deed::Finish)?;
@@ -238,19 +244,20 @@ impl Play {
         self.keep()
     }
 
-    /// The moment that an open page shows.
+    /// Returns the time that an open page is displaying.
     fn shown_ns(&self) -> Option<u64> {
         let shown = self.shown.filter(|(_, at)| at.elapsed() < PAGE_PATIENCE);
         shown.map(|(shown_ns, _)| shown_ns)
     }
 
-    /// The present for whoever types: what a page shows, or the end of what is known.
+    /// Returns the time at which typed commands apply: the time shown on the page, or else the
+    /// latest simulated time.
     fn now_ns(&self) -> u64 {
         let known_ns = self.stage.known_ns;
         self.shown_ns().map_or(known_ns, |shown_ns| shown_ns.min(known_ns))
     }
 
-    /// Looks for what a broken promise needed of all that was done.
+    /// After a violation, starts a search for the actions that were necessary to cause it.
     fn explain(&mut self) {
         if !self.verdict.is_unexplained() {
             return;
@@ -263,8 +270,8 @@ impl Play {
         }
     }
 
-    /// Runs the whole plan once more into a folder of the store. If that fails, the report says
-    /// why.
+    /// Replays the whole plan and saves it in the run directory. On failure, the report holds the
+    /// error.
     fn keep(&mut self) -> Result<String, String> {
         let ended = Ended::keep(&self.stage.plan, &self.store);
         (self.is_over, self.is_unkept) = (true, ended.is_err());
@@ -274,7 +281,7 @@ impl Play {
                 (self.report, self.exit) = (Some(report), Some(word.exit()));
                 let folder = folder.display().to_string();
                 let (word, folder) = (word.as_str(), shell_word(&folder));
-                Ok(format!("The run is over: {word}. squall replay {folder} repeats it."))
+                Ok(format!("The run is over: {word}. Replay it with squall replay {folder}"))
             }
             Err(failure) => {
                 let text = failure.text().to_owned();
@@ -341,14 +348,16 @@ impl Source for Play {
         };
         let is_of_time = matches!(deed, Deed::Wait(_) | Deed::Step | Deed::Back(_) | Deed::Return);
         if is_of_time && at_us.is_none() && self.shown_ns().is_some() {
-            return Err("the open page decides what time it is: say this there, or close it".into());
+            return Err(
+                "the open page controls time: enter this command there, or close the page".into()
+            );
         }
         match deed {
             Deed::Help(text) => {
                 let split = if self.has_votes() { ", split" } else { "" };
                 Ok(format!("{text}, load 12{split}, wait 2s, step, back 2s, return"))
             }
-            // A page says the moment after the one that it shows.
+            // A page already sends the instant after the one that it displays.
             Deed::Status => self.status(if at_us.is_some() { at_ns } else { at_ns + 1_000 }),
             Deed::Split => self.split(at_ns),
             Deed::Back(time) => self.go_back(at_ns.saturating_sub(ns(time))),
@@ -367,7 +376,9 @@ impl Source for Play {
                 }
                 Ok(told)
             }
-            Deed::Step if at_us.is_some() => Err("the buttons beside the time step here".into()),
+            Deed::Step if at_us.is_some() => {
+                Err("on the page, use the buttons next to the clock to step".into())
+            }
             Deed::Step => self.step(),
             Deed::Finish => self.finish(at_ns),
             Deed::Ask { .. } => self.ask(at_us, at_ns, deed),
@@ -390,17 +401,17 @@ impl Source for Play {
     }
 
     fn exit(&self) -> u8 {
-        // A run that nobody has changed is not kept, but may be broken.
+        // A run without user actions is not saved, but may still have violated a guarantee.
         let so_far = if self.verdict.is_broken() { Word::Broken } else { Word::Held };
         self.exit.unwrap_or(so_far.exit())
     }
 }
 
-/// What is said of a deed that does nothing at its moment.
+/// Returns the confirmation for an action that has no immediately visible effect.
 fn unseen(deed: &Deed) -> Option<String> {
     match deed {
-        Deed::Load(0) => Some("The other clients have stopped.".to_owned()),
-        Deed::Load(rate) => Some(format!("The other clients make {rate} requests a second.")),
+        Deed::Load(0) => Some("The background load has stopped.".to_owned()),
+        Deed::Load(rate) => Some(format!("The background load is now {rate} requests per second.")),
         _ => None,
     }
 }
@@ -409,7 +420,8 @@ fn ns(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// What people can ask for. Some nodes have no more than a part of it.
+/// Returns the operations that users can request. Some nodes support only a subset of their
+/// workload's operations.
 fn functions(plan: &Plan) -> Vec<Function> {
     let own = plan.text_knob("functions");
     let is_there =
@@ -421,7 +433,7 @@ fn names(functions: &[Function]) -> Vec<&'static str> {
     functions.iter().map(|(name, _)| *name).collect()
 }
 
-/// What each node is doing, and which links are cut.
+/// Describes the state of each node and lists the cut links.
 fn status(plan: &Plan, at_us: u64, watch: &Watch) -> String {
     let width = plan.nodes.iter().map(String::len).max().unwrap_or(0);
     let node = |name: &String| format!("{name:<width$}  {}", watch.status(name));

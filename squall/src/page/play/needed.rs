@@ -1,4 +1,4 @@
-//! Which of the things that somebody did were needed to break a promise.
+//! Finds out which of the user's actions were necessary to violate a guarantee.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 use squall_workbench::{ByHand, Effort, NeededFault, judge, needed, run};
 use squall_world::Plan;
 
-/// What a deed has struck with: a fault of the plan, by its id, or an edit, by its place.
+/// The change that an action made to the plan: a fault, by id, or an edit, by index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blow {
     Fault(u64),
     Edit(usize),
 }
 
-/// A search on a thread of its own. It stops when this is dropped.
+/// A search that runs on its own thread and is canceled on drop.
 #[derive(Debug)]
 pub(super) struct Search {
     found: Receiver<Value>,
@@ -24,8 +24,8 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Finds out which of these deeds a broken run needed, until this moment after the begin of its
-    /// main phase.
+    /// Starts a search for the actions that a violation depends on. The run ends `at_us` after the
+    /// start of its main phase.
     pub(super) fn begin(plan: &Plan, at_us: u64, deeds: Vec<(String, Blow)>) -> Self {
         let (answer, found) = channel();
         let stop = Arc::new(AtomicBool::new(false));
@@ -49,7 +49,7 @@ impl Search {
         Self { found, stop }
     }
 
-    /// What was found, once, for the page: `{"all":["kill n2"],"kept":[0]}`.
+    /// Takes the result, if ready, in the page's format: `{"all":["kill n2"],"kept":[0]}`.
     pub(super) fn found(&self) -> Option<Value> {
         self.found.try_recv().ok()
     }

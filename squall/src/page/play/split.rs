@@ -1,9 +1,9 @@
-//! A split vote: several nodes ask for votes in the same term, and none gets enough.
+//! Provokes a split vote: several nodes request votes in the same term, and none wins a majority.
 //!
-//! That is rare, since each node waits for a time of its own before it asks. Copies of the run show
-//! who is the first to ask without the leader, and by how much. So the last message of the leader
-//! to that node is held for as long, and both ask together. If one of them still wins, one of its
-//! requests is held, too, until the other one was faster.
+//! Split votes are rare, because election timeouts are randomized. Forks of the run reveal which
+//! node times out first once the leader is gone, and by what margin. The leader's last message to
+//! that node is then delayed by that margin, so that two nodes time out together. If one of them
+//! still wins, one of its vote requests is also held until its rival's has arrived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,23 +15,23 @@ use super::hands;
 use super::stage::Stage;
 use crate::page::words::{Deed, Fate, Named};
 
-/// By how much more or less the message is held: so many steps of so many ns.
+/// The delay is varied in both directions by up to `STEPS` steps of `STEP_NS` ns.
 const STEPS: u64 = 20;
 const STEP_NS: u64 = 1_500_000;
-/// How long a vote may take, and until there is a leader again, ns.
+/// Maximum time to wait for an election to produce a leader, in ns.
 const VOTE_NS: u64 = 4_000_000_000;
-/// Copies run for so long at a time, ns.
+/// Virtual time by which a fork advances at each step, in ns.
 const LOOK_NS: u64 = 20_000_000;
-/// The message that asks for a vote.
+/// The name of the vote request message.
 const VOTE: &str = "vote";
 
-/// Deeds with their moments, ns since the start.
+/// Actions with their times, in ns since the start.
 pub(super) type Timed = Vec<(u64, Deed)>;
 
-/// What has to be done, and when. `None`: nothing was found.
+/// Searches for timed actions that split the vote. Returns `None` if none are found.
 pub(super) fn find(stage: &Stage, at_ns: u64) -> Result<Option<Timed>, String> {
     let Some(leader) = stage.watch.leader() else {
-        return Err("nobody leads now: wait until somebody does".to_owned());
+        return Err("there is no leader right now; wait until one is elected".to_owned());
     };
     let kill = |node: &str| Deed::Kill(node.to_owned());
     let Some(alone) = Votes::after(stage, &[(at_ns, kill(leader))])? else { return Ok(None) };
@@ -43,7 +43,7 @@ pub(super) fn find(stage: &Stage, at_ns: u64) -> Result<Option<Timed>, String> {
     let Some(last) = next_message(stage, leader, &first) else { return Ok(None) };
     let touch = |fate, message: &Named| Deed::Message(fate, message.clone());
     for step in 0..2 * STEPS {
-        // Nearest first: 0, 1, -1, 2, -2 …
+        // Try the smallest offsets first: 0, 1, -1, 2, -2 …
         let off = step.div_ceil(2) * STEP_NS;
         let late = last.due + next.1.saturating_sub(first_ns);
         let late = if step % 2 == 0 { late.saturating_sub(off) } else { late + off };
@@ -66,7 +66,7 @@ pub(super) fn find(stage: &Stage, at_ns: u64) -> Result<Option<Timed>, String> {
     Ok(None)
 }
 
-/// The next message from one node to another.
+/// Finds the next message that `from` will send to `to`.
 fn next_message(stage: &Stage, from: &str, to: &str) -> Option<Asked> {
     let (mut stage, mut found) = (stage.fork()?, None);
     let (mut known_ns, until_ns) = (stage.known_ns, stage.known_ns + VOTE_NS);
@@ -84,19 +84,19 @@ fn next_message(stage: &Stage, from: &str, to: &str) -> Option<Asked> {
     found
 }
 
-/// Who stood and who won, by term, and how votes were asked for.
+/// The candidates and the winner of each term, and the vote requests that were sent.
 #[derive(Debug, Default)]
 struct Votes {
     stood: BTreeMap<u64, BTreeSet<String>>,
     won: BTreeMap<u64, String>,
-    /// Who was the first to stand, or to ask whether it should, and when, ns.
+    /// The first node to become a candidate or pre-candidate, and when, in ns.
     first: Option<(String, u64)>,
     asked: Vec<Asked>,
     /// Role and term of each node.
     views: BTreeMap<String, (String, u64)>,
 }
 
-/// A message, with the times at which it is sent and arrives, ns.
+/// A message with its send and arrival times, in ns.
 #[derive(Debug)]
 struct Asked {
     message: Named,
@@ -111,7 +111,8 @@ impl Asked {
 }
 
 impl Votes {
-    /// Runs a copy with these deeds until somebody has won. `None`: there are no copies.
+    /// Runs a fork with the given actions until a leader is elected. Returns `None` if the run
+    /// cannot be forked.
     fn after(calm: &Stage, deeds: &[(u64, Deed)]) -> Result<Option<Self>, String> {
         let Some(mut stage) = calm.fork() else { return Ok(None) };
         let mut plan = (*stage.plan).clone();
@@ -152,14 +153,14 @@ impl Votes {
         }
     }
 
-    /// Whether several stood in a term that nobody has won, and somebody has won a later one.
+    /// Returns whether a term had several candidates but no winner, and a later term had a winner.
     fn are_split(&self) -> bool {
         let Some((won, _)) = self.won.first_key_value() else { return false };
         self.stood.range(..won).any(|(_, stood)| stood.len() > 1)
     }
 
-    /// If several stood in the term that somebody has won: for each of the others the winner's
-    /// request, which is held until right after that of somebody else has arrived.
+    /// If the winning term had several candidates, returns one schedule per remaining voter. Each
+    /// holds the winner's vote request until just after a rival's has arrived.
     fn held(&self) -> Vec<Timed> {
         let Some((term, winner)) = self.won.first_key_value() else { return Vec::new() };
         let stood = self.stood.get(term).filter(|stood| stood.len() > 1);

@@ -1,4 +1,4 @@
-//! A World in virtual time, and what it has told.
+//! A World in virtual time, together with its trace so far.
 
 use std::sync::Arc;
 
@@ -7,21 +7,21 @@ use squall_world::{Plan, World};
 
 use super::watch::Watch;
 
-/// A run can be changed so long after its main phase has begun, ns.
+/// How soon after the start of the main phase a run can be changed, in ns.
 const BEGUN_NS: u64 = 1_000_000;
 
-/// A World that was run up to some moment.
+/// A World that has been simulated up to a certain time.
 #[derive(Debug)]
 pub(super) struct Stage {
     pub(super) plan: Arc<Plan>,
     pub(super) world: World,
     pub(super) watch: Watch,
-    /// Until when everything has happened, ns since the start.
+    /// The time up to which all events have been processed, in ns since the start.
     pub(super) known_ns: u64,
 }
 
 impl Stage {
-    /// A run of this plan, up to the begin of its main phase.
+    /// Runs `plan` up to the start of its main phase.
     pub(super) fn new(plan: &Arc<Plan>) -> Result<Self, RunError> {
         let mut world = squall_workbench::build(plan)?;
         let header = squall_workbench::header(plan);
@@ -31,21 +31,21 @@ impl Stage {
         while world.main_ns().is_none() && world.end().is_none() {
             world.turn();
         }
-        // The clients have begun, and nothing else.
+        // At this point the clients have started, but nothing else has happened.
         let known_ns = world.now_ns() + BEGUN_NS;
         let mut stage = Self { plan: Arc::clone(plan), world, watch, known_ns };
         stage.run(known_ns);
         Ok(stage)
     }
 
-    /// A copy, if its nodes can be copied.
+    /// Returns a copy, or `None` if the nodes cannot be cloned.
     pub(super) fn fork(&self) -> Option<Self> {
         let (mut world, watch) = (self.world.fork()?, self.watch.fork());
         world.record_on(Box::new(watch.inbox.clone()));
         Some(Self { plan: Arc::clone(&self.plan), world, watch, known_ns: self.known_ns })
     }
 
-    /// Lets everything happen that comes before this moment.
+    /// Processes all events before `until_ns`.
     pub(super) fn run(&mut self, until_ns: u64) {
         self.world.run_until(until_ns);
         self.world.flush_trace();
@@ -61,19 +61,19 @@ impl Stage {
         self.run(self.world.now_ns() + 1);
     }
 
-    /// Goes on with a plan that says more.
+    /// Switches to an extended version of the plan.
     pub(super) fn amend(&mut self, plan: &Arc<Plan>) -> Result<(), String> {
         self.world.amend(plan).map_err(|error| error.to_string())?;
         self.plan = Arc::clone(plan);
         Ok(())
     }
 
-    /// A moment as plans have it: µs after the begin of the main phase, rounded up.
+    /// Converts ns since the start to plan time: µs since the start of the main phase, rounded up.
     pub(super) fn plan_us(&self, at_ns: u64) -> u64 {
         at_ns.saturating_sub(self.main_ns()).div_ceil(1_000)
     }
 
-    /// The same moment, ns since the start.
+    /// Converts plan time to ns since the start.
     pub(super) fn at_ns(&self, plan_us: u64) -> u64 {
         self.main_ns() + plan_us * 1_000
     }

@@ -12,12 +12,13 @@ fn play(line: &str) -> Play {
     let Ok(Cli { verb: Some(Verb::Play(args)) }) = Cli::try_parse_from(line.split(' ')) else {
         panic!("{line}")
     };
-    let settings = Request::of(&args.into_tests().0).expect("a good one").settings;
-    Play::new(squall_workbench::plan(&settings, 1), PathBuf::from("never")).expect("a plan")
+    let settings = Request::of(&args.into_tests().0).expect("the arguments are valid").settings;
+    Play::new(squall_workbench::plan(&settings, 1), PathBuf::from("never"))
+        .expect("the plan is valid")
 }
 
 fn look(play: &mut Play, ask: Ask) -> (Look, Vec<Value>) {
-    // One look runs for a moment only.
+    // A single poll advances the run only briefly.
     let mut look = play.look(ask);
     while look.end_us < ask.until_us {
         look = play.look(ask);
@@ -26,7 +27,7 @@ fn look(play: &mut Play, ask: Ask) -> (Look, Vec<Value>) {
     (look, rows)
 }
 
-/// Looks until the verdict is like this. It is not made anew with every look.
+/// Polls until the verdict satisfies `is_right`, since not every poll recomputes it.
 fn judged(play: &mut Play, is_right: impl Fn(&Value) -> bool) -> Value {
     loop {
         let verdict = look(play, Ask::default()).0.verdict;
@@ -43,7 +44,7 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
         let mut play = play(&format!("squall play lin-kv --impl {node}"));
         let (first, mut rows) = look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
         assert_eq!((first.branch, first.keep), (0, 0));
-        let told = play.act(Some(2 * SECOND), "kill n2").expect("n2 runs");
+        let told = play.act(Some(2 * SECOND), "kill n2").expect("n2 is running");
         assert_eq!(told, "n2 was killed.");
         let ask = Ask { branch: 0, rows: rows.len(), until_us: 3 * SECOND };
         let (second, more) = look(&mut play, ask);
@@ -51,15 +52,15 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
         let is_later = |row: &Value| row[1].as_u64().is_some_and(|at_us| at_us > 2 * SECOND);
         let kept = &rows[..second.keep];
         assert!(kept.len() > rows.len() / 3, "{node}: {} of {}", kept.len(), rows.len());
-        // Definitions have no time.
+        // Definition rows have no timestamp.
         assert!(!kept.iter().any(is_later), "{node}");
         rows.truncate(second.keep);
         rows.extend(more);
         let (_, whole) = look(&mut play, Ask::default());
         assert_eq!(rows, whole, "{node}");
-        assert!(play.act(Some(3 * SECOND), "kill n2").is_err(), "it is down");
-        // Long before, it was not.
-        play.act(Some(SECOND), "kill n2").expect("n2 runs");
+        assert!(play.act(Some(3 * SECOND), "kill n2").is_err(), "n2 is already down");
+        // At an earlier time, n2 was still running.
+        play.act(Some(SECOND), "kill n2").expect("n2 is running");
     }
 }
 
@@ -67,12 +68,12 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
 fn who_types_acts_at_the_moment_that_a_page_shows() {
     let mut play = play("squall play lin-kv --impl raft");
     look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
-    play.act(None, "kill n2").expect("n2 runs");
+    play.act(None, "kill n2").expect("n2 is running");
     let (_, rows) = look(&mut play, Ask::default());
-    let killed = rows.iter().find(|row| row[3] == "n2 was killed.").expect("a sentence");
+    let killed = rows.iter().find(|row| row[3] == "n2 was killed.").expect("the kill is reported");
     assert_eq!(killed[1], 2 * SECOND);
     for words in ["back 1s", "wait 1s", "return"] {
-        let why = play.act(None, words).expect_err("the page would stay where it is");
+        let why = play.act(None, words).expect_err("the page controls time");
         assert!(why.contains("open page"), "{words}: {why}");
     }
 }
@@ -83,8 +84,8 @@ fn the_status_is_that_of_the_moment_which_is_shown() {
     look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
     let mut status = |at_us| play.act(at_us, "status").expect("nodes");
     assert!(status(Some(3 * SECOND)).contains("leader"));
-    assert!(!status(Some(SECOND / 10)).contains("leader"), "nobody was elected yet");
-    // A terminal tells what the page shows.
+    assert!(!status(Some(SECOND / 10)).contains("leader"), "no leader has been elected yet");
+    // The terminal reports the state that the page displays.
     look(&mut play, Ask { until_us: SECOND + SECOND / 10, ..Ask::default() });
     let typed = play.act(None, "status").expect("nodes");
     assert!(!typed.contains("leader"), "{typed}");
@@ -93,9 +94,9 @@ fn the_status_is_that_of_the_moment_which_is_shown() {
 #[test]
 fn who_asks_is_told_that_time_stands_still() {
     let mut play = play("squall play lin-kv --rate 0 --rpc-timeout 20");
-    play.act(None, "pause n1").expect("n1 runs");
-    let told = play.act(None, "read x at n1").expect("a client");
-    assert_eq!(told, "n1 is asked: read x. Time stands still: say wait 10s.");
+    play.act(None, "pause n1").expect("n1 is running");
+    let told = play.act(None, "read x at n1").expect("the request is accepted");
+    assert_eq!(told, "Sent to n1: read x. Time is paused: type wait 10s.");
 }
 
 #[test]
@@ -110,15 +111,15 @@ fn a_broken_promise_is_told_while_the_run_goes_on() {
     let verdict = judged(&mut play, |verdict| verdict["word"] == "broken");
     assert_eq!(verdict["class"], "not-linearizable");
     assert_eq!(verdict["ops"].as_array().map(Vec::len), Some(3), "{verdict}");
-    // Another thread finds out what that needed.
+    // A background thread finds the actions that caused the violation.
     let verdict = judged(&mut play, |verdict| !verdict["needed"].is_null());
     assert_eq!(verdict["needed"], json!({ "all": ["pause n3", "isolate n5"], "kept": [1] }));
-    // Without the isolation there is nothing wrong, and nothing to look for.
-    let search = play.verdict.needed.as_ref().expect("a search");
+    // Rewinding to before the isolation removes the violation and cancels the search.
+    let search = play.verdict.needed.as_ref().expect("a search was started");
     let stop = Arc::clone(&search.stop);
-    assert!(!stop.load(Ordering::Relaxed), "its verdict is still shown");
-    play.act(None, "back 5s").expect("a past");
-    assert!(stop.load(Ordering::Relaxed), "nobody waits for it any more");
+    assert!(!stop.load(Ordering::Relaxed), "the violation is still displayed");
+    play.act(None, "back 5s").expect("the run can be rewound");
+    assert!(stop.load(Ordering::Relaxed), "the search is no longer needed");
     let after = look(&mut play, Ask::default()).0.verdict;
     assert_eq!(after["word"], "nothing broken so far");
 }
@@ -127,15 +128,15 @@ fn a_broken_promise_is_told_while_the_run_goes_on() {
 fn a_run_that_could_not_be_kept_is_told_and_can_be_kept_later() {
     let mut play = play("squall play echo --time-limit 1");
     play.store = PathBuf::from("/dev/null");
-    // It ends by itself while a page looks.
+    // The run ends on its own while a page is polling.
     let ask = Ask { until_us: 60 * SECOND, ..Ask::default() };
     while !play.look(ask).is_over {}
-    let report = play.report().expect("a failure");
+    let report = play.report().expect("the failure is reported");
     assert!(report.starts_with("cannot create /dev/null/echo: "), "{report}");
     assert_eq!(play.exit(), 73);
     play.store = std::env::temp_dir().join(format!("squall-play-{}", std::process::id()));
     let kept = play.act(None, "finish");
-    std::fs::remove_dir_all(&play.store).expect("a store");
+    std::fs::remove_dir_all(&play.store).expect("the run directory exists");
     assert!(kept.is_ok_and(|said| said.starts_with("The run is over: held.")));
     assert_eq!(play.exit(), 0);
 }
@@ -145,10 +146,12 @@ fn nothing_can_be_done_in_the_last_phase() {
     let mut play = play("squall play broadcast --rate 0 --node-count 2 --time-limit 2");
     look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
     for words in ["broadcast 7 at n0", "kill n1"] {
-        let why = play.act(Some(2 * SECOND + SECOND / 2), words).expect_err("it would be lost");
+        let why = play
+            .act(Some(2 * SECOND + SECOND / 2), words)
+            .expect_err("the action would have no effect");
         assert!(why.starts_with("all faults have ended"), "{words}: {why}");
     }
-    play.act(Some(SECOND), "broadcast 7 at n0").expect("a client");
+    play.act(Some(SECOND), "broadcast 7 at n0").expect("the request is accepted");
 }
 
 #[test]
@@ -157,7 +160,7 @@ fn a_load_has_room_until_the_run_is_over() {
     play.act(None, "load 100").expect("room");
     assert!(play.stage.plan.ops.to > 100 * 3_600, "{:?}", play.stage.plan.ops);
     let why = play.act(None, "load 1000000").expect_err("an hour is too long");
-    assert!(why.contains("room for 5208 requests a second"), "{why}");
+    assert!(why.contains("at most 5208 requests per second"), "{why}");
     play.act(None, "load 5208").expect("room");
     assert_eq!(look(&mut play, Ask::default()).0.verdict["load"], 5208);
     play.act(None, "load off").expect("less");

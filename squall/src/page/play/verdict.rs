@@ -1,4 +1,4 @@
-//! What can be said of a run that goes on: that nothing is broken so far, or what is.
+//! The provisional verdict of a run in progress: either a violation, or none so far.
 
 use std::time::{Duration, Instant};
 
@@ -10,23 +10,23 @@ use super::needed::Search;
 use crate::out::plain;
 use crate::page::of_results;
 
-/// Judging takes at most one part in so many of the time.
+/// Checking may use at most 1/`SHARE` of the elapsed time.
 const SHARE: u32 = 20;
-/// What is said as long as there is no contradiction.
+/// The verdict shown until a violation is found.
 const NOTHING: &str = "nothing broken so far";
 
-/// The verdict until now.
+/// The verdict so far.
 #[derive(Debug)]
 pub(super) struct SoFar {
     verdict: Value,
-    /// Whether nothing can change it any more.
+    /// Whether the verdict can no longer change.
     is_final: bool,
-    /// Whether the terminal has said what is broken.
+    /// Whether the terminal has reported the violation.
     is_told: bool,
-    /// How much had happened when it was judged last, when that was, and how long it took.
+    /// The event count at the last check, when that check started, and how long it took.
     events: u64,
     judged: Option<(Instant, Duration)>,
-    /// Will tell what was needed to break a promise.
+    /// The search for the actions that caused the violation.
     pub(super) needed: Option<Search>,
 }
 
@@ -45,12 +45,12 @@ impl SoFar {
         self.verdict.clone()
     }
 
-    /// The verdict of the whole run.
+    /// Sets the final verdict of the whole run.
     pub(super) fn end(&mut self, verdict: Value) {
         (self.verdict, self.is_final, self.needed) = (verdict, true, None);
     }
 
-    /// Whether a promise is broken, and nobody looks yet for what that needed.
+    /// Returns whether there is a violation for which no search has been started.
     pub(super) fn is_unexplained(&self) -> bool {
         self.needed.is_none() && self.is_broken()
     }
@@ -59,25 +59,25 @@ impl SoFar {
         self.verdict["word"] == Word::Broken.as_str()
     }
 
-    /// What was needed will come from here.
+    /// Registers the search that will explain the violation.
     pub(super) fn explain(&mut self, needed: Search) {
         self.needed = Some(needed);
     }
 
-    /// What is broken, once.
+    /// Returns the description of the violation, the first time only.
     pub(super) fn news(&mut self) -> Option<String> {
         let is_new = self.is_final && !std::mem::replace(&mut self.is_told, self.is_final);
         let text = self.verdict["text"].as_str().filter(|_| is_new)?;
         Some(plain(text).into_owned())
     }
 
-    /// Whether it is cheap to judge what clients have seen, and may change something.
+    /// Returns whether another check fits the time budget and could change the verdict.
     pub(super) fn is_due(&self) -> bool {
         let is_early = self.judged.is_some_and(|(at, took)| at.elapsed() < took * SHARE);
         !is_early && !self.is_final
     }
 
-    /// Judges what clients have seen until now. What contradicts itself once does so for ever.
+    /// Checks the history so far. A violation is final, since later events cannot undo it.
     pub(super) fn judge(&mut self, plan: &Plan, so_far: Report) {
         if self.is_final || self.events == so_far.events {
             return;

@@ -1,5 +1,5 @@
-//! What a running World tells: the rows of its page, sentences for the terminal, and what each node
-//! shows of itself.
+//! Turns the trace of a running World into rows for the page, sentences for the terminal and each
+//! node's view.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -11,21 +11,21 @@ use squall_view::Scene;
 
 use crate::page::words::Named;
 
-/// What a node is doing that does not run, though nobody has stopped it.
-const ENDED: &str = "has ended by itself";
-/// The name of the error of a node that may serve the same request later.
+/// The status of a node that exited without being killed.
+const ENDED: &str = "exited on its own";
+/// The error name with which a node indicates that a retry may succeed.
 const NOT_NOW: &str = "temporarily-unavailable";
 
-/// Takes the trace of a World, so that it can be read while that runs.
+/// Buffers a World's trace so that it can be read during the run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox(Arc<Mutex<Vec<u8>>>);
 
 impl Inbox {
-    /// Hands over each line that was written since.
+    /// Calls `hear` for each line written since the last call.
     pub(super) fn each(&self, mut hear: impl FnMut(&Line<'_>)) {
         let text = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         for text in text.split(|byte| *byte == b'\n').filter(|text| !text.is_empty()) {
-            // The first line of a trace is none of these.
+            // This skips the trace's header, which does not parse as a `Line`.
             if let Ok(line) = serde_json::from_slice(text) {
                 hear(&line);
             }
@@ -44,29 +44,29 @@ impl Write for Inbox {
     }
 }
 
-/// A sentence about what happened.
+/// A sentence that describes an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Said {
     pub(super) at_us: u64,
     pub(super) text: String,
-    /// The client whose request ended, if that is what happened.
+    /// The client whose operation completed, if the event is a completion.
     pub(super) process: Option<i64>,
-    /// Whether the request may succeed later.
+    /// Whether a retry of the request may succeed.
     pub(super) comes_too_early: bool,
 }
 
-/// All that was told so far.
+/// The state accumulated from the trace so far.
 #[derive(Clone, Debug)]
 pub(super) struct Watch {
     pub(super) inbox: Inbox,
     pub(super) scene: Scene,
     pub(super) said: Vec<Said>,
-    /// Messages on their way from one node to another, by the line of their send.
+    /// Messages in flight between nodes, keyed by the trace line of their send event.
     pub(super) flying: BTreeMap<u64, Named>,
     nodes: Vec<String>,
-    /// What each node shows of itself.
+    /// The view of each node.
     views: BTreeMap<String, Map<String, Value>>,
-    /// Nodes that do not run, and why.
+    /// Nodes that are not running, with the reason.
     away: BTreeMap<String, &'static str>,
 }
 
@@ -83,12 +83,12 @@ impl Watch {
         }
     }
 
-    /// The same for a copy of its World, whose trace comes to an inbox of its own.
+    /// Returns a copy with its own inbox, for a fork of the World.
     pub(super) fn fork(&self) -> Self {
         Self { inbox: Inbox::default(), ..self.clone() }
     }
 
-    /// Reads what the World has written since.
+    /// Processes the trace lines written since the last call.
     pub(super) fn read(&mut self) {
         self.inbox.clone().each(|line| self.add(line));
     }
@@ -147,21 +147,21 @@ impl Watch {
         !self.away.contains_key(node)
     }
 
-    /// Whether a node has ended by itself, and was not started again.
+    /// Returns whether a node exited on its own and has not been restarted.
     pub(super) fn has_ended(&self, node: &str) -> bool {
         self.away.get(node) == Some(&ENDED)
     }
 
-    /// How a request by hand has ended that was made after this place.
+    /// Returns the first completion of a user's request at or after sentence index `from`.
     pub(super) fn answer(&self, from: usize) -> Option<&Said> {
         let mut said = self.said.get(from..).unwrap_or_default().iter();
         said.find(|said| said.process.is_some_and(|process| process < 0))
     }
 
-    /// What was said from this place on, without the requests of the load.
+    /// Returns the sentences from index `from` onward, omitting background requests.
     pub(super) fn sentences(&self, from: usize, has_times: bool) -> String {
         let said = self.said.get(from..).unwrap_or_default().iter();
-        // Clients of people have negative numbers.
+        // Interactive clients have negative ids.
         let told = said.filter(|said| said.process.is_none_or(|process| process < 0));
         let line = |Said { at_us, text, .. }: &Said| {
             let (s, ms) = (at_us / 1_000_000, at_us / 1_000 % 1_000);
@@ -170,7 +170,8 @@ impl Watch {
         told.map(line).collect::<Vec<_>>().join("\n")
     }
 
-    /// The node that leads, as far as nodes say: of several the one in the latest term.
+    /// Returns the running node that claims to be leader. If several do, returns the one with the
+    /// highest term.
     pub(super) fn leader(&self) -> Option<&str> {
         let leads = |(node, view): &(&String, &Map<String, Value>)| {
             view.get("role").is_some_and(|role| role == "leader") && self.runs(node)
@@ -181,7 +182,7 @@ impl Watch {
         self.views.iter().filter(leads).max_by_key(term).map(|(node, _)| node.as_str())
     }
 
-    /// What a node is doing: `leader, term 2, last 14`.
+    /// Describes a node's state, such as `leader, term 2, last 14`.
     pub(super) fn status(&self, node: &str) -> String {
         if let Some(away) = self.away.get(node) {
             return (*away).to_owned();
@@ -200,6 +201,6 @@ impl Watch {
         let mut told: Vec<_> = told.collect();
         told.sort_by_key(|(place, _)| *place);
         let told: Vec<_> = told.into_iter().map(|(_, text)| text).collect();
-        if told.is_empty() { "runs".to_owned() } else { told.join(", ") }
+        if told.is_empty() { "running".to_owned() } else { told.join(", ") }
     }
 }

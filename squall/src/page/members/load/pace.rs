@@ -1,4 +1,4 @@
-//! When requests of the load are due.
+//! Paces the requests of the background load.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard};
@@ -6,64 +6,65 @@ use std::time::{Duration, Instant};
 
 use super::lock;
 
-/// The load of a page pauses when no page has asked for news for so long.
+/// A load started by a page pauses when no page has polled for this long.
 const UNWATCHED_AFTER: Duration = Duration::from_secs(5);
 
-/// Tells clients when to ask. All of them share it.
+/// A rate limiter shared by all clients.
 #[derive(Debug)]
 pub(crate) struct Pacer {
     pace: Mutex<Pace>,
     has_changed: Condvar,
-    /// How many requests were begun.
+    /// The number of requests started so far.
     slots: AtomicU64,
 }
 
 #[derive(Debug)]
 struct Pace {
-    /// Requests a second.
+    /// The rate, in requests per second.
     rate: u64,
-    /// Whether there are none while no page is open.
+    /// Whether the load pauses while no page is open.
     needs_page: bool,
-    /// When a page has last asked for news.
+    /// When a page last polled.
     watched: Option<Instant>,
-    /// When the next one is due that no client has taken.
+    /// When the next unclaimed request is due.
     next: Instant,
-    /// How often the rate was changed.
+    /// The number of times that the rate has changed.
     changes: u64,
 }
 
 /// A request that is due.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slot {
-    /// How many there were before.
+    /// The number of earlier requests.
     pub(super) number: u64,
-    /// Requests a second.
+    /// The rate, in requests per second.
     pub(super) rate: u64,
 }
 
 impl Pace {
-    /// Requests a second at this moment; 0: none are due.
+    /// Returns the effective rate in requests per second, or 0 if the load is idle.
     fn rate_at(&self, now: Instant) -> u64 {
         let unwatched = self.watched.map(|at| now.saturating_duration_since(at));
         rate_after(self.rate, self.needs_page, unwatched)
     }
 }
 
-/// The rate that is left when no page has asked for news for so long; `None`: none ever has.
+/// Returns the effective rate, given the time since a page last polled (`None` if none ever has).
 fn rate_after(rate: u64, needs_page: bool, unwatched: Option<Duration>) -> u64 {
     let is_watched = unwatched.is_some_and(|time| time < UNWATCHED_AFTER);
     if needs_page && !is_watched { 0 } else { rate }
 }
 
 impl Pacer {
-    /// Nothing is due yet.
+    /// Creates a pacer with a rate of zero.
     pub(super) fn new() -> Self {
         let (rate, needs_page, watched, changes) = (0, false, None, 0);
         let pace = Pace { rate, needs_page, watched, next: Instant::now(), changes };
         Self { pace: Mutex::new(pace), has_changed: Condvar::new(), slots: AtomicU64::new(0) }
     }
 
-    /// From now on there are so many requests a second; `needs_page`: only while a page is open.
+    /// Sets the rate in requests per second. With `needs_page`, it applies only while a page is
+    /// open.
     pub(super) fn change(&self, rate: u64, needs_page: bool) {
         let mut pace = lock(&self.pace);
         let (watched, changes) = (pace.watched, pace.changes + 1);
@@ -72,7 +73,7 @@ impl Pacer {
         self.has_changed.notify_all();
     }
 
-    /// A page asks for news. A load that has paused goes on.
+    /// Records that a page has polled, which resumes a paused load.
     pub(super) fn note_page(&self) {
         let mut pace = lock(&self.pace);
         let now = Instant::now();
@@ -83,12 +84,12 @@ impl Pacer {
         }
     }
 
-    /// Requests a second at this moment.
+    /// Returns the effective rate, in requests per second.
     pub(super) fn rate(&self) -> u64 {
         lock(&self.pace).rate_at(Instant::now())
     }
 
-    /// Takes the next request, and waits until it is due.
+    /// Claims the next request and waits until it is due.
     pub(super) fn next(&self) -> Slot {
         let mut pace = lock(&self.pace);
         loop {
@@ -98,7 +99,8 @@ impl Pacer {
                 pace = self.wait(pace, Duration::MAX);
                 continue;
             };
-            // Nobody makes up for what was due while all waited for answers.
+            // Do not catch up on requests that were missed while all clients were waiting for
+            // responses.
             let (due, changes) = (pace.next.max(Instant::now()), pace.changes);
             pace.next = due + every;
             while pace.changes == changes {
@@ -112,20 +114,20 @@ impl Pacer {
         }
     }
 
-    /// Waits for so long; or, if nothing is due and it may rest, until that changes. Gives the rate
-    /// that was chosen.
+    /// Waits up to `most` or, if the load is idle and `may_rest` allows it, until the pace changes.
+    /// Returns the configured rate.
     pub(super) fn rest(&self, most: Duration, may_rest: impl FnOnce() -> bool) -> u64 {
         let pace = lock(&self.pace);
         let is_idle = may_rest() && pace.rate_at(Instant::now()) == 0;
         self.wait(pace, if is_idle { Duration::MAX } else { most }).rate
     }
 
-    /// Wakes whoever rests.
+    /// Wakes all waiting threads.
     pub(super) fn wake(&self) {
         self.has_changed.notify_all();
     }
 
-    /// Waits for so long, or until the pace has changed.
+    /// Waits up to `most`, or until the pace changes.
     fn wait<'p>(&self, pace: MutexGuard<'p, Pace>, most: Duration) -> MutexGuard<'p, Pace> {
         let woken = self.has_changed.wait_timeout(pace, most);
         woken.map_or_else(|error| error.into_inner().0, |(pace, _)| pace)
@@ -140,6 +142,10 @@ mod tests {
     fn the_load_of_a_page_pauses_while_no_page_is_open() {
         assert_eq!(rate_after(12, true, Some(UNWATCHED_AFTER / 2)), 12);
         assert_eq!(rate_after(12, true, Some(UNWATCHED_AFTER)), 0);
-        assert_eq!(rate_after(12, false, Some(UNWATCHED_AFTER)), 12, "somebody has asked for it");
+        assert_eq!(
+            rate_after(12, false, Some(UNWATCHED_AFTER)),
+            12,
+            "an explicit load does not pause"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Clients of a chat: each says one thing after the other, at one member after the other, and what
-//! was not acknowledged again. Every member is read, and judged.
+//! Background load for a chat server. Each client posts messages in sequence, rotating through the
+//! members and retrying unacknowledged ones. Every member's history is read and checked.
 
 mod judge;
 
@@ -17,23 +17,24 @@ use super::pace::Slot;
 use super::users::{Tally, User};
 use super::{Clients, FINISH_MAX, JUDGED_EVERY, PATIENCE, Pacer, REST, lock, now_ms};
 
-/// What the chat promises, as far as it is looked at here.
-const PROMISE: &str = "every acknowledged message stays, once, and is the same at each member";
-/// Maximum acknowledged messages that were not read anywhere; beyond it, nothing is said. A room
-/// keeps its newest messages only, and what is gone cannot be judged.
+/// The guarantee that the load checks.
+const PROMISE: &str =
+    "every acknowledged message is stored exactly once and is the same on every member";
+/// Maximum number of acknowledged messages not yet read from any member. At this limit, posting
+/// pauses, because a room retains only its newest messages and evicted ones cannot be checked.
 const UNREAD_MAX: u64 = squall_chat::HISTORY_MAX / 2;
 
 #[derive(Debug)]
 struct Shared {
     tally: Arc<Tally>,
-    /// By place.
+    /// The members' names, by index.
     names: Vec<String>,
     judge: Mutex<Judge>,
-    /// What the ids of this run begin with.
+    /// The prefix of this run's message ids.
     run: u128,
 }
 
-/// Sets clients to work on a chat.
+/// Starts the clients of a chat server.
 pub(in super::super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let names = lock(&cluster).names.clone();
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
@@ -43,7 +44,7 @@ pub(in super::super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -
         let (shared, mut unsaid) = (Arc::clone(&shared), None);
         move |user, slot| shared.say(user, slot, &mut unsaid)
     });
-    // Others are read while one does not answer.
+    // Use one reader per member, so that an unresponsive member does not block the others.
     for (at, client) in tally.clients().into_iter().enumerate() {
         let shared = Arc::clone(&shared);
         thread::spawn(move || shared.follow(at, client));
@@ -52,7 +53,7 @@ pub(in super::super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -
 }
 
 impl Clients for Shared {
-    /// Reads the whole room once more at each member.
+    /// Rereads the whole room from each member.
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
         let wait = || {
@@ -75,7 +76,7 @@ impl Clients for Shared {
 }
 
 impl Shared {
-    /// Says something new, or again what nobody has acknowledged: with its id, it is there once.
+    /// Posts a new message or retries an unacknowledged one, which is deduplicated by its id.
     fn say(&self, user: &mut User, slot: Slot, unsaid: &mut Option<u64>) {
         if lock(&self.judge).unread() >= UNREAD_MAX {
             return;
@@ -98,14 +99,15 @@ impl Shared {
         }
     }
 
-    /// Counts what is wrong before anybody else can ask the judge, who says everything once.
+    /// Runs a check and counts its violations while still holding the lock, since each is reported
+    /// only once.
     fn judge(&self, find: impl FnOnce(&mut Judge) -> Vec<String>) {
         let mut judge = lock(&self.judge);
         let faults = find(&mut judge);
         self.tally.lose(&faults);
     }
 
-    /// Reads what is new at a member, as long as there is anything.
+    /// Keeps reading new messages from a member, and sleeps while there are none.
     fn follow(&self, at: usize, mut client: Client) {
         let mut cursor = 0;
         loop {
@@ -115,8 +117,8 @@ impl Shared {
         }
     }
 
-    /// Reads a member from a cursor on, until everything is there that is acknowledged now. Says
-    /// whether it has answered.
+    /// Reads from a member, starting at `cursor`, up to the newest acknowledged message. Returns
+    /// whether the member responded.
     fn read(&self, at: usize, client: &mut Client, cursor: &mut u64) -> bool {
         let newest = lock(&self.judge).newest();
         loop {

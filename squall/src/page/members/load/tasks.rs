@@ -1,4 +1,4 @@
-//! Clients of a queue: they add tasks, and look at other members whether these get done.
+//! Background load for a queue: clients add tasks, and check on other members that they complete.
 
 mod batch;
 
@@ -15,21 +15,21 @@ use super::pace::Slot;
 use super::users::{Tally, User};
 use super::{Clients, FINISH_MAX, PATIENCE, Pacer, REST, lock};
 
-/// The type of these tasks.
+/// The type of the load's tasks.
 const KIND: &str = "squall-load";
-/// What the queue promises, as far as it is looked at here.
-const PROMISE: &str = "every accepted task gets done";
-/// Maximum accepted tasks that are not known to be done; beyond it, none are added.
+/// The guarantee that the load checks.
+const PROMISE: &str = "every accepted task is completed";
+/// Maximum number of accepted tasks not yet known to be complete. At this limit, no more are added.
 const OPEN_MAX: usize = 10_000;
 
 #[derive(Debug)]
 struct Shared {
     tally: Arc<Tally>,
-    /// Accepted tasks that are not known to be done, the one first that was looked at longest ago.
+    /// Accepted tasks not yet known to be complete, least recently checked first.
     open: Mutex<VecDeque<String>>,
 }
 
-/// Sets clients to work on a queue.
+/// Starts the clients of a queue.
 pub(in super::super) fn tasks(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
     let shared = Arc::new(Shared { tally: Arc::clone(&tally), open: Mutex::default() });
@@ -45,7 +45,7 @@ impl Clients for Shared {
         thread::spawn(move || Batch::new(&self.tally).follow(count));
     }
 
-    /// Waits until every accepted task is done.
+    /// Waits until every accepted task has finished.
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
         let mut client = self.tally.client();
@@ -70,13 +70,13 @@ impl Shared {
         lock(&self.open).pop_front()
     }
 
-    /// Notes what was found of an accepted task. Says whether it need not be looked at again.
+    /// Records the status of an accepted task. Returns `true` if it needs no further checks.
     fn settle(&self, id: String, known: &Known) -> bool {
         let is_gone = matches!(known, Known::Refused(why) if why == "Task not found");
         let is_over = |status: &str| ["completed", "failed"].contains(&status);
         let is_settled = is_gone || matches!(known, Known::Done(Some(it)) if is_over(it));
         if is_gone {
-            self.tally.lose(&[format!("{id} was accepted, and is lost.")]);
+            self.tally.lose(&[format!("{id} was accepted but has been lost.")]);
         } else if !is_settled {
             lock(&self.open).push_back(id);
         }
@@ -84,9 +84,9 @@ impl Shared {
     }
 
     fn act(&self, user: &mut User, slot: Slot) {
-        // Each kind of request goes to every member.
+        // Rotate each kind of request across all members.
         let at = slot.number / 3 + slot.number % 3;
-        // Two looks for each task, so that there are no more and more of them.
+        // Do two lookups per new task, so that the backlog does not grow.
         let adds = slot.number.is_multiple_of(3);
         let open = if adds { None } else { self.next_open() };
         if let Some(id) = open {

@@ -1,4 +1,4 @@
-//! Clients that ask members over HTTP, and how often they heard what.
+//! HTTP clients for the background load, and the counts of their outcomes.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -16,20 +16,20 @@ use super::{CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, PATIENCE, Pacer, REST, TOLD_RA
 use crate::out::grouped;
 use crate::page::of_results;
 
-/// What all clients of a system share.
+/// The state shared by all clients of a system.
 #[derive(Debug)]
 pub(super) struct Tally {
     pub(super) cluster: Arc<Mutex<Cluster>>,
     pub(super) pacer: Arc<Pacer>,
     members: Vec<SocketAddr>,
-    /// What the system promises, as far as it is looked at here.
+    /// The guarantee that the load checks.
     promise: &'static str,
     counts: Mutex<Counts>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    /// Clients that are doing something, and how many events there were.
+    /// The number of busy clients, and the number of events so far.
     busy: u64,
     events: u64,
     pub(super) acknowledged: u64,
@@ -48,7 +48,7 @@ impl Tally {
         Self { cluster, pacer, members, promise, counts: Mutex::default() }
     }
 
-    /// Sets clients to work: each does what its `act` says whenever a request is due.
+    /// Starts the clients. Each calls its own `act` whenever a request is due.
     pub(super) fn employ<A>(self: &Arc<Self>, act: impl Fn() -> A)
     where
         A: FnMut(&mut User, Slot) + Send + 'static,
@@ -73,17 +73,17 @@ impl Tally {
         });
     }
 
-    /// A client of all members.
+    /// Returns a client that can use any member.
     pub(super) fn client(&self) -> Client {
         Client::new(self.members.iter().map(|at| format!("http://{at}")).collect())
     }
 
-    /// A client for each member.
+    /// Returns one client per member.
     pub(super) fn clients(&self) -> Vec<Client> {
         self.members.iter().map(|at| Client::new(vec![format!("http://{at}")])).collect()
     }
 
-    /// Whether any client is doing something.
+    /// Returns whether any client has a request in progress.
     pub(super) fn is_busy(&self) -> bool {
         lock(&self.counts).busy > 0
     }
@@ -92,19 +92,19 @@ impl Tally {
         change(&mut lock(&self.counts))
     }
 
-    /// Says what is lost: a sentence for each thing, of which the first one is enough.
+    /// Counts and reports losses. `faults` has one sentence per loss, but only the first is shown.
     pub(super) fn lose(&self, faults: &[String]) {
         let [first, others @ ..] = faults else { return };
         self.count(|it| it.lost += faults.len() as u64);
         let text = match others.len() as u64 {
             0 => first.clone(),
-            1 => format!("{first} That is so for one more."),
-            count => format!("{first} That is so for {} more.", grouped(count)),
+            1 => format!("{first} 1 more is affected."),
+            count => format!("{first} {} more are affected.", grouped(count)),
         };
         lock(&self.cluster).story.say(Tone::Broken, &text);
     }
 
-    /// Tells pages how it stands.
+    /// Publishes the current verdict to pages.
     pub(super) fn tell(&self, rate: u64) {
         let verdict = lock(&self.counts).verdict(self.promise, rate);
         lock(&self.cluster).verdict = verdict;
@@ -140,11 +140,11 @@ impl Counts {
     }
 }
 
-/// A client. It does one thing at a time.
+/// A client that sends one request at a time.
 pub(super) struct User {
     tally: Arc<Tally>,
     process: i64,
-    /// One for each member.
+    /// One HTTP client per member.
     clients: Vec<Client>,
 }
 
@@ -153,7 +153,7 @@ impl User {
         Self { process: number.cast_signed(), clients: tally.clients(), tally }
     }
 
-    /// Asks the member of this number, counted on from the first one after the last.
+    /// Sends a request to member `at`, modulo the number of members.
     pub(super) fn ask(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> Known {
         let at = usize::try_from(at).unwrap_or(0) % self.clients.len();
         let asking = Asking { process: self.process, at, request };
@@ -174,7 +174,7 @@ impl User {
         known
     }
 
-    /// As [`User::ask`], for a request that changes something. Those are counted.
+    /// Like [`User::ask`], but for writes, whose outcomes are counted.
     pub(super) fn change(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> Known {
         let known = self.ask(request, at, slot);
         self.tally.count(|it| match known {
@@ -183,7 +183,7 @@ impl User {
             Known::Unknown(_) => it.unknown += 1,
         });
         if matches!(known, Known::Unknown(_)) {
-            // This client is not heard of again: see `squall_history`.
+            // After an unknown outcome, continue under a new client id; see `squall_history`.
             self.process += CLIENTS.cast_signed();
         }
         known

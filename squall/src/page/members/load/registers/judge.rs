@@ -1,8 +1,8 @@
-//! Judges the registers of steady load while it goes on, in bounded memory.
+//! Checks the background load's registers for linearizability online, in bounded memory.
 //!
-//! The history of a key is cut wherever a read was alone with its key: what it has found is the
-//! state from which the next part begins. A write whose outcome is unknown may happen in any later
-//! part, unless a read has seen it.
+//! A key's history is split at each read that overlaps no other operation on the key. The value
+//! read becomes the initial state of the next segment. A write with an unknown outcome may take
+//! effect in any later segment, until a read observes it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,55 +13,57 @@ use squall_history::{Event, History, Kind, Value};
 
 use crate::page::of_results;
 
-/// What the load promises, in the words of the workload `lin-kv`.
-const PROMISE: &str = "the keys of the load behave as one copy: linearizable";
-/// Maximum events of a key that are judged together, and unknown writes that are remembered. Beyond
-/// it, the key is not judged any more, and the verdict is unknown.
+/// The guarantee that the load checks, worded as in the `lin-kv` workload.
+const PROMISE: &str = "the load's keys behave like a single copy: linearizable";
+/// Maximum number of events in a key's segment, and of remembered writes with unknown outcomes.
+/// Beyond this, the key is no longer checked and the verdict is unknown.
 const EVENTS_MAX: usize = 10_000;
-/// Maximum former writes that are remembered of a key. Who reads an older one reads something that
-/// nobody wrote, as far as is known.
+/// Maximum number of earlier writes remembered per key. A read of an older value is treated as a
+/// read of a value that was never written.
 const FORMER_MAX: usize = 32;
-/// What an empty key holds, for the checker: to it, a read of nil may have found anything.
+/// The placeholder value of an empty key, because the checker treats a read of nil as matching any
+/// value.
 const NOTHING: &str = "nothing";
 
-/// What is known of all keys.
+/// The checker's state for all keys.
 #[derive(Debug, Default)]
 pub(super) struct Judge {
-    /// By their keys. `None`: the key is not judged any more, see [`EVENTS_MAX`].
+    /// The registers by key. `None` marks a key that is no longer checked; see [`EVENTS_MAX`].
     registers: BTreeMap<String, Option<Register>>,
     lost: u64,
     reads: u64,
-    /// The first part of a history that was broken.
+    /// The outcome of the first segment that failed the check.
     broken: Option<Outcome>,
 }
 
-/// A key.
+/// The checker's state for one key.
 #[derive(Debug, Default)]
 struct Register {
-    /// The last writes before `events`, with their begin and end. The key holds what the very last
-    /// one has written; nothing, if there is none.
+    /// The most recent writes before `events`, each as its invocation and completion. The key holds
+    /// the value of the last one, or is empty if there are none.
     former: VecDeque<[Event; 2]>,
     events: Vec<Event>,
-    /// Requests that are open.
+    /// The number of pending requests.
     open: usize,
-    /// Former writes that may still happen, by their values.
+    /// Earlier writes that may still take effect, by value.
     unknown: BTreeMap<i64, Event>,
-    /// Acknowledged writes among `events` that a later read did not find.
+    /// Acknowledged writes in `events` that a later read failed to observe.
     lost: BTreeSet<Value>,
     has_news: bool,
 }
 
-/// What is read in a key of ours is a number; anything else was written by somebody else.
+/// Parses a value read from a key. The load writes only numbers, so any other value came from
+/// another client.
 pub(super) fn number(text: &str) -> Value {
     text.parse::<u64>().map_or_else(|_| Value::str(text), Value::uint)
 }
 
-/// The value proper of an event.
+/// Returns an event's value without its key.
 fn value_of(event: &Event) -> &Value {
     event.value.as_pair().map_or(&Value::Nil, |(_, value)| value)
 }
 
-/// The event as the checker reads it.
+/// Prepares an event for the checker by replacing a nil result with [`NOTHING`].
 fn named(mut event: Event) -> Event {
     let is_empty = event.kind == Kind::Ok && value_of(&event).is_nil();
     if let Some((key, _)) = event.value.as_pair().filter(|_| is_empty) {
@@ -71,7 +73,8 @@ fn named(mut event: Event) -> Event {
 }
 
 impl Judge {
-    /// Hears what has happened since the last time, in its order. Says what is broken, once.
+    /// Processes new events in order. Returns a description of the first violation when it is
+    /// found.
     pub(super) fn hear(&mut self, events: Vec<Event>) -> Option<String> {
         let had_broken = self.broken.is_some();
         for event in events {
@@ -93,7 +96,8 @@ impl Judge {
             register.has_news = false;
             self.broken = self.broken.take().or_else(|| register.judge());
             if register.events.len().max(register.unknown.len()) > EVENTS_MAX {
-                // An empty register would find the values of this one out of thin air.
+                // Stop checking the key. Resetting it would make its existing values seem to come
+                // out of thin air.
                 *entry = None;
             }
         }
@@ -101,12 +105,12 @@ impl Judge {
         found.anomalies.first().map(|anomaly| anomaly.title.clone())
     }
 
-    /// Acknowledged writes that a later read did not find.
+    /// Returns the number of acknowledged writes that a later read failed to observe.
     pub(super) const fn lost(&self) -> u64 {
         self.lost
     }
 
-    /// What is judged so far, as pages have it.
+    /// Returns the verdict so far, in the page's format.
     pub(super) fn verdict(&self) -> Json {
         let verdict = match &self.broken {
             Some(_) => Verdict::Broken,
@@ -124,15 +128,15 @@ impl Judge {
 }
 
 impl Register {
-    /// Takes an event. Says whether a write was lost that was not known to be.
+    /// Processes an event. Returns whether it reveals a newly lost write.
     fn hear(&mut self, event: Event) -> bool {
         match event.kind {
             Kind::Invoke => self.open += 1,
             Kind::Ok | Kind::Fail | Kind::Info => self.open = self.open.saturating_sub(1),
         }
         self.has_news = true;
-        // What was refused has not happened, and a read that failed has found nothing. During an
-        // outage there are many of them, and no read that ends this part of the history.
+        // Drop failed operations and unanswered reads, which have no effect. An outage produces
+        // many of them, and no successful read that would end the segment.
         if event.kind == Kind::Fail || event.kind == Kind::Info && event.f == "read" {
             let begin = self.events.iter().rposition(|it| it.process == event.process);
             begin.map(|at| self.events.remove(at));
@@ -142,8 +146,8 @@ impl Register {
         self.missed().is_some_and(|lost| self.lost.insert(lost))
     }
 
-    /// The acknowledged write that the last event should have seen, or a later one, if it is a read
-    /// that has found something older.
+    /// If the last event is a stale read, returns the value of the latest acknowledged write that
+    /// it missed.
     fn missed(&self) -> Option<Value> {
         let read = self.events.last().filter(|it| it.kind == Kind::Ok && it.f == "read")?;
         let begin_of = |end: &Event| {
@@ -152,7 +156,8 @@ impl Register {
             begins.find(|(_, it)| it.process == end.process && it.index < end.index)
         };
         let asked = begin_of(read)?.0;
-        // Each with its begin and its end; what was there before is older than all.
+        // Collect each write with its start and end positions. The previous segment's last write
+        // precedes them all.
         let is_write = |event: &&Event| event.kind == Kind::Ok && event.f == "write";
         let ends = self.events.iter().enumerate().filter(|(_, it)| is_write(it));
         let writes =
@@ -162,7 +167,7 @@ impl Register {
         let found = value_of(read);
         let found_end = match writes.iter().find(|(value, ..)| *value == found) {
             Some((_, _, end)) => Some(*end),
-            // A write that is open or unknown may come at any time.
+            // A write that is pending or has an unknown outcome may take effect at any time.
             None if self.may_come(found) => return None,
             None => None,
         };
@@ -171,26 +176,25 @@ impl Register {
         newer.max_by_key(|(_, _, end)| *end).map(|(value, ..)| (*value).clone())
     }
 
-    /// Whether somebody has written this, and nobody knows when it takes effect.
+    /// Returns whether a write of `value` was invoked and may take effect at an unknown time.
     fn may_come(&self, value: &Value) -> bool {
         let is_known = value.as_int().is_some_and(|value| self.unknown.contains_key(&value));
         let asks = |it: &Event| it.kind == Kind::Invoke && it.f == "write" && value_of(it) == value;
         is_known || self.events.iter().any(asks)
     }
 
-    /// Whether the last request was alone with the key: nothing is open, and nothing was when it
-    /// began.
+    /// Returns whether the last request overlapped no other request on this key.
     fn ends_alone(&self) -> bool {
         let [.., begin, end] = &self.events[..] else { return false };
         self.open == 0 && begin.kind == Kind::Invoke && begin.process == end.process
     }
 
-    /// Judges what has happened since the last cut. Gives the outcome if it is broken.
+    /// Checks the current segment. Returns the outcome if it is not linearizable.
     fn judge(&self) -> Option<Outcome> {
         let (key, _) = self.events.first()?.value.as_pair()?;
         let reads = self.events.iter().filter(|it| it.kind == Kind::Ok && it.f == "read");
         let found: BTreeSet<_> = reads.map(value_of).collect();
-        // Of what was before, only what was read matters, and what the key has held last.
+        // Of the earlier writes, only those that were read and the most recent one matter.
         let last = self.former.len().saturating_sub(1);
         let former = self.former.iter().enumerate();
         let former =
@@ -204,8 +208,8 @@ impl Register {
         (outcome.verdict == Verdict::Broken).then_some(outcome)
     }
 
-    /// Forgets everything before the last read, which was alone, but for the writes that may still
-    /// matter.
+    /// Ends the segment at the last read, which overlapped nothing. Keeps only the writes that may
+    /// still matter.
     fn cut(&mut self) {
         let events = std::mem::take(&mut self.events);
         for begin in events.iter().filter(|it| it.kind == Kind::Invoke && it.f == "write") {
@@ -220,7 +224,7 @@ impl Register {
                 _ => {}
             }
         }
-        // What a read has found has happened, and does so once.
+        // A write that a read has observed has taken effect, and cannot do so again.
         for read in events.iter().filter(|it| it.kind == Kind::Ok && it.f == "read") {
             let begin = value_of(read).as_int().and_then(|value| self.unknown.remove(&value));
             let done = |begin: Event| [begin.clone(), Event { kind: Kind::Ok, ..begin }];

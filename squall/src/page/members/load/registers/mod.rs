@@ -1,8 +1,8 @@
-//! Clients of a store that write and read its keys.
+//! Background load for a key-value store: clients that write and read its keys.
 //!
-//! Of every three requests one writes a key, one reads that key at another member while the write
-//! is young, and one reads, at a third member, a key that was written half a round ago. So every
-//! acknowledged write is looked for before its key is written again.
+//! Requests come in threes. The first writes a key, the second reads it from another member right
+//! away, and the third reads a key written half a round earlier from a third member. Every
+//! acknowledged write is therefore checked before its key is overwritten.
 
 mod user;
 
@@ -24,7 +24,7 @@ use super::super::cluster::Cluster;
 use super::super::keys::LOAD_KEYS;
 use super::{CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, PATIENCE, Pacer, REST, lock};
 
-/// How many keys they share.
+/// The number of keys that the clients share.
 const KEYS: u64 = 16;
 
 #[derive(Debug)]
@@ -32,30 +32,30 @@ struct Shared {
     cluster: Arc<Mutex<Cluster>>,
     members: Vec<SocketAddr>,
     pacer: Arc<Pacer>,
-    /// Until when each member is avoided: it did not answer.
+    /// For each unresponsive member, the time until which it is avoided.
     avoided: Mutex<Vec<Option<Instant>>>,
-    /// What the names of the keys begin with, once there is nothing in them.
+    /// The key prefix, which is set once the keys have been cleared.
     prefix: OnceLock<String>,
     seen: Mutex<Seen>,
     begun: Instant,
 }
 
-/// What clients have seen, and what became of their writes.
+/// The clients' history and the outcomes of their writes.
 #[derive(Debug, Default)]
 struct Seen {
-    /// Events that nobody has judged.
+    /// Events that have not been checked yet.
     events: Vec<Event>,
-    /// How many events there ever were, and how many of them are judged.
+    /// The total number of events, and how many of them have been checked.
     count: u64,
     judged: u64,
-    /// Requests that are open.
+    /// The number of pending requests.
     open: u64,
     acknowledged: u64,
     refused: u64,
     unknown: u64,
 }
 
-/// Sets clients to work on the keys of a store.
+/// Starts the clients of a key-value store.
 pub(in super::super) fn registers(
     cluster: Arc<Mutex<Cluster>>,
     pacer: Arc<Pacer>,
@@ -82,12 +82,12 @@ pub(in super::super) fn registers(
     Arc::new(Users(shared))
 }
 
-/// The clients, for whoever wants them to finish.
+/// A handle for finishing the load.
 #[derive(Debug)]
 struct Users(Arc<Shared>);
 
 impl Clients for Users {
-    /// Reads every key once more at each member.
+    /// Reads every key from every member one last time.
     fn finish(&self) -> bool {
         let Self(shared) = self;
         let deadline = Instant::now() + FINISH_MAX;
@@ -97,7 +97,7 @@ impl Clients for Users {
         };
         while lock(&shared.seen).open > 0 && wait() {}
         if shared.prefix.get().is_some() {
-            // Nobody else has this number: see `User::forget`.
+            // No other client uses this id; see `User::forget`.
             let mut last = User::new(Arc::clone(shared), CLIENTS + 1);
             let members = shared.members.len();
             let mut all = (0..KEYS).flat_map(|key| (0..members).map(move |at| (key, at)));
@@ -114,7 +114,7 @@ impl Clients for Users {
             }
         }
         let is_judged = || {
-            // The judge sleeps while nobody asks.
+            // The checker sleeps while the load is idle.
             shared.pacer.wake();
             let seen = lock(&shared.seen);
             seen.judged == seen.count
@@ -125,13 +125,13 @@ impl Clients for Users {
 }
 
 impl Shared {
-    /// Removes what former runs have left in the keys. If nobody knows whether that has happened,
-    /// it may happen later: then other keys are taken.
+    /// Deletes the keys left by earlier runs. A deletion with an unknown outcome could still take
+    /// effect later, so each retry uses a new prefix.
     fn prepare(&self) {
         for (attempt, at) in (1_u64..).zip(self.members.iter().cycle()) {
             let prefix =
                 if attempt == 1 { LOAD_KEYS.to_owned() } else { format!("{LOAD_KEYS}{attempt}") };
-            // One after the other: in a store they are in different groups.
+            // Delete the keys one at a time, since a sharded store keeps them in different groups.
             let remove = |client: &mut Client, key| {
                 let name = key_name(&prefix, key);
                 matches!(client.ask(&[b"DEL", name.as_bytes()]), Ok(Answer::Number(_)))
@@ -145,10 +145,10 @@ impl Shared {
         }
     }
 
-    /// Notes an event of a client, and gives its place in the history.
+    /// Records a client event and returns its index in the history.
     fn note(&self, mut event: Event) -> u64 {
         let mut seen = lock(&self.seen);
-        // What is asked by hand has no place in the history, and says 0.
+        // Indices start at 1. Interactive requests are not part of the history and use 0.
         seen.count += 1;
         event.index = seen.count;
         event.time = u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
@@ -166,7 +166,7 @@ impl Shared {
         seen.count
     }
 
-    /// Judges what clients see, as long as there are any.
+    /// Checks the clients' history in an endless loop.
     fn judge(&self) {
         let mut judge = Judge::default();
         loop {

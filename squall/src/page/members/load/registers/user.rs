@@ -1,4 +1,4 @@
-//! One of the clients.
+//! A single client of the key-value load.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,37 +13,37 @@ use super::super::{KEPT_RATE_MAX, TOLD_RATE_MAX};
 use super::judge::number;
 use super::{CLIENTS, KEYS, PATIENCE, Shared, lock};
 
-/// A member that did not answer is asked by nobody for so long, if there are others.
+/// How long all clients avoid an unresponsive member, if another is available.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);
 
-/// A client. It does one thing at a time.
+/// A client that sends one request at a time.
 pub(super) struct User {
     shared: Arc<Shared>,
     process: u64,
     connections: Vec<Option<Client>>,
 }
 
-/// What a request is about.
+/// The parameters of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Plan {
     key: u64,
-    /// What is written. `None`: the key is read.
+    /// The value to write, or `None` for a read.
     value: Option<u64>,
-    /// Who is asked first.
+    /// The member to try first.
     at: usize,
 }
 
-/// The name of a key.
+/// Returns the name of key number `key`.
 pub(super) fn key_name(prefix: &str, key: u64) -> String {
     format!("{prefix}:{key}")
 }
 
-/// What the request of this number is about, with so many members.
+/// Returns the parameters of request number `slot`, given the number of members.
 fn plan(slot: u64, members: usize) -> Plan {
-    // Whole rounds at all members come before the first one, so that there is always a former one.
+    // Offset by whole cycles over all keys and members, so that an earlier round always exists.
     let (round, part) = (slot / 3 + KEYS * members as u64, slot % 3);
     let (written, value) = match part {
-        // Each value is written once, so that every read tells which write it has seen.
+        // Values are unique, so every read identifies the write that it observed.
         0 => (round, Some(slot / 3 + 1)),
         1 => (round, None),
         _ => (round - KEYS / 2, None),
@@ -68,13 +68,14 @@ impl User {
         }
     }
 
-    /// Reads a key at a member. Says whether it was answered.
+    /// Reads a key from a member. Returns whether that member responded.
     pub(super) fn finds(&mut self, key: u64, at: usize) -> bool {
         let answered = self.ask(Plan { key, value: None, at }, false);
         answered == Some(at)
     }
 
-    /// Makes a request, at the first member that can be reached. Gives the one that has answered.
+    /// Sends a request to the first reachable member. Returns that member's index if the request
+    /// succeeded.
     fn ask(&mut self, plan: Plan, is_told: bool) -> Option<usize> {
         let shared = Arc::clone(&self.shared);
         let key = key_name(shared.prefix.get()?, plan.key);
@@ -90,7 +91,7 @@ impl User {
             shared.note(Event::new(kind, Process::Client(process), f, value))
         };
         let Some((at, client)) = self.connect(plan.at) else {
-            // It is known before anything is sent, and counts as what it is for a client.
+            // No member is reachable and nothing was sent, so record a definite failure.
             note(Kind::Invoke, asked.clone());
             note(Kind::Fail, asked);
             return None;
@@ -123,14 +124,14 @@ impl User {
         matches!(known, Known::Done(_)).then_some(at)
     }
 
-    /// A client that does not know what became of its request is not heard of again: another one
-    /// takes its place, whose number nobody else has.
+    /// Switches to a new, unique client id. An id cannot be reused after an operation with an
+    /// unknown outcome.
     const fn forget(&mut self) {
         self.process += CLIENTS + 1;
     }
 
-    /// Connects to this member, or else to one of the next. Those that did not answer lately come
-    /// last.
+    /// Connects to member `first`, or else to the next reachable one. Recently unresponsive members
+    /// are tried last.
     fn connect(&mut self, first: usize) -> Option<(usize, Client)> {
         let count = self.connections.len();
         let now = Instant::now();

@@ -1,5 +1,5 @@
-//! What must be true of a room: each acknowledged message is there, once, under its number, and all
-//! members have the same.
+//! Checks a room: each acknowledged message appears exactly once under its sequence number, and all
+//! members agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
@@ -8,32 +8,32 @@ use serde_json::Value;
 use squall_chat::HISTORY_MAX;
 use squall_node::hash_text;
 
-/// What is known of the newest messages.
+/// The checker's record of the newest messages.
 ///
-/// - `lines` has at most [`HISTORY_MAX`] of them: as many as a room keeps.
-/// - `places` has the number of each of these that has an id.
+/// - `lines` holds at most [`HISTORY_MAX`] messages, as many as a room retains.
+/// - `places` maps each of those messages that has an id to its sequence number.
 #[derive(Debug, Default)]
 pub(super) struct Judge {
     lines: BTreeMap<u64, Line>,
     places: BTreeMap<String, u64>,
-    /// The last message that was read.
+    /// The sequence number of the last message read.
     read: u64,
 }
 
 #[derive(Debug)]
 struct Line {
     key: String,
-    /// A hash of the whole message, once a member was read.
+    /// A hash of the whole message, once it has been read from a member.
     text: Option<u64>,
     is_acknowledged: bool,
-    /// It was found to be wrong, which counts once.
+    /// Whether a violation was already reported for this message.
     is_broken: bool,
 }
 
-/// A part of a room, as a member has it.
+/// One page of a room's history, as returned by a member.
 #[derive(Debug)]
 pub(super) struct Page {
-    /// The last message of the room.
+    /// The sequence number of the room's last message.
     pub(super) last: u64,
     pub(super) messages: Vec<Message>,
 }
@@ -45,13 +45,13 @@ pub(super) struct Message {
     pub(super) text: u64,
 }
 
-/// What a message is known by: its sender and its id. Empty: it has no id.
+/// Returns the key that identifies a message by sender and id, or an empty string if it has no id.
 pub(super) fn key(sender: &str, id: &str) -> String {
     if id.is_empty() { String::new() } else { format!("{sender}/{id}") }
 }
 
 impl Page {
-    /// Reads an answer. `None`: it is none.
+    /// Parses a response body. Returns `None` if it is malformed.
     pub(super) fn of(body: &Value) -> Option<Self> {
         let message = |it: &Value| {
             let key = key(it["user"].as_str()?, it["clientMsgId"].as_str().unwrap_or_default());
@@ -65,25 +65,26 @@ impl Page {
         Some(Self { last: body["last"].as_u64()?, messages })
     }
 
-    /// The last message that this part is about.
+    /// Returns the last sequence number that this page covers.
     pub(super) fn end(&self) -> u64 {
         self.messages.last().map_or(self.last, |it| it.number)
     }
 }
 
 impl Judge {
-    /// The last message that was acknowledged and is not known to be lost.
+    /// Returns the number of the newest acknowledged message that is not known to be lost.
     pub(super) fn newest(&self) -> u64 {
         let is_fit = |(_, line): &(&u64, &Line)| line.is_acknowledged && !line.is_broken;
         self.lines.iter().rev().find(is_fit).map_or(0, |(number, _)| *number)
     }
 
-    /// How many messages were acknowledged after the last one that was read.
+    /// Returns how many messages were acknowledged after the last one read.
     pub(super) fn unread(&self) -> u64 {
         self.newest().saturating_sub(self.read)
     }
 
-    /// A client was told that its message has this number. Says what is wrong with that.
+    /// Records that a message was acknowledged with `number`. Returns a description of any
+    /// violation.
     pub(super) fn acknowledge(&mut self, number: u64, key: &str) -> Option<String> {
         if let Some(line) = self.lines.get_mut(&number).filter(|line| line.key == key) {
             line.is_acknowledged = true;
@@ -92,14 +93,14 @@ impl Judge {
         let line =
             Line { key: key.to_owned(), text: None, is_acknowledged: true, is_broken: false };
         let before = self.lines.insert(number, line).filter(|before| !before.is_broken);
-        let fault = before.map(|_| format!("Two messages were given the number {number}."));
+        let fault = before.map(|_| format!("Two messages were assigned the number {number}."));
         let fault = fault.or_else(|| self.find_twice(number, key));
         self.forget_old();
         fault
     }
 
-    /// A member has answered what comes `after` a message. `newest`: [`Judge::newest`] before it
-    /// was asked. Says what is wrong with the answer, in a sentence for each message.
+    /// Checks the page that a member returned for the messages `after` a number. `newest` is the
+    /// value of [`Judge::newest`] before the request. Returns one sentence per violation.
     pub(super) fn read(
         &mut self,
         member: &str,
@@ -123,7 +124,7 @@ impl Judge {
             let fault = if is_same {
                 self.find_twice(*number, key)
             } else {
-                Some(format!("{member} has another message {number} than it should have."))
+                Some(format!("Message {number} on {member} differs from the expected message."))
             };
             if let (Some(line), true) = (self.lines.get_mut(number), fault.is_some()) {
                 line.is_broken = true;
@@ -135,11 +136,11 @@ impl Judge {
         faults
     }
 
-    /// Looks for acknowledged messages that should be in this part of the room. Those that are too
-    /// old for it are not lost. (A chat whose rooms are too large together forgets more, but only
-    /// of the largest ones: this room is none of them until a hundred others are as large.)
+    /// Finds acknowledged messages that are missing from this page. Messages older than the room
+    /// retains do not count as lost. (A server over its total size limit evicts more, but only from
+    /// its largest rooms, which excludes this one until a hundred others are as large.)
     fn find_missing(&mut self, member: &str, after: u64, newest: u64, page: &Page) -> Vec<String> {
-        // A room that is shorter than before has lost its end.
+        // If the room has shrunk, its last messages were lost.
         let from = after.min(page.last);
         let until = if page.end() < page.last { page.end() } else { page.last.max(newest) };
         let there: BTreeSet<_> = page.messages.iter().map(|it| it.number).collect();
@@ -151,21 +152,22 @@ impl Judge {
         let missing: Vec<_> = lines.filter(is_missing).map(|(number, _)| *number).collect();
         let fault = |number: u64| {
             self.lines.remove(&number);
-            format!("Message {number} was acknowledged, and {member} does not have it.")
+            format!("Message {number} was acknowledged but is missing on {member}.")
         };
         missing.into_iter().map(fault).collect()
     }
 
-    /// Notes where a message is. Says so if it is at another place, too.
+    /// Records a message's number, and reports a duplicate if the message also appears under
+    /// another.
     fn find_twice(&mut self, number: u64, key: &str) -> Option<String> {
         if key.is_empty() {
             return None;
         }
         let other = self.places.insert(key.to_owned(), number).filter(|other| *other != number)?;
-        // A message that is gone may be sent again.
+        // An evicted or lost message may legitimately be posted again.
         let is_there = other.abs_diff(number) < HISTORY_MAX
             && self.lines.get(&other).is_some_and(|line| line.key == key && !line.is_broken);
-        is_there.then(|| format!("One message is there twice, as {other} and {number}."))
+        is_there.then(|| format!("The same message appears twice, as {other} and {number}."))
     }
 
     fn forget_old(&mut self) {
@@ -182,7 +184,7 @@ impl Judge {
 mod tests {
     use super::*;
 
-    /// What a member has after a message: pairs of numbers and ids.
+    /// Builds a page from pairs of sequence numbers and ids.
     fn page(last: u64, messages: &[(u64, &str)]) -> Page {
         let message = |(number, id): &(u64, &str)| Message {
             number: *number,
@@ -192,7 +194,7 @@ mod tests {
         Page { last, messages: messages.iter().map(message).collect() }
     }
 
-    /// A judge to whom these were acknowledged.
+    /// Returns a checker that has recorded the given acknowledgments.
     fn judge(acknowledged: &[(u64, &str)]) -> Judge {
         let mut judge = Judge::default();
         for (number, id) in acknowledged {
@@ -210,14 +212,14 @@ mod tests {
             assert_eq!(judge.read(member, 0, 3, &whole), [""; 0]);
         }
         assert_eq!(judge.unread(), 0);
-        assert_eq!(judge.acknowledge(2, &key("ada", "b")), None, "it was read before");
+        assert_eq!(judge.acknowledge(2, &key("ada", "b")), None, "the message was already read");
         assert_eq!(judge.read("n3", 3, 3, &page(3, &[])), [""; 0]);
     }
 
     #[test]
     fn a_lost_message_counts_once() {
         let mut judge = judge(&[(1, "a"), (2, "b"), (3, "c")]);
-        let lost = "Message 2 was acknowledged, and n1 does not have it.";
+        let lost = "Message 2 was acknowledged but is missing on n1.";
         assert_eq!(judge.read("n1", 0, 3, &page(3, &[(1, "a"), (3, "c")])), [lost]);
         assert_eq!(judge.read("n2", 0, 3, &page(3, &[(1, "a"), (3, "c")])), [""; 0]);
     }
@@ -228,7 +230,7 @@ mod tests {
         judge.read("n1", 0, 3, &page(3, &[(1, "a"), (2, "b"), (3, "c")]));
         assert_eq!(judge.read("n1", 3, 3, &page(1, &[])).len(), 2);
         assert_eq!(judge.newest(), 1);
-        // Another one gets the number of a message that nobody has missed yet.
+        // A new message reuses the number of one that has not been reported as lost yet.
         assert!(judge.acknowledge(1, &key("ada", "d")).is_some());
     }
 
@@ -236,7 +238,7 @@ mod tests {
     fn a_repeated_message_is_found() {
         let mut judge = judge(&[(1, "a")]);
         let twice = page(2, &[(1, "a"), (2, "a")]);
-        assert_eq!(judge.read("n1", 0, 1, &twice), ["One message is there twice, as 1 and 2."]);
+        assert_eq!(judge.read("n1", 0, 1, &twice), ["The same message appears twice, as 1 and 2."]);
         assert_eq!(judge.read("n2", 0, 1, &twice), [""; 0]);
         assert_eq!(judge.read("n2", 2, 1, &page(4, &[(3, ""), (4, "")])), [""; 0], "without ids");
     }
@@ -245,7 +247,7 @@ mod tests {
     fn members_that_differ_are_found() {
         let mut judge = judge(&[]);
         assert_eq!(judge.read("n1", 0, 0, &page(1, &[(1, "a")])), [""; 0]);
-        let other = "n2 has another message 1 than it should have.";
+        let other = "Message 1 on n2 differs from the expected message.";
         assert_eq!(judge.read("n2", 0, 0, &page(1, &[(1, "b")])), [other]);
     }
 
@@ -254,7 +256,7 @@ mod tests {
         let mut judge = judge(&[(1, "a"), (2, "b")]);
         let last = HISTORY_MAX + 1;
         let faults = judge.read("n1", 0, 2, &page(last, &[(last, "z")]));
-        assert_eq!(faults, ["Message 2 was acknowledged, and n1 does not have it."]);
+        assert_eq!(faults, ["Message 2 was acknowledged but is missing on n1."]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Tasks that somebody adds by hand, all at once: what became of them is said in one sentence.
+//! A batch of tasks added by the user, whose outcome is summarized in one sentence.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,7 +15,7 @@ use super::super::{PATIENCE, REST, lock, now_ms};
 use super::KIND;
 use crate::out::grouped;
 
-/// The type of these tasks, and how long a worker is busy with one.
+/// The type of the batch's tasks, and how long a worker spends on each.
 const EXAMPLE: &str = "example";
 const TAKES_MS: u64 = 300;
 
@@ -27,13 +27,13 @@ pub(super) struct Batch<'s> {
     ended: Ended,
 }
 
-/// How many tasks of a batch have ended how.
+/// The number of tasks in a batch with each outcome.
 #[derive(Debug, Default)]
 struct Ended {
     done: u64,
     failed: u64,
     lost: u64,
-    /// Workers have begun them more than once.
+    /// Tasks that were attempted more than once.
     repeated: u64,
 }
 
@@ -42,9 +42,9 @@ impl<'s> Batch<'s> {
         Self { tally, client: tally.client(), open: VecDeque::new(), ended: Ended::default() }
     }
 
-    /// Adds the tasks, and looks at them until each has ended. Then it says what became of them.
+    /// Adds the tasks, polls them until all have finished, and reports the outcome.
     pub(super) fn follow(mut self, count: u64) {
-        // A task that was sent twice is there once.
+        // An idempotency key ensures that a task sent twice is enqueued only once.
         let batch = now_ms();
         for number in 1..=count {
             let id = self.add(number, format!("{KIND}-{batch}-{number}"));
@@ -62,7 +62,7 @@ impl<'s> Batch<'s> {
         lock(&self.tally.cluster).story.say(tone, &self.ended.to_string());
     }
 
-    /// Repeats what nobody has answered, or what a queue that is full has refused.
+    /// Enqueues a task, retrying if there is no response or the queue is full.
     fn add(&mut self, number: u64, key: String) -> String {
         let payload = json!({ "number": number, "takesMs": TAKES_MS });
         let task = TaskRequest::Enqueue { kind: EXAMPLE.to_owned(), payload, key: Some(key) };
@@ -74,7 +74,7 @@ impl<'s> Batch<'s> {
         }
     }
 
-    /// Says whether this task has ended.
+    /// Returns whether the task has finished, and counts its outcome if so.
     fn look(&mut self, id: &str) -> bool {
         let Ok(reply) = self.client.ask(&format!("/task/{id}"), None, PATIENCE) else {
             return false;
@@ -95,7 +95,7 @@ impl<'s> Batch<'s> {
 }
 
 impl fmt::Display for Ended {
-    /// `100 tasks are done, none is lost, and 1 was begun twice.`
+    /// Formats a summary such as `100 tasks are done, none were lost, and 1 was retried.`
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let says = |count: u64, one: &str, more: &str| match count {
             1 => format!("1 {one}"),
@@ -103,14 +103,14 @@ impl fmt::Display for Ended {
         };
         let mut parts = vec![says(self.done, "task is done", "tasks are done")];
         if self.failed > 0 {
-            parts.push(says(self.failed, "has failed", "have failed"));
+            parts.push(says(self.failed, "task failed", "tasks failed"));
         }
         parts.push(match self.lost {
-            0 => "none is lost".to_owned(),
-            lost => says(lost, "is lost", "are lost"),
+            0 => "none were lost".to_owned(),
+            lost => says(lost, "was lost", "were lost"),
         });
         if self.repeated > 0 {
-            parts.push(says(self.repeated, "was begun twice", "were begun twice"));
+            parts.push(says(self.repeated, "was retried", "were retried"));
         }
         let last = parts.pop().unwrap_or_default();
         write!(f, "{}, and {last}.", parts.join(", "))
@@ -125,10 +125,10 @@ mod tests {
     fn a_batch_says_what_became_of_its_tasks() {
         let ended =
             |done, failed, lost, repeated| Ended { done, failed, lost, repeated }.to_string();
-        assert_eq!(ended(100, 0, 0, 0), "100 tasks are done, and none is lost.");
+        assert_eq!(ended(100, 0, 0, 0), "100 tasks are done, and none were lost.");
         assert_eq!(
             ended(1_000, 1, 2, 3),
-            "1,000 tasks are done, 1 has failed, 2 are lost, and 3 were begun twice."
+            "1,000 tasks are done, 1 task failed, 2 were lost, and 3 were retried."
         );
     }
 }

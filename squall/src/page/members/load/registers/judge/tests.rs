@@ -30,8 +30,8 @@ fn events(script: &str) -> Vec<Event> {
     (0..).zip(script.split(',')).map(event).collect()
 }
 
-/// What a judge says of a history: in which way it is broken, how many writes were lost, and how
-/// many events it still has to judge.
+/// Checks a history. Returns the anomaly class, the number of lost writes and the number of events
+/// still held.
 fn judged(script: &str) -> (Json, u64, usize) {
     let mut judge = Judge::default();
     for event in events(script) {
@@ -48,14 +48,15 @@ fn judged(script: &str) -> (Json, u64, usize) {
 fn a_register_that_keeps_its_promise_holds_and_is_forgotten() {
     for (script, remembered) in [
         ("1: r, 1: =nil, 1: w1, 1: ok, 2: r, 2: =1", 0),
-        // A read beside a write finds either.
+        // A read that is concurrent with a write may return either value.
         ("1: w1, 1: ok, 1: w2, 2: r, 2: =1, 1: ok, 2: r, 2: =2", 0),
         ("1: w1, 1: ok, 1: w2, 2: r, 2: =2, 1: ok, 2: r, 2: =2", 0),
-        // A write that was refused is not looked for.
+        // A failed write is not expected to be visible.
         ("1: w1, 1: ok, 1: w2, 1: fail, 2: r, 2: =1", 0),
-        // Nor is it remembered until somebody can read again.
+        // A failed write is discarded at once, without waiting for a successful read.
         ("1: w1, 1: ok, 2: r, 2: =1, 1: w2, 1: fail, 2: r, 2: fail", 0),
-        // Nobody knows when it happens, or whether; once it was seen, it has happened.
+        // A write with an unknown outcome may take effect at any time or never, until a read
+        // observes it.
         ("1: w1, 1: ok, 1: w2, 1: info, 2: r, 2: =1", 1),
         ("1: w1, 1: ok, 1: w2, 1: info, 2: r, 2: =1, 2: r, 2: =1, 2: r, 2: =2", 0),
         ("1: w2, 1: info, 3: w3, 3: ok, 2: r, 2: =3, 2: r, 2: =2", 0),
@@ -69,13 +70,13 @@ fn acknowledged_writes_that_are_gone_are_counted_once() {
     for (script, lost) in [
         ("1: w1, 1: ok, 2: r, 2: =nil", 1),
         ("1: w1, 1: ok, 1: w2, 1: ok, 2: r, 2: =1", 1),
-        // The first read was alone: it was forgotten what there was before.
+        // The first read overlaps nothing, so the events before it have been discarded.
         ("1: w1, 1: ok, 2: r, 2: =1, 1: w2, 1: ok, 2: r, 2: =1, 2: r, 2: =1", 1),
         ("1: w1, 1: ok, 2: r, 2: =1, 2: r, 2: =nil, 2: r, 2: =nil", 1),
         ("1: w1, 1: ok, 2: r, 2: =1, 1: w2, 1: ok, 2: r, 2: =2, 2: r, 2: =1", 1),
         // Two clients notice the same loss.
         ("1: w1, 1: ok, 2: r, 3: r, 2: =nil, 3: =nil", 1),
-        // An unknown write happens once.
+        // A write with an unknown outcome takes effect at most once.
         ("1: w1, 1: info, 2: r, 2: =1, 3: w2, 3: ok, 2: r, 2: =2, 2: r, 2: =1", 1),
     ] {
         let (class, count, _) = judged(script);
@@ -85,7 +86,7 @@ fn acknowledged_writes_that_are_gone_are_counted_once() {
 
 #[test]
 fn a_key_with_too_many_events_is_not_judged_any_more() {
-    // The read that stays open keeps all writes in doubt.
+    // The pending read prevents the segment from ending, so all writes are retained.
     let writes = (1..=EVENTS_MAX / 2).map(|value| format!(", 1: w{value}, 1: ok"));
     let script = format!("3: r{}, 2: r, 2: ={}", writes.collect::<String>(), EVENTS_MAX / 2);
     let mut events = events(&script);
