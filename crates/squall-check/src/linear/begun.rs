@@ -1,9 +1,9 @@
-//! An object that does not begin empty.
+//! Objects with a custom initial state.
 
 use super::spec::{Call, Misfit, Spec, Special, Timed};
 use squall_history::Value;
 
-/// The object of another specification, with a state of its own at first.
+/// Wraps a specification and overrides its initial state.
 pub(crate) struct Begun<S: Spec> {
     pub spec: S,
     pub initial: S::State,
@@ -57,7 +57,7 @@ impl<S: Spec> Spec for Begun<S> {
         self.spec.state_size(state)
     }
 
-    /// What the other one knows of special cases, it knows of an object that begins empty.
+    /// The wrapped specification's special cases assume its own initial state, so none apply.
     fn special_case(&self, _: &[Timed<'_, S::Op>]) -> Special {
         Special::None
     }

@@ -1,17 +1,18 @@
-//! Orders of a register that are found at once, without a way back.
+//! Greedy linearization of a register, without backtracking.
 //!
-//! Most right histories have one: clients are rarely in each other's way. An operation waits until
-//! another one begins after its end; then it must have happened. What only looks is taken as soon
-//! as it is legal, and if the value is another one than an operation met, whoever can set that one
-//! comes first. An order that comes out proves the history right; that none does proves nothing.
+//! This succeeds for most valid histories, because clients rarely conflict. An operation is
+//! deferred until another one begins after its end, at which point it must have taken effect.
+//! Observers are linearized as soon as they are legal. If an operation expects a different value, a
+//! pending operation that sets that value goes first. Success proves that the history is
+//! linearizable; failure proves nothing.
 
 use super::prepare::Prepared;
 use super::register::{Action, INITIAL};
 
-/// With more operations under way at once, looking through them takes longer than it is worth.
+/// Maximum number of concurrent operations. Beyond this, scanning them costs more than it saves.
 const WAITING_MAX: usize = 32;
 
-/// Whether an order was found.
+/// Returns whether the greedy strategy finds a valid order.
 pub(super) fn has_order(prepared: &Prepared) -> bool {
     let mut order = Order { state: INITIAL, waiting: Vec::with_capacity(WAITING_MAX) };
     for op in &prepared.closed {
@@ -40,12 +41,12 @@ pub(super) fn has_order(prepared: &Prepared) -> bool {
 
 struct Order {
     state: u32,
-    /// What is under way, with its end; that which ends first is the last.
+    /// Pending operations with their end times, sorted so that the earliest end is last.
     waiting: Vec<(usize, Action)>,
 }
 
 impl Order {
-    /// Takes the operation that ends first, if it can come now or after another one.
+    /// Linearizes the operation that ends first, if it is legal now or after one other operation.
     fn end_first(&mut self) -> bool {
         let Some((_, action)) = self.waiting.pop() else { return false };
         if action.step(self.state).is_none() {
@@ -59,7 +60,8 @@ impl Order {
         self.take(action)
     }
 
-    /// Whether an operation is legal now. Then it comes next, and after it all that only look.
+    /// Linearizes an operation, followed by all observers that it makes legal. Returns `false` if
+    /// it is illegal.
     fn take(&mut self, action: Action) -> bool {
         let Some(after) = action.step(self.state) else { return false };
         if after != self.state {

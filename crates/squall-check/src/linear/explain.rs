@@ -1,4 +1,4 @@
-//! What is said about a register that is not linearizable, or that could not be decided.
+//! Explains why an object is not linearizable, or why it could not be decided.
 
 use std::collections::BTreeMap;
 
@@ -16,44 +16,44 @@ use crate::anomaly::{
 };
 use crate::verdict::{Reason, ReasonCode, Verdict};
 
-/// Steps of a path that the result map shows; the last ones.
+/// Number of final steps of each path shown in the result map.
 const PATH_STEPS_SHOWN: usize = 32;
-/// Letters of a state in a few words.
+/// Maximum length of a state's description, in characters.
 pub(super) const STATE_TEXT_MAX: usize = 120;
-/// States that a sentence names.
+/// Maximum number of states listed in a title.
 const STATES_SHOWN: usize = 6;
-/// Pending operations that a configuration shows.
+/// Maximum number of pending operations shown per configuration.
 const PENDING_SHOWN: usize = 64;
 
-/// The operations of one part, as they are searched and shown.
+/// The operations of one part, as needed for searching and reporting.
 pub(super) trait Subject<'h, M: Model> {
-    /// Nil for a history without keys.
+    /// Returns the part's key, or nil for an unkeyed history.
     fn key(&self) -> &Value;
 
-    /// All that counts, in order of invocation.
+    /// Returns the relevant operations, in order of invocation.
     fn ops(&self) -> &[Op<M::Action>];
 
-    /// Those of the whole history.
+    /// Returns the operations of the whole history.
     fn operations(&self) -> &'h PackedOperations<'h>;
 
-    /// The operation itself.
+    /// Returns the original operation from the history.
     fn operation(&self, op: &Op<M::Action>) -> Operation<'h> {
         op.of(self.operations())
     }
 
-    /// Number of different values of a register, the initial one included.
+    /// Returns the number of distinct register values, including the initial one.
     fn values_count(&self) -> usize {
         0
     }
 
-    /// What was known when the operation that ended at `end` had just ended: later operations are
-    /// unknown, and those still under way are open.
+    /// Returns the operations as known at time `end`: later ones are omitted, and those still in
+    /// progress are open.
     fn until(&self, end: usize) -> Vec<Op<M::Action>> {
         let begun = self.ops().iter().take_while(|op| op.start() < end);
         begun.map(|op| op.known_at(end)).collect()
     }
 
-    /// The operations to be searched: all, or those known at the end of one of them.
+    /// Prepares the operations for a search: all of them, or only those known at time `until`.
     fn prepared(&self, model: &M, until: Option<usize>, options: &Options) -> Prepared<M::Action> {
         match until {
             None => model.prepare(self.ops(), self.values_count(), options),
@@ -61,51 +61,50 @@ pub(super) trait Subject<'h, M: Model> {
         }
     }
 
-    /// The end of the first operation with which everything before is broken, if it is known
-    /// without a search.
+    /// Returns the end of the shortest broken prefix, if it can be found without a search.
     fn first_broken_end(&self, _: &Prepared<M::Action>, _: &Options) -> Option<usize> {
         None
     }
 
-    /// What is wrong with the shortest prefix, if that has a name of its own.
+    /// Returns a more specific anomaly for the shortest broken prefix, if one applies.
     fn named(&self, _: &Prepared<M::Action>, _: &Options) -> Option<Anomaly> {
         None
     }
 
-    /// What a state is called.
+    /// Returns the noun that reports use for a state.
     fn noun(&self) -> &'static str;
 
-    /// A state in a few words.
+    /// Returns a short description of a state.
     fn state_text(&self, model: &M, state: u32) -> String;
 
-    /// A state as a map.
+    /// Returns a state as a map for the result.
     fn state_value(&self, model: &M, state: u32) -> Value {
         Value::record([("state", self.state_text(model, state).into())])
     }
 
-    /// An operation in one phrase.
+    /// Returns a short description of an operation.
     fn op_text(&self, _: &M, op: &Op<M::Action>) -> String {
         self.operation(op).last_event().text()
     }
 
-    /// What an operation found there, as clients would tell it: `read 1 in key 7`.
+    /// Describes an operation's observation from the client's view: `read 1 from key 7`.
     fn met(&self, _: &Op<M::Action>) -> Option<String> {
         None
     }
 
-    /// All states in which the last operation of a broken prefix may have found the object, if that
-    /// can be worked out.
+    /// Returns all states that the last operation of a broken prefix could legally have observed,
+    /// if they can be computed.
     fn possible_states(&self, _: &Op<M::Action>, _: &Options) -> Option<Vec<u32>> {
         None
     }
 
-    /// The value that an action waits for; nil if it waits for none.
+    /// Returns the value that an action expects, or nil if there is none.
     fn expected(&self, _: M::Action) -> Value {
         Value::Nil
     }
 }
 
-/// The result of one key, or of a history without keys.
+/// Builds the result for one key, or for an unkeyed history.
 pub(super) fn result_of_part(verdict: Verdict, linearizable: Value, is_keyed: bool) -> Value {
     if !is_keyed {
         return linearizable;
@@ -117,22 +116,22 @@ pub(super) fn result_of_part(verdict: Verdict, linearizable: Value, is_keyed: bo
     ])
 }
 
-/// The members of a result without its `:valid?`.
+/// Returns the entries of a result other than `:valid?`.
 pub(super) fn pairs_without_valid(result: &Value) -> Vec<(String, Value)> {
     let Value::Map(pairs) = result else { return Vec::new() };
     let named = pairs.iter().filter_map(|(k, v)| k.as_text().map(|k| (k.to_owned(), v.clone())));
     named.filter(|(key, _)| key != "valid?").collect()
 }
 
-/// How an anomaly speaks of its key.
+/// Returns the prefix that names a key in an anomaly's title.
 pub(super) fn of_key(key: &Value) -> String {
     if key.is_nil() { String::new() } else { format!("key {}: ", key.to_edn()) }
 }
 
-/// A completion that does not belong to its invocation.
+/// Builds the anomaly for a completion that does not match its invocation.
 pub(super) fn mismatch(key: &Value, operation: &Operation<'_>) -> Anomaly {
     let title = format!(
-        "{}{} asked for {} and got an answer to {}",
+        "{}{} requested {} but got a response to {}",
         of_key(key),
         client(operation),
         operation.invocation.text(),
@@ -141,15 +140,15 @@ pub(super) fn mismatch(key: &Value, operation: &Operation<'_>) -> Anomaly {
     Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::of(operation)])
 }
 
-/// A value without a source.
+/// Builds the anomaly for a value that no operation could have written.
 pub(super) fn impossible(part: &Part<'_>, found: &Impossible<'_>) -> Anomaly {
     let met = part.met(&found.op).unwrap_or_default();
     let why = match (found.class.name, found.source) {
         ("future-read", Some(source)) => {
-            format!("but {} began to write it only afterwards", client(&source))
+            format!("but {} did not start writing it until later", client(&source))
         }
         (_, Some(source)) => format!("but the write by {} failed", client(&source)),
-        (_, None) => "but nobody wrote it".to_owned(),
+        (_, None) => "but no client wrote it".to_owned(),
     };
     let operation = part.operation(&found.op);
     let title = format!("{} {met}, {why}", client(&operation));
@@ -157,8 +156,8 @@ pub(super) fn impossible(part: &Part<'_>, found: &Impossible<'_>) -> Anomaly {
     Anomaly::new(found.class, title, ops).with_details(Value::record([("key", part.key.clone())]))
 }
 
-/// More compare-and-sets that replaced a value than could find it. `given_count`: how often it may
-/// have been set.
+/// Builds the anomaly for a value that compare-and-sets replaced more often than it was set.
+/// `given_count` is the number of times it may have been set.
 pub(super) fn double_cas(
     part: &Part<'_>,
     value: u32,
@@ -170,12 +169,12 @@ pub(super) fn double_cas(
     let clients: Vec<String> = taken.iter().map(client).collect();
     let who = match clients.as_slice() {
         [first, second] => format!("{first} and {second} both"),
-        all => format!("{} compare-and-sets", all.len()),
+        all => format!("{} compare-and-set operations", all.len()),
     };
     let value = shorten(part.value(value).to_edn(), STATE_TEXT_MAX);
     let why = match given_count {
-        1 => "which was there only once",
-        _ => "which was not there that often",
+        1 => "which was set only once",
+        _ => "which was not set that many times",
     };
     let title = format!("{}{who} replaced {value}, {why}", of_key(&part.key));
     let ops = taken.iter().rev().take(OPS_MAX).map(OpRef::of).collect();
@@ -183,7 +182,7 @@ pub(super) fn double_cas(
     Anomaly::new(&DOUBLE_CAS, title, ops).with_details(details)
 }
 
-/// The result map for a value without a source.
+/// Builds the result map for a value that no operation could have written.
 pub(super) fn impossible_result(part: &Part<'_>, found: &Impossible<'_>) -> Value {
     let previous = previous_ok(&part.ops, &found.op);
     Value::record([
@@ -194,14 +193,14 @@ pub(super) fn impossible_result(part: &Part<'_>, found: &Impossible<'_>) -> Valu
     ])
 }
 
-/// No order of the operations, and nothing else is known.
+/// Builds an anomaly that reports non-linearizability without details.
 pub(super) fn no_order(key: &Value) -> Anomaly {
-    let title = format!("{}no order explains the operations", of_key(key));
+    let title = format!("{}the operations are not linearizable", of_key(key));
     Anomaly::new(&NOT_LINEARIZABLE, title, Vec::new())
         .with_details(Value::record([("key", key.clone())]))
 }
 
-/// No order of the operations.
+/// Builds the anomaly for an operation that cannot be linearized.
 pub(super) fn deadlock<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
@@ -210,7 +209,8 @@ pub(super) fn deadlock<'h, M: Model>(
     options: &Options,
 ) -> Anomaly {
     let blocking = &prepared.closed[found.blocking];
-    // What it may have met is known of registers only; where it comes last, of every object.
+    // Only registers can list all states that the operation could have observed. For other objects,
+    // use the states in which the search got stuck.
     let met = part.possible_states(blocking, options);
     let set_by = setters(part, model, prepared, (blocking, met.as_deref().unwrap_or_default()));
     let (was, states) = match met {
@@ -220,7 +220,7 @@ pub(super) fn deadlock<'h, M: Model>(
             states.sort_unstable();
             states.dedup();
             let is = if found.has_more { "can be" } else { "is" };
-            (format!("after all others the {} {is}", part.noun()), states)
+            (format!("after all other operations the {} {is}", part.noun()), states)
         }
     };
     let shown = states.iter().take(STATES_SHOWN).map(|&state| part.state_text(model, state));
@@ -228,7 +228,7 @@ pub(super) fn deadlock<'h, M: Model>(
     if states.len() > STATES_SHOWN {
         shown.push(format!("one of {} others", states.len() - STATES_SHOWN));
     }
-    // Then it is not the state that it met which is wrong.
+    // If the operation is legal in one of these states, the conflict lies elsewhere.
     let fits = states.iter().any(|&state| model.step(blocking.action, state).is_some());
     let operation = part.operation(blocking);
     let who = client(&operation);
@@ -238,7 +238,7 @@ pub(super) fn deadlock<'h, M: Model>(
     };
     let title = match (shown.as_slice(), part.met(blocking)) {
         ([], _) => no_order(""),
-        _ if fits => no_order(": wherever it is possible, another operation is not"),
+        _ if fits => no_order(": every position that suits it makes another operation invalid"),
         (shown, Some(met)) => format!("{who} {met}, but {was} {}", shown.join(" or ")),
         (shown, None) => no_order(&format!(": {was} {}", shown.join(" or "))),
     };
@@ -266,7 +266,7 @@ pub(super) fn deadlock<'h, M: Model>(
     Anomaly::new(&NOT_LINEARIZABLE, title, ops).with_details(details)
 }
 
-/// The operations that last set the states that a sentence names.
+/// Returns the operations that last set the states listed in the title.
 fn setters<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &M,
@@ -282,9 +282,9 @@ fn setters<'h, M: Model>(
     states.iter().take(STATES_SHOWN).filter_map(setter).collect()
 }
 
-/// Why each pending operation could not be next, at the first deepest configuration: it was
-/// illegal; or it leads to a state in which the blocked operation is illegal still; or there was
-/// no way on after both.
+/// Explains why each pending operation could not come next in the first deepest configuration: it
+/// was illegal, it leads to a state in which the blocked operation is still illegal, or the search
+/// got stuck after both.
 fn candidates<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
@@ -314,7 +314,7 @@ fn candidates<'h, M: Model>(
     closed.chain(open).take(PENDING_SHOWN).map(row).collect()
 }
 
-/// The result map where no order was found.
+/// Builds the result map for a search that found no valid order.
 pub(super) fn deadlock_result<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &M,
@@ -325,7 +325,7 @@ pub(super) fn deadlock_result<'h, M: Model>(
     let first_path = found.configs.first().map_or(&[][..], |config| &config.path);
     let last_op = first_path.last().map(|&(taken, _)| op_of(prepared, taken));
     let configs = found.configs.iter().map(|config| config_value(part, model, prepared, config));
-    // Most ways lead through the same steps.
+    // Most paths share the same steps.
     let mut steps: BTreeMap<(Taken, u32), Value> = BTreeMap::new();
     let mut step = |&(taken, state): &(Taken, u32)| {
         let tell = || {
@@ -376,13 +376,13 @@ fn event_of<'h, M: Model>(part: &impl Subject<'h, M>, op: Option<&Op<M::Action>>
     op.map_or(Value::Nil, |op| part.operation(op).last_event().to_value())
 }
 
-/// The operation that ended last before `op` did.
+/// Returns the last operation that completed before `op` did.
 fn previous_ok<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
     let before = ops.iter().filter(|other| other.end().is_some() && other.end() < op.end());
     before.max_by_key(|other| other.end())
 }
 
-/// Why the search was given up.
+/// Explains why the search was abandoned.
 pub(super) fn exhausted<'h, M: Model>(
     part: &impl Subject<'h, M>,
     prepared: &Prepared<M::Action>,
@@ -396,11 +396,12 @@ pub(super) fn exhausted<'h, M: Model>(
     let mut reason = Reason::new(
         code,
         format!(
-            "{}the search used up its budget of {budget} after {} configurations",
+            "{}the search ran out of {budget} after {} configurations",
             of_key(part.key()),
             spent.configurations,
         ),
-        "fewer operations that end unknown, more keys, a shorter history, or a larger budget",
+        "use more keys, a shorter history or a larger budget, or reduce the number of operations \
+         with unknown outcomes",
     );
     reason.numbers = vec![
         ("ops", part.ops().len() as u64),

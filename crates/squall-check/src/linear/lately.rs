@@ -1,11 +1,11 @@
-//! What a search has just asked for.
+//! A cache of recent state transitions.
 
-/// Steps that were taken lately, each in the one place that its state and action give it: a search
-/// asks for the same few again and again.
+/// A direct-mapped cache of transitions, keyed by state and action. A search repeats the same few
+/// transitions many times.
 #[derive(Default)]
 pub(super) struct Lately {
     steps: Vec<KnownStep>,
-    /// How many were kept since there was place for so many.
+    /// Number of insertions since the last resize.
     kept_count: usize,
 }
 
@@ -30,7 +30,7 @@ impl Lately {
         usize::try_from(hash).unwrap_or(0) & (self.steps.len() - 1)
     }
 
-    /// Bytes that it takes.
+    /// Returns the memory usage in bytes.
     pub(super) fn size(&self) -> usize {
         self.steps.len() * size_of::<KnownStep>()
     }
@@ -64,7 +64,7 @@ impl Lately {
 mod tests {
     use super::*;
 
-    /// What a search asks for again is looked up, but for the few steps that share a place.
+    /// Cached steps are found again, except for the few that collide.
     #[test]
     fn most_steps_are_known_again() {
         let mut lately = Lately::default();

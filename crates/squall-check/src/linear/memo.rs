@@ -1,29 +1,29 @@
-//! The configurations that were visited, as exact small keys.
+//! The set of visited configurations, stored as small, exact keys.
 
 use crate::intern::FixedMap;
 
-/// Bytes of one slot of the table.
+/// Size of one table slot, in bytes.
 const SLOT_BYTES: usize = size_of::<Key>();
-/// Slots at the beginning: at least so many, and at most.
+/// Lower and upper bounds on the initial number of slots.
 const SLOTS_FIRST: [usize; 2] = [1 << 6, 1 << 12];
-/// What an interned word list takes beside its words: the map's entry and the box.
+/// Overhead of an interned list in bytes, for the map entry and the box.
 const INTERNED_BYTES: usize = 48;
 
-/// A configuration: which operations have been linearized, and the state.
+/// A configuration: the set of linearized operations, and the state.
 ///
-/// The set of linearized operations is exact although it is not stored. Let *hi* be the last
-/// invocation that was linearized. Every operation invoked before it that was not linearized is
-/// still open there, else its completion would have stopped the search; so *hi* and one bit per
-/// client slot say it all. A hash alone could take two configurations for one, and make an
-/// explainable history look broken.
+/// The key identifies the set of linearized operations exactly, without storing it. Let *hi* be the
+/// last linearized invocation. Any earlier operation that is not linearized is still in progress at
+/// *hi*, since its completion would otherwise have blocked the search. So *hi* and one bit per
+/// client slot determine the set. A hash alone could conflate two configurations and make a valid
+/// history look broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Key {
-    /// Entry of the last linearized invocation; 0 if there is none.
+    /// The entry of the last linearized invocation, or 0 if there is none.
     pub hi: u32,
     pub state: u32,
     /// Client slots whose operation was invoked up to `hi` and is not linearized.
     pub pending: u64,
-    /// How many of each class of unknown operations were used, as an interned list.
+    /// The number of members used from each class of open operations, packed or interned.
     pub used: u32,
 }
 
@@ -39,11 +39,11 @@ impl Key {
     }
 }
 
-/// The table does not fit into its budget any more.
+/// The error returned when the table would exceed its memory budget.
 #[derive(Debug)]
 pub(super) struct OutOfMemory;
 
-/// A set of keys with open addressing, and the lists that keys refer to.
+/// An open-addressing hash set of keys, with the interned lists that they refer to.
 pub(super) struct Memo {
     slots: Vec<Key>,
     count: usize,
@@ -53,7 +53,7 @@ pub(super) struct Memo {
 }
 
 impl Memo {
-    /// An empty memory that will take at most `bytes_max` bytes, and probably so many keys.
+    /// Creates an empty set, sized for about `likely_count` keys and limited to `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize, likely_count: usize) -> Self {
         let [min, max] = SLOTS_FIRST;
         Self {
@@ -65,17 +65,17 @@ impl Memo {
         }
     }
 
-    /// Number of configurations.
+    /// Returns the number of configurations.
     pub(super) fn count(&self) -> usize {
         self.count
     }
 
-    /// Bytes that it takes.
+    /// Returns the memory usage in bytes.
     pub(super) fn size(&self) -> usize {
         self.slots.len() * SLOT_BYTES + self.lists_bytes
     }
 
-    /// Adds a key; whether it is new.
+    /// Inserts a key and returns whether it is new.
     pub(super) fn insert(&mut self, key: Key) -> Result<bool, OutOfMemory> {
         if 3 * (self.count + 1) > 2 * self.slots.len() {
             self.grow()?;
@@ -89,7 +89,7 @@ impl Memo {
         Ok(true)
     }
 
-    /// The number of a list of words, from 0 in the order of first appearance.
+    /// Interns a list of words. Ids start at 0, in order of first appearance.
     pub(super) fn intern(&mut self, list: &[u64]) -> Result<u32, OutOfMemory> {
         if let Some(&id) = self.lists.get(list) {
             return Ok(id);
@@ -103,7 +103,7 @@ impl Memo {
         Ok(id)
     }
 
-    /// Where the key is, or the empty slot where it belongs.
+    /// Returns the slot that holds the key, or the empty slot where it belongs.
     fn place_of(&self, key: Key) -> usize {
         let mask = self.slots.len() - 1;
         let mut place = usize::try_from(key.hash() & mask as u64).unwrap_or(0);
@@ -115,7 +115,7 @@ impl Memo {
 
     fn grow(&mut self) -> Result<(), OutOfMemory> {
         let grown = self.slots.len() * 2;
-        // While they are copied, the old slots and the new ones exist together.
+        // The old and new tables coexist during the copy.
         if (self.slots.len() + grown) * SLOT_BYTES + self.lists_bytes > self.bytes_max {
             return Err(OutOfMemory);
         }
@@ -128,8 +128,8 @@ impl Memo {
     }
 }
 
-/// By class the lowest bit of a number that is wide enough for how many of its members are used;
-/// `None` if 32 bits are too few for all.
+/// Returns the bit offset of each class's usage counter in a packed `u32`, or `None` if the
+/// counters do not fit.
 pub(super) fn places_of_counts(members: impl Iterator<Item = usize>) -> Option<Vec<u32>> {
     let mut next = 0;
     members
@@ -164,7 +164,8 @@ mod tests {
     #[test]
     fn the_budget_holds() {
         let mut memo = Memo::new(1 << 20, 10);
-        let full = (0..).find(|&i| memo.insert(key(i)).is_err()).expect("it ends");
+        let full =
+            (0..).find(|&i| memo.insert(key(i)).is_err()).expect("the table fills up eventually");
         assert!((5_000..40_000).contains(&full), "{full}");
         assert!((1 << 18..=1 << 20).contains(&memo.size()), "{}", memo.size());
         assert_eq!(memo.intern(&[1, 2]).expect("fits"), 0);

@@ -1,30 +1,32 @@
-//! Linearizable objects: registers with compare-and-set, one per key (lin-kv), and whatever has a
-//! sequential specification.
+//! Linearizability checking for compare-and-set registers, one per key (lin-kv), and for any object
+//! with a sequential specification.
 //!
-//! Is there an order of all successful operations and any of the unknown ones that the object could
-//! have executed, and in which no operation comes before one that had ended when it began? Sound,
-//! and complete within its budget; beyond it the answer is *unknown*, never *held*.
+//! A history is linearizable if its successful operations, plus any subset of those with unknown
+//! outcomes, have an order that the object allows and that respects real time. The checker is
+//! sound, and complete within its budget. If the budget runs out, the verdict is *unknown*, never
+//! *held*.
 //!
-//! 1. The history is split into independent parts: by key (`register.rs`), or by what operations
-//!    touch (`object.rs`); each part is judged for itself.
-//! 2. Operations that cannot matter are dropped (`prepare.rs`, [`Spec::is_droppable`]).
-//! 3. A value that nobody could have written is found without a search (`sources.rs`).
-//! 4. Some histories need no search at all: registers whose values are unique (`zones.rs`), whose
-//!    clients are rarely in each other's way (`direct.rs`), or that were found with a value which
-//!    was gone (`stale.rs`); queues, sets that grow, growing numbers (`special.rs`). Texts are
-//!    judged as registers (`texts.rs`).
-//! 5. Everything else is a depth-first search with memory (`search.rs`), after Wing and Gong (1993)
-//!    and Lowe (2017). It works on numbers of states, which are values for a register and interned
-//!    for every other object (`model.rs`).
+//! 1. The history is split into independent parts, by key (`register.rs`) or by the elements that
+//!    operations touch (`object.rs`). Each part is checked separately.
+//! 2. Operations that cannot affect the verdict are dropped (`prepare.rs`, [`Spec::is_droppable`]).
+//! 3. Values that no operation could have written are detected without a search (`sources.rs`).
+//! 4. Some histories need no search at all: registers with unique values (`zones.rs`), little
+//!    contention (`direct.rs`) or an obviously stale read (`stale.rs`), as well as queues,
+//!    grow-only sets and timestamps (`special.rs`). Appendable strings are checked as registers
+//!    (`texts.rs`).
+//! 5. All other cases use a memoized depth-first search (`search.rs`), following Wing and Gong
+//!    (1993) and Lowe (2017). It represents states as numbers: value ids for a register, and
+//!    interned states for any other object (`model.rs`).
 //!
-//! [`check`] is for registers, [`check_spec`] for a [`Spec`], [`SPECS`] are those with names.
+//! Use [`check`] for registers and [`check_spec`] for a [`Spec`]. [`SPECS`] lists the named
+//! specifications.
 //!
-//! Result of a keyed history: `:results`, key to `{:linearizable {…} :timeline {:valid? true}
-//! :valid? …}`, and `:failures`, the keys that are broken. The inner map has `:valid?`, and where
-//! it is broken `:op` (the operation that no order gets past), `:previous-ok`, `:last-op`,
-//! `:configs` and `:final-paths` (at most ten each). A history without keys has the inner map
-//! alone. Of an object that is split by what operations touch, `:results` has only the parts that
-//! did not hold.
+//! The result for a keyed history contains `:results`, which maps each key to `{:linearizable {…}
+//! :timeline {:valid? true} :valid? …}`, and `:failures`, the broken keys. The inner map contains
+//! `:valid?` and, for a broken key, `:op` (the first operation that cannot be linearized),
+//! `:previous-ok`, `:last-op`, `:configs` and `:final-paths` (at most ten each). For an unkeyed
+//! history, the result is just the inner map. For an object that is split by element, `:results`
+//! lists only the parts that did not hold.
 
 mod spec;
 
@@ -82,63 +84,63 @@ use search::{Answer, Deadlock, Limits, Search};
 pub use spec::{Call, Misfit, OnText, Pattern, Spec, Special, Timed};
 pub use specs::{Named, SPECS, named};
 
-/// The usual [`Options::steps_max`].
+/// The default for [`Options::steps_max`].
 pub const STEPS_USUAL: u64 = 4_000_000;
-/// Operations that are worth a thread.
+/// Minimum number of operations that justifies a thread.
 const OPS_PER_THREAD: usize = 20_000;
-/// The usual [`Options::memo_bytes_max`].
+/// The default for [`Options::memo_bytes_max`].
 pub const MEMO_BYTES_USUAL: usize = 512 << 20;
 
-/// What a successful read of nil says.
+/// How to interpret a successful read of nil.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NilRead {
-    /// Nothing: its result is unknown. The rule of Knossos and Maelstrom.
+    /// The result is unknown, as in Knossos and Maelstrom.
     Any,
-    /// That the register had its initial value, nil. The rule of Porcupine's etcd logs.
+    /// The register had its initial value, nil, as in Porcupine's etcd logs.
     Initial,
 }
 
-/// What a failed compare-and-set says.
+/// How to interpret a failed compare-and-set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedCas {
-    /// Nothing: it did not happen.
+    /// Ignore it, because it had no effect.
     Drop,
-    /// That the register had another value than the expected one, unless its error says something
-    /// else.
+    /// Treat it as an observation that the register did not hold the expected value, unless its
+    /// error indicates another cause.
     Observe,
 }
 
-/// How a history is to be read, and how much may be spent on it.
+/// How to interpret a history, and the budget for checking it.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Whether values are pairs of a key and the value proper.
+    /// Whether each value is a key-value pair.
     pub is_keyed: bool,
     /// See [`NilRead`].
     pub nil_read: NilRead,
     /// See [`FailedCas`].
     pub failed_cas: FailedCas,
-    /// Configurations that may be arrived at per key, old ones too. With a hundred clients on one
-    /// key a million of them take about a second, with ten a tenth of that. Usually 4,000,000: a
-    /// key of 100,000 operations by 100 clients is decided or given up within about five seconds,
-    /// and one of a million operations by ten clients is still decided. A larger number decides
-    /// more, in proportionally more time. It limits a single search; to name the shortest broken
-    /// prefix takes some twenty more of them.
+    /// Maximum number of configurations visited per key, including repeat visits. A million take
+    /// about a second with 100 clients on one key, and a tenth of that with ten. Default:
+    /// 4,000,000, with which a key with 100,000 operations from 100 clients is decided or abandoned
+    /// within about five seconds, and one with a million operations from ten clients is still
+    /// decided. A higher limit decides more histories, in proportionally more time. It applies to
+    /// each search; finding the shortest broken prefix takes about twenty more.
     pub steps_max: u64,
-    /// Bytes that the memory of the search may take per key. Usually 512 MiB: enough for the usual
-    /// number of steps, so that it matters only if that is raised.
+    /// Memory limit for the search, in bytes per key. Default: 512 MiB, which is enough for the
+    /// default step limit and so matters only if that is raised.
     pub memo_bytes_max: usize,
-    /// Whether histories of a form that can be decided without a search are decided so. Usually
-    /// they are; a comparison of the two ways needs both.
+    /// Whether to use the fast paths that decide some histories without a search. Default: on. Turn
+    /// it off to compare them with the search.
     pub uses_special_cases: bool,
-    /// Whether a broken history is explained: where it breaks, and why nothing could come next.
-    /// Usually it is. The verdict alone takes a fraction of the time, which counts where thousands
-    /// of histories are judged and few are looked at; it is known with the first key that is
-    /// broken, and the others are not judged then.
+    /// Whether to explain where and why a history is broken. Default: on. Computing only the
+    /// verdict takes a fraction of the time, which matters when thousands of histories are checked
+    /// and few are inspected. In that mode, checking stops at the first broken key.
     pub explains: bool,
 }
 
 impl Options {
-    /// One register, nil reads unknown, failed compare-and-sets dropped, and the usual budget.
+    /// Returns options for a single register: nil reads are unknown, failed compare-and-sets are
+    /// ignored, and the budget is the default.
     #[must_use]
     pub fn register() -> Self {
         Self {
@@ -152,7 +154,7 @@ impl Options {
         }
     }
 
-    /// One register per key, as in the workload lin-kv.
+    /// Returns options for one register per key, as in the lin-kv workload.
     #[must_use]
     pub fn lin_kv() -> Self {
         Self { is_keyed: true, ..Self::register() }
@@ -160,13 +162,14 @@ impl Options {
 }
 
 impl Options {
-    /// Whether the parts that were judged last settle the verdict, and nothing else is asked for.
+    /// Returns whether checking can stop, because the last part is broken and only the verdict is
+    /// needed.
     fn is_settled(&self, judged: &[Judged]) -> bool {
         !self.explains && judged.last().is_some_and(|part| part.verdict == Verdict::Broken)
     }
 }
 
-/// What is known about one part.
+/// The result of checking one part.
 struct Judged {
     key: Value,
     verdict: Verdict,
@@ -176,34 +179,33 @@ struct Judged {
     is_exercised: bool,
 }
 
-/// Whether the result of every part is shown, and how.
+/// How the results of the parts are presented.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
-    /// There is one part; its result is the result.
+    /// The result of the only part is the overall result.
     Alone,
-    /// By key, all of them.
+    /// All parts, by key.
     ByKey,
-    /// By key, those that did not hold.
+    /// Only the parts that did not hold, by key.
     Failed,
 }
 
-/// Judges the operations `read`, `write` and `cas` (value: what to write, or the pair expected and
-/// new).
+/// Checks a history of `read`, `write` and `cas` operations. The value of a `cas` is the pair of
+/// expected and new value.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     check_register(history, options, true)
 }
 
-/// As [`check`], for registers that hold a value before anybody writes: pairs of key and value. The
-/// key nil stands for the register of a history without keys, and for every key without a pair of
-/// its own.
+/// Like [`check`], but with initial values, given as key-value pairs. The key nil denotes the
+/// register of an unkeyed history, and supplies the default for keys that are not listed.
 #[must_use]
 pub fn check_from(history: &History, options: &Options, initial: &[(Value, Value)]) -> Outcome {
     check_all(history, options, Registers { has_cas: true, needs_reason: false, initial })
 }
 
-/// As [`check_from`], with those failed compare-and-sets of which the history says that the
-/// register had another value, and no others.
+/// Like [`check_from`], but also checks those failed compare-and-sets whose error explicitly
+/// reports a value mismatch.
 pub(crate) fn check_refusals(
     history: &History,
     options: &Options,
@@ -213,7 +215,7 @@ pub(crate) fn check_refusals(
     check_all(history, &options, Registers { has_cas: true, needs_reason: true, initial })
 }
 
-/// The register with compare-and-set, or without.
+/// Checks a register, with or without compare-and-set.
 fn check_register(history: &History, options: &Options, has_cas: bool) -> Outcome {
     check_all(history, options, Registers { has_cas, needs_reason: false, initial: &[] })
 }
@@ -235,15 +237,15 @@ fn check_all(history: &History, options: &Options, registers: Registers<'_>) -> 
     together(judged, layout, Reason::new(ReasonCode::Empty, text, how)).capped_by(problems)
 }
 
-/// Judges the registers of a history, several at once if there is much to do, and adds the problems
-/// of their operations. What is said does not depend on how many.
+/// Checks all registers of a history, in parallel if it is large, and appends the problems of their
+/// operations. The result does not depend on the number of threads.
 fn judge_all(parts: &Parts<'_>, options: &Options, problems: &mut Vec<Problem>) -> Vec<Judged> {
     let threads = match parts.ops_count() / OPS_PER_THREAD {
         0 | 1 => 1,
         most => most.min(parts.len()).min(thread::available_parallelism().map_or(1, NonZero::get)),
     };
     let next = AtomicUsize::new(0);
-    // Where the verdict is all that is asked for, nothing behind the first broken part counts.
+    // If only the verdict is needed, parts after the first broken one are skipped.
     let last = AtomicUsize::new(parts.len());
     let work = || {
         let mut done = Vec::with_capacity(parts.len() / threads.max(1));
@@ -276,8 +278,8 @@ fn judge_all(parts: &Parts<'_>, options: &Options, problems: &mut Vec<Problem>) 
     all
 }
 
-/// The outcome of all parts, in the order of their keys. `if_empty`: why it is not exercised, if
-/// no part is.
+/// Merges the results of all parts, in key order. `if_empty` is the reason to report if no part is
+/// exercised.
 fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
     let mut verdict = Verdict::Held;
     let mut reason = None;
@@ -317,7 +319,7 @@ fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
     outcome
 }
 
-/// Judges one key of a register.
+/// Checks the register of one key.
 fn judge(part: &Part<'_>, options: &Options) -> Judged {
     let mut judged = Judged {
         key: part.key.clone(),
@@ -340,7 +342,7 @@ fn judge(part: &Part<'_>, options: &Options) -> Judged {
 }
 
 impl Judged {
-    /// Searches; the result map.
+    /// Runs the search and returns the result map.
     fn by_search<'h, M: Model>(
         &mut self,
         part: &impl Subject<'h, M>,
@@ -373,15 +375,15 @@ impl Judged {
         }
     }
 
-    /// The verdict and the result, when everything is known.
+    /// Sets the final verdict and result.
     fn finish(&mut self, linearizable: Value, is_unreadable: bool, is_keyed: bool) {
         if is_unreadable {
-            // What such an operation did is not known, so nothing can be said against the others.
+            // A malformed operation could have done anything, so the others cannot be proven wrong.
             self.verdict = Verdict::Unknown;
             self.reason = Some(Reason::new(
                 ReasonCode::MalformedInput,
-                "there is an operation of which nobody can say what it wrote",
-                "repair the history, or leave the operations out that its problems name",
+                "an operation is malformed, so the value it wrote is unknown",
+                "repair the history, or remove the operations that are reported as malformed",
             ));
             self.anomalies.retain(|anomaly| *anomaly.class == REQUEST_MISMATCH);
         }
@@ -392,11 +394,12 @@ impl Judged {
     }
 }
 
-/// The shortest prefix of a broken part that is broken itself, and where its orders end: at the
-/// operation that ends last in it.
+/// Returns the shortest broken prefix of a broken part, and the point at which its search gets
+/// stuck: the operation that completes last in it.
 ///
-/// That is the one which no order gets past. One that comes to it is an order of everything before,
-/// so a shorter prefix is not broken; and an order of what has ended with it would get past it.
+/// That operation is the one that no order gets past. An order that reaches it linearizes
+/// everything before it, so no shorter prefix is broken. Conversely, any valid order of this prefix
+/// would get past it.
 fn shortest_broken<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
@@ -412,8 +415,11 @@ fn shortest_broken<'h, M: Model>(
         Answer::Linearizable | Answer::Exhausted(_) => None,
     });
     let end = match known {
-        // Where an end was derived, it comes just before the one that it was derived from.
-        Some(end) => ends().filter(|&other| other >= end).min().expect("an operation ends there"),
+        // A derived end lies just before the completion that it was derived from.
+        Some(end) => ends()
+            .filter(|&other| other >= end)
+            .min()
+            .expect("an operation completes at or after this position"),
         None => {
             let mut ends: Vec<usize> = ends().collect();
             ends.sort_unstable();
@@ -422,20 +428,20 @@ fn shortest_broken<'h, M: Model>(
     };
     let prefix = part.prepared(model, Some(end), options);
     let last = prefix.closed.iter().position(|op| op.end() == Some(end));
-    let last = last.expect("it ends the prefix");
+    let last = last.expect("the prefix ends with this completion");
     let towards_it = Limits { blamed: Some(last), ..limits };
     let deadlock = match Search::of(model, &prefix, &towards_it).run() {
         Answer::NotLinearizable(deadlock) => Some(deadlock),
         Answer::Exhausted(spent) => spent.deepest,
-        // Not with a specification that keeps its word.
+        // Unreachable unless the specification violates its contract.
         Answer::Linearizable => None,
     };
     let nothing = Deadlock { blocking: last, configs: Vec::new(), has_more: false };
     (prefix, deadlock.filter(|found| found.blocking == last).unwrap_or(nothing))
 }
 
-/// Where the shortest broken prefix ends: every prefix of a linearizable history is linearizable.
-/// One that can't be decided counts as not broken.
+/// Finds the end of the shortest broken prefix by binary search, which works because every prefix
+/// of a linearizable history is linearizable. An undecided prefix counts as not broken.
 fn by_halving<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,

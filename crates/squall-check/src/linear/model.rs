@@ -1,8 +1,8 @@
-//! What the search asks of an object: everything over numbers.
+//! The interface between the search and an object, in terms of numbered states and actions.
 //!
-//! A register's state is its value, and its steps are comparisons (`register.rs`). Every other
-//! object is a [`Table`] of a [`Spec`]: states and operations are interned, and a step that was
-//! taken lately is looked up.
+//! A register's state is its value, and its steps are comparisons (`register.rs`). Any other object
+//! is a [`Table`] built from a [`Spec`], with interned states and operations and a cache of recent
+//! steps.
 
 use std::hash::BuildHasherDefault;
 
@@ -16,45 +16,46 @@ use super::search::{Answer, Limits, Search};
 use super::spec::Spec;
 use crate::intern::{FixedHasher, number};
 
-/// More different operations or states are not provided for.
+/// Upper bound on the initial capacity for distinct operations and states.
 const LIKELY_MAX: usize = 1 << 10;
-/// Pairs of an open and a closed operation of which it is asked whether the open one can be left
-/// out. With more of them none is.
+/// Maximum number of pairs of open and closed operations compared to find droppable ones. Beyond
+/// this, none are dropped.
 const DROP_PAIRS_MAX: usize = 1 << 20;
-/// Bytes that an interned state takes beside itself.
+/// Overhead of an interned state, in bytes.
 const STATE_BYTES: usize = 64;
 
 /// An object whose states are numbers.
 pub(super) trait Model {
-    /// What an operation does. Operations with equal actions are interchangeable.
+    /// The effect of an operation. Operations with equal actions are interchangeable.
     type Action: Copy + Ord;
-    /// Whether a state is the value that was set last, so that counts of what is expected and
-    /// produced look ahead.
+    /// Whether the state is simply the last value set, which lets the search look ahead by counting
+    /// expected and produced values.
     const IS_REGISTER: bool;
 
     fn initial(&mut self) -> u32;
 
-    /// The state after an action, if that is legal.
+    /// Returns the state after an action, if the action is legal.
     fn step(&mut self, action: Self::Action, state: u32) -> Option<u32>;
 
-    /// Whether an action is legal in a state.
+    /// Returns whether an action is legal in a state.
     fn is_legal(&mut self, action: Self::Action, state: u32) -> bool {
         self.step(action, state).is_some()
     }
 
-    /// Whether an action can never change a state.
+    /// Returns whether an action never changes the state.
     fn is_observer(&self, action: Self::Action) -> bool;
 
-    /// The one state in which an action of a register is legal.
+    /// Returns the only state in which a register action is legal.
     fn expects(&self, action: Self::Action) -> Option<u32>;
 
-    /// The state that an action of a register leads to.
+    /// Returns the state that a register action produces.
     fn produces(&self, action: Self::Action) -> Option<u32>;
 
-    /// Bytes that it takes.
+    /// Returns the memory usage in bytes.
     fn size(&self) -> usize;
 
-    /// Operations, ready to be searched. `values_count` is that of the values of a register.
+    /// Prepares operations for a search. For a register, `values_count` is the number of distinct
+    /// values.
     fn prepare(
         &self,
         ops: &[Op<Self::Action>],
@@ -62,7 +63,7 @@ pub(super) trait Model {
         options: &Options,
     ) -> Prepared<Self::Action>;
 
-    /// Searches, unless it knows without.
+    /// Decides linearizability, by a search unless the model has a faster method.
     fn decide(&mut self, prepared: &Prepared<Self::Action>, limits: &Limits, _: &Options) -> Answer
     where
         Self: Sized,
@@ -71,27 +72,26 @@ pub(super) trait Model {
     }
 }
 
-/// An object of which only numbers are known: those of its states and operations, in the order of
-/// first appearance. So everything that searches and explains is compiled once, not for each
-/// specification.
+/// A type-erased object whose states and operations are numbered in order of first appearance. This
+/// lets the search and the explanations be compiled once rather than per specification.
 pub(super) trait Object {
     fn initial(&mut self) -> u32;
 
-    /// The state after an operation, if that is legal.
+    /// Returns the state after an operation, if the operation is legal.
     fn step(&mut self, op: u32, state: u32) -> Option<u32>;
 
-    /// Leaves out the open operations without which every order of the closed ones is still one.
+    /// Removes the open operations that no valid order of the closed ones needs.
     fn drop_open(&self, closed: &[u32], open: &mut Vec<u32>);
 
     fn describe_state(&self, state: u32) -> String;
 
     fn describe_op(&self, op: u32) -> String;
 
-    /// Bytes that its states take.
+    /// Returns the total size of the states, in bytes.
     fn size(&self) -> usize;
 }
 
-/// A specification with numbers for its states and operations.
+/// A specification with interned states and operations.
 pub(super) struct Numbered<'s, S: Spec> {
     pub spec: &'s S,
     ops: IndexSet<S::Op, BuildHasherDefault<FixedHasher>>,
@@ -100,7 +100,7 @@ pub(super) struct Numbered<'s, S: Spec> {
 }
 
 impl<'s, S: Spec> Numbered<'s, S> {
-    /// An empty one for so many operations.
+    /// Creates an empty instance, sized for `ops_count` operations.
     pub(super) fn of(spec: &'s S, ops_count: usize) -> Self {
         let likely_count = ops_count.min(LIKELY_MAX);
         Self {
@@ -127,7 +127,7 @@ impl<'s, S: Spec> Numbered<'s, S> {
         number(id)
     }
 
-    /// What a search asks, when all operations are there.
+    /// Builds the search model, once all operations have been interned.
     pub(super) fn table(&mut self) -> Table<'_> {
         Table {
             is_observer: self.ops.iter().map(|op| self.spec.is_observer(op)).collect(),
@@ -166,7 +166,7 @@ impl<S: Spec> Object for Numbered<'_, S> {
     }
 }
 
-/// An object, with what is asked for so often that it is kept beside it.
+/// An object, with caches for its most frequent queries.
 pub(super) struct Table<'o> {
     pub object: &'o mut dyn Object,
     is_observer: Vec<bool>,
@@ -187,7 +187,10 @@ impl Model for Table<'_> {
             return after;
         }
         let after = self.object.step(action, state);
-        debug_assert!(after.is_some() || !self.is_total[action as usize], "it is not total");
+        debug_assert!(
+            after.is_some() || !self.is_total[action as usize],
+            "a total operation must always be legal"
+        );
         self.lately.keep(KnownStep { state, action, after });
         after
     }
@@ -223,7 +226,7 @@ impl Model for Table<'_> {
 }
 
 impl Table<'_> {
-    /// Leaves out the open operations without which every order is still one.
+    /// Removes the open operations that no valid order needs.
     fn drop_open(&self, closed: &[Op<u32>], open: &mut Vec<Op<u32>>) {
         open.retain(|op| !self.is_observer(op.action));
         if open.is_empty() {

@@ -1,5 +1,5 @@
-//! Any object with a specification: its operations are read, split into independent parts, and
-//! judged part by part.
+//! Checks any object with a specification: parses its operations, splits them into independent
+//! parts and checks each part.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +18,8 @@ use crate::anomaly::{Anomaly, OpRef, client};
 use crate::intern::Interner;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// Judges the operations of an object. [`Options::nil_read`] and [`Options::failed_cas`] are about
-/// registers and not looked at.
+/// Checks a history against a specification. [`Options::nil_read`] and [`Options::failed_cas`]
+/// apply only to registers and are ignored.
 #[must_use]
 pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Outcome {
     let mut operations = history.packed_operations();
@@ -67,19 +67,19 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
         .capped_by(all_problems)
 }
 
-/// Room for so many operations of an object is there from the beginning.
+/// Initial capacity of an object's operation list.
 const OPS_USUAL: usize = 1 << 8;
 
-/// An operation that was read.
+/// A parsed operation.
 struct Read<O> {
     op: O,
-    /// The number of the operation.
+    /// Index among the history's operations.
     number: u32,
-    /// Whether it must have happened.
+    /// Whether the operation definitely took effect.
     is_closed: bool,
 }
 
-/// What there is under one key.
+/// The operations and problems of one key.
 struct Object<'h, O> {
     key: &'h Value,
     ops: Vec<Read<O>>,
@@ -92,10 +92,10 @@ struct Objects<'s, 'h, S: Spec> {
     spec: &'s S,
     is_keyed: bool,
     keys: Interner<'h>,
-    /// By number of the key.
+    /// Indexed by key number.
     list: Vec<Object<'h, S::Op>>,
     problems: Vec<Problem>,
-    /// Whether there is an operation of which nobody knows the key.
+    /// Whether any operation has an unreadable key.
     has_lost_write: bool,
 }
 
@@ -118,7 +118,7 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
         let Some((key, argument)) = self.split(&operation.invocation.value) else {
             self.has_lost_write = true;
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.misfit("the value must be a pair: key and value"));
+                self.problems.push(operation.misfit("the value must be a [key value] pair"));
             }
             return;
         };
@@ -127,7 +127,7 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
         let call = match operation.outcome() {
             Kind::Ok => match self.split(operation.value()) {
                 Some((same, result)) if same == key => Ok(Call { result: Some(result), ..unknown }),
-                _ => Err(Misfit::Shape("the reply has another key")),
+                _ => Err(Misfit::Shape("the response has a different key than the request")),
             },
             Kind::Fail | Kind::Info | Kind::Invoke => Ok(unknown),
         };
@@ -154,7 +154,7 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
                     }
                     Misfit::Shape(_) => {}
                 }
-                // What was asked for may still be clear: then it is as if no answer had come.
+                // If the request is still valid, treat the operation as if it had no response.
                 self.spec.read(&unknown).unwrap_or_else(|_| {
                     object.is_unreadable = true;
                     None
@@ -164,14 +164,14 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
         object.ops.extend(op.map(|op| Read { op, number, is_closed }));
     }
 
-    /// The key, nil if there are none, and the value proper.
+    /// Splits a value into its key and payload. The key is nil in an unkeyed history.
     fn split(&self, value: &'h Value) -> Option<(&'h Value, &'h Value)> {
         if self.is_keyed { value.as_pair() } else { Some((&NIL, value)) }
     }
 }
 
-/// Operations that have nothing to do with others, and the least of what they touch; `None` for an
-/// object that is not split.
+/// An independent group of operations, named by the smallest element they touch, or `None` if the
+/// object is not split.
 type Component<O> = (Option<Value>, Vec<Read<O>>);
 
 /// Splits the operations of one object into components, in order.
@@ -189,7 +189,7 @@ fn components<S: Spec>(spec: &S, ops: Vec<Read<S::Op>>) -> Vec<Component<S::Op>>
     let mut found: Vec<Component<S::Op>> =
         names.into_iter().map(|name| (Some(name), Vec::new())).collect();
     for (read, place) in ops.into_iter().zip(places) {
-        // What touches nothing cannot be wrong.
+        // An operation that touches nothing is always legal.
         if let Some(place) = place {
             found[place].1.push(read);
         }
@@ -197,15 +197,16 @@ fn components<S: Spec>(spec: &S, ops: Vec<Read<S::Op>>) -> Vec<Component<S::Op>>
     found
 }
 
-/// The components of elements that are touched together: the least element of each, in order, and
-/// the place there of everything that touches some.
+/// Groups elements that are touched together. Returns each component's smallest element, in order,
+/// and each operation's component index.
 fn connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
     let mut ids: BTreeMap<&Value, usize> =
         touched.iter().flatten().map(|element| (element, 0)).collect();
     for (number, id) in (0..).zip(ids.values_mut()) {
         *id = number;
     }
-    // In a forest of elements the root is always the least, so it names its component.
+    // In this union-find forest, the root is always the smallest element, so it names its
+    // component.
     let mut parents: Vec<usize> = (0..ids.len()).collect();
     for elements in touched {
         for pair in elements.windows(2) {
@@ -233,13 +234,13 @@ fn root(parents: &mut [usize], mut at: usize) -> usize {
     at
 }
 
-/// A part with its object.
+/// The operations of one part, with the object that they are checked against.
 struct Part<'s, 'h, S: Spec> {
     subject: OpsOfPart<'h>,
     object: Numbered<'s, S>,
 }
 
-/// A part without its object.
+/// The operations of one part, independent of the specification's type.
 struct OpsOfPart<'h> {
     key: Value,
     operations: &'h PackedOperations<'h>,
@@ -260,7 +261,7 @@ impl<'s, 'h, S: Spec> Part<'s, 'h, S> {
             // An open observer has no result to explain.
             if is_closed || !spec.is_observer(&op) {
                 let operation = operations.get(number as usize);
-                let operation = operation.expect("it was made of one of these operations");
+                let operation = operation.expect("the index refers to one of these operations");
                 let op = Op::new(object.op_id(op), number, &operation);
                 ops.push(if is_closed { op } else { op.ending(None) });
             }

@@ -1,62 +1,64 @@
-//! An operation as it is searched: numbers only, since large histories have millions of them.
+//! A compact representation of operations for the search, since large histories have millions of
+//! them.
 
 use squall_history::{Operation, PackedOperations};
 
 use super::register::Action;
 use crate::intern::number;
 
-/// An operation of an object, by default of a register.
+/// An operation on an object, by default a register.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Op<A = Action> {
     pub action: A,
-    /// Its number among the operations of the history.
+    /// Index among the history's operations.
     number: u32,
     start: u32,
-    /// [`OPEN`] while it is open.
+    /// The completion time, or [`OPEN`].
     end: u32,
 }
 
-/// A reference instead of numbers would double it.
+/// Storing a reference instead of numbers would double the size.
 const _: () = assert!(size_of::<Op>() == 24);
 
-/// The end of an operation that has none.
+/// The end time of an open operation, whose outcome is unknown.
 const OPEN: u32 = u32::MAX;
 
 impl<A> Op<A> {
-    /// What an operation of the history with this number did.
+    /// Creates an `Op` for the history's operation at index `number`.
     pub(super) fn new(action: A, number: u32, operation: &Operation<'_>) -> Self {
         let start = self::number(2 * operation.start);
         Self { action, number, start, end: OPEN }.ending(operation.end.map(|place| 2 * place))
     }
 
-    /// Twice the place of the invocation.
+    /// Returns the start time: twice the position of the invocation.
     pub(super) fn start(&self) -> usize {
         self.start as usize
     }
 
-    /// Twice the place of the completion, or one less where it is derived; `None` while it is open.
+    /// Returns the end time: twice the position of the completion, minus one if the end is derived.
+    /// Returns `None` for an open operation.
     pub(super) fn end(&self) -> Option<usize> {
         (self.end != OPEN).then_some(self.end as usize)
     }
 
-    /// The same with another end.
+    /// Returns a copy with a different end.
     pub(super) fn ending(self, end: Option<usize>) -> Self {
         Self { end: end.map_or(OPEN, number), ..self }
     }
 
-    /// The same with another action.
+    /// Returns a copy with a different action.
     pub(super) fn doing<B>(&self, action: B) -> Op<B> {
         Op { action, number: self.number, start: self.start, end: self.end }
     }
 
-    /// As it was known at some time after its start: open if it ended later.
+    /// Returns the operation as known at `time`: still open if it ended later.
     pub(super) fn known_at(self, time: usize) -> Self {
         let end = self.end().filter(|&end| end <= time);
         self.ending(end)
     }
 
-    /// The operation itself.
+    /// Returns the original operation from the history.
     pub(super) fn of<'h>(&self, operations: &PackedOperations<'h>) -> Operation<'h> {
-        operations.get(self.number as usize).expect("it was made of one of these operations")
+        operations.get(self.number as usize).expect("the index refers to one of these operations")
     }
 }

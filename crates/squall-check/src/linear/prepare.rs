@@ -1,16 +1,17 @@
-//! What the search works on: operations that can matter, the unknown ones grouped by effect.
+//! Prepares the input of the search: drops irrelevant operations and groups the open ones by
+//! effect.
 //!
-//! An unknown operation may take effect at any later moment or never, so each of them can double
-//! the work. Three rules get rid of most:
+//! An open operation, whose outcome is unknown, may take effect at any later time or never, so each
+//! one can double the work. Three rules eliminate most of them:
 //!
-//! - *Rule U.* A value that no read returned and no compare-and-set expected is not observable, and
-//!   an unknown operation that writes it is dropped: any explanation with it is one without it.
-//!   (Not when failed compare-and-sets count as observations: they may have failed because of just
-//!   that value.)
-//! - *Latest useful moment.* If an unknown operation is the only source of an observed value, it
-//!   took effect before the first observer ended; it becomes an ordinary operation that ends there.
-//! - *Classes.* Unknown operations with the same effect are interchangeable, and the one invoked
-//!   first is the best. A configuration only counts how many of a class were used.
+//! - *Rule U.* A value that no read returned and no compare-and-set expected is unobservable. An
+//!   open operation that writes it is dropped, since any valid order stays valid without it. (This
+//!   does not apply if failed compare-and-sets count as observations, because that value may be why
+//!   they failed.)
+//! - *Latest useful moment.* If an open operation is the only source of an observed value, it took
+//!   effect before the first observer ended. It becomes a closed operation that ends there.
+//! - *Classes.* Open operations with the same effect are interchangeable, and the earliest is
+//!   always the best choice. A configuration records only how many of each class were used.
 
 use std::collections::BTreeMap;
 
@@ -18,30 +19,31 @@ use super::op::Op;
 use super::register::{Action, INITIAL};
 use super::{FailedCas, Options};
 
-/// Unknown operations with one effect.
+/// Open operations with the same effect.
 pub(super) struct OpenClass<A> {
     pub action: A,
-    /// Its members in order of invocation: start, and number in `Prepared::open`.
+    /// The members in order of invocation, as pairs of start time and index in `Prepared::open`.
     pub members: Vec<(usize, usize)>,
 }
 
-/// The operations of one key, ready to be searched.
+/// The operations of one key, prepared for a search.
 pub(super) struct Prepared<A = Action> {
-    /// Operations that must have happened, in order of invocation.
+    /// Operations that definitely took effect, in order of invocation.
     pub closed: Vec<Op<A>>,
-    /// Operations that may have happened.
+    /// Operations that may have taken effect.
     pub open: Vec<Op<A>>,
-    /// The open ones, grouped.
+    /// The open operations, grouped by effect.
     pub classes: Vec<OpenClass<A>>,
     pub values_count: usize,
-    /// Whether an unknown operation can be of use although nothing expects its value.
+    /// Whether failed compare-and-sets count as observations, so that an open operation can matter
+    /// even if nothing expects its value.
     pub has_negative_observers: bool,
-    /// Unknown operations before anything was dropped.
+    /// Number of open operations before any were dropped.
     pub open_before_count: usize,
 }
 
 impl Prepared {
-    /// `values_count` is that of the part the operations are from.
+    /// Prepares register operations. `values_count` is the number of distinct values in their part.
     pub(super) fn of(ops: &[Op], values_count: usize, options: &Options) -> Self {
         let mut closed = Vec::with_capacity(ops.len());
         closed.extend(ops.iter().filter(|op| op.end().is_some()));
@@ -67,7 +69,7 @@ impl Prepared {
 }
 
 impl<A: Copy + Ord> Prepared<A> {
-    /// Operations of which none can be spared, the open ones grouped.
+    /// Groups the open operations by effect, without dropping any.
     pub(super) fn grouped(mut closed: Vec<Op<A>>, open: Vec<Op<A>>, values_count: usize) -> Self {
         closed.sort_by_key(Op::start);
         let mut classes: BTreeMap<A, Vec<(usize, usize)>> = BTreeMap::new();
@@ -87,7 +89,7 @@ impl<A: Copy + Ord> Prepared<A> {
     }
 }
 
-/// Rule U.
+/// Applies rule U from the module documentation.
 fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
     let mut is_observable = vec![false; values_count];
     let mut unexplored = Vec::with_capacity(closed.len());
@@ -106,8 +108,8 @@ fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
     open.retain(|op| op.action.produces().is_some_and(|value| is_observable[value as usize]));
 }
 
-/// Latest useful moment, to the fixpoint: an unknown compare-and-set that must have happened is an
-/// observer itself.
+/// Applies the *latest useful moment* rule until a fixpoint, since an open compare-and-set that
+/// must have taken effect is itself an observer.
 fn close_only_sources(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: usize) {
     let mut sources_count = vec![0_u32; values_count];
     sources_count[INITIAL as usize] = 1;
@@ -122,7 +124,7 @@ fn close_only_sources(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: us
             only_source[value as usize] = Some(number);
         }
     }
-    // By value the end of its first observer.
+    // For each value, the end of its first observer.
     let mut observed = vec![usize::MAX; values_count];
     let observe = |observed: &mut Vec<usize>, op: &Op| -> Option<u32> {
         let (value, end) = (op.action.expects()?, op.end()?);
@@ -136,7 +138,7 @@ fn close_only_sources(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: us
     while let Some(value) = unexplored.pop() {
         let Some(number) = only_source[value as usize].take() else { continue };
         let mut op = open[number];
-        // Odd places lie between two events; several derived ends may share one.
+        // Odd times lie between two events; several derived ends may share one.
         let end = (observed[value as usize] - 1) | 1;
         if op.start() < end {
             op = op.ending(Some(end));

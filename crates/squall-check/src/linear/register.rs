@@ -1,4 +1,4 @@
-//! The register: what its operations do, and how they are read from a history.
+//! The register model: its operations, and how they are parsed from a history.
 
 use std::hint::black_box;
 
@@ -16,23 +16,22 @@ use super::{FailedCas, NilRead, Options, direct, stale};
 use crate::anomaly::Anomaly;
 use crate::intern::{self, Interner};
 
-/// Values that are tried to find out which one the register may have had.
+/// Maximum number of values tested to determine which ones the register could have held.
 const VALUES_TRIED_MAX: usize = 64;
-/// Steps of the search for each of them.
+/// Search budget for each tested value, in steps.
 const STEPS_FOR_VALUE: u64 = 20_000;
-/// The value of a register that nobody has written: nil, unless [`Registers::initial`] has another
-/// one.
+/// The id of a register's initial value, which is nil unless set in [`Registers::initial`].
 pub(super) const INITIAL: u32 = 0;
 
-/// Which registers a history is about.
+/// The kind of registers that a history uses.
 #[derive(Clone, Copy)]
 pub(super) struct Registers<'h> {
-    /// Whether a compare-and-set is an operation at all.
+    /// Whether the register supports compare-and-set.
     pub has_cas: bool,
-    /// Whether a failed compare-and-set says something only if its error says that the register had
-    /// another value.
+    /// Whether a failed compare-and-set counts as an observation only if its error reports a value
+    /// mismatch.
     pub needs_reason: bool,
-    /// What they hold at first, by key. The pair of the key nil is for all keys without their own.
+    /// Initial values by key. The entry for the key nil is the default.
     pub initial: &'h [(Value, Value)],
 }
 
@@ -43,21 +42,21 @@ impl<'h> Registers<'h> {
     }
 }
 
-/// What an operation does, over interned values. The state of a register is its value.
+/// A register operation on interned values. A register's state is its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Action {
-    /// Returned this value. Also a compare-and-set of a value to itself.
+    /// Returned this value. Also used for a compare-and-set of a value to itself.
     Read(u32),
-    /// Found another value than this one: a failed compare-and-set.
+    /// A failed compare-and-set, which observed some value other than this one.
     Not(u32),
     /// Set this value.
     Write(u32),
-    /// Met the first value and set the second, another one.
+    /// Replaced the first value with the second, which differs from it.
     Cas(u32, u32),
 }
 
 impl Action {
-    /// The state after it, if it is legal in `state`.
+    /// Returns the resulting state, if the action is legal in `state`.
     pub(super) fn step(self, state: u32) -> Option<u32> {
         match self {
             Self::Read(value) => (state == value).then_some(state),
@@ -67,12 +66,12 @@ impl Action {
         }
     }
 
-    /// Whether it can never change a state.
+    /// Returns whether the action never changes the state.
     pub(super) fn is_observer(self) -> bool {
         matches!(self, Self::Read(_) | Self::Not(_))
     }
 
-    /// The one value it is legal in.
+    /// Returns the only value for which the action is legal, if there is one.
     pub(super) fn expects(self) -> Option<u32> {
         match self {
             Self::Read(value) | Self::Cas(value, _) => Some(value),
@@ -80,7 +79,7 @@ impl Action {
         }
     }
 
-    /// The value it sets.
+    /// Returns the value that the action sets.
     pub(super) fn produces(self) -> Option<u32> {
         match self {
             Self::Write(value) | Self::Cas(_, value) => Some(value),
@@ -89,7 +88,7 @@ impl Action {
     }
 }
 
-/// The register as the search sees it.
+/// The search model for a register.
 pub(super) struct Register;
 
 impl Model for Register {
@@ -130,7 +129,8 @@ impl Model for Register {
         if !options.uses_special_cases {
             return Search::of(self, prepared, limits).run();
         }
-        // What is unknown still may have happened or not, and a refusal is about any other value.
+        // Zones cannot handle open operations or failed compare-and-sets, whose effects or
+        // observations are uncertain.
         let is_known = prepared.open.is_empty() && !prepared.has_negative_observers;
         let by_zones = || zones::decide(&prepared.closed, prepared.values_count);
         match if is_known { by_zones() } else { Zones::Undecided } {
@@ -143,31 +143,31 @@ impl Model for Register {
     }
 }
 
-/// Whether a part can do without its operations.
+/// Whether a part can be decided without storing its operations.
 enum WithoutOps {
-    /// They are kept.
+    /// The operations are stored.
     No,
-    /// They need not be, as long as clusters may decide.
+    /// The operations are not stored, as long as the clusters can still decide the part.
     Perhaps(Clusters),
-    /// They were not: it is right.
+    /// The part was found linearizable without storing them.
     Yes { is_exercised: bool },
 }
 
 /// The operations of one key.
 pub(super) struct Part<'h> {
-    /// The key; nil in a history without keys.
+    /// The key, or nil in an unkeyed history.
     pub key: Value,
     /// Successful and open operations, and observed failures, in order of invocation.
     pub ops: Vec<Op>,
     without_ops: WithoutOps,
-    /// Those of the whole history.
+    /// The operations of the whole history.
     operations: &'h PackedOperations<'h>,
-    /// Operations whose completion has another argument than their invocation.
+    /// Operations whose completion has a different argument than their invocation.
     pub mismatches: Vec<Operation<'h>>,
-    /// Whether there is an operation of which nobody can say what it may have written.
+    /// Whether any operation is so malformed that the value it may have written is unknown.
     pub is_unreadable: bool,
     is_keyed: bool,
-    /// Whether a compare-and-set is an operation at all.
+    /// Whether the register supports compare-and-set.
     has_cas: bool,
     /// See [`Registers::needs_reason`].
     needs_reason: bool,
@@ -176,18 +176,18 @@ pub(super) struct Part<'h> {
 }
 
 impl<'h> Part<'h> {
-    /// The value of a state.
+    /// Returns the value with the given id.
     pub(super) fn value(&self, id: u32) -> &'h Value {
         self.values.value(id)
     }
 
-    /// Whether it is right for a reason that showed while it was read. Then its operations were not
-    /// kept, and a large history takes much less memory.
+    /// Returns whether the part was found linearizable during parsing. If so, its operations were
+    /// not stored, which saves much memory for large histories.
     pub(super) fn is_surely_right(&self) -> bool {
         matches!(self.without_ops, WithoutOps::Yes { .. })
     }
 
-    /// Whether some operation returned what a register can get wrong.
+    /// Returns whether any operation observed a value, and thus could have revealed a bug.
     pub(super) fn is_exercised(&self) -> bool {
         let is_met = |op: &Op| op.end().is_some() && op.action.expects().is_some();
         match self.without_ops {
@@ -196,7 +196,7 @@ impl<'h> Part<'h> {
         }
     }
 
-    /// The first operation that would have set this value, but failed.
+    /// Returns the first failed operation that tried to set this value.
     pub(super) fn failed_source(&self, value: u32) -> Option<Operation<'h>> {
         let is_source = |operation: &Operation<'h>| {
             let argument = &operation.invocation.value;
@@ -236,8 +236,8 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         if options.uses_special_cases { zones::first_broken_end(prepared) } else { None }
     }
 
-    /// The operation that ends last could not come at the end. If it met a value that may have been
-    /// there, others who replaced that one stand behind it in every order.
+    /// Detects a double compare-and-set. If the last operation expected a value that the register
+    /// could have held, it must conflict with others that replaced the same value.
     fn named(&self, prefix: &Prepared, options: &Options) -> Option<Anomaly> {
         let last = prefix.closed.iter().max_by_key(|op| op.end())?;
         let Action::Cas(from, _) = last.action else { return None };
@@ -252,7 +252,7 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         let is_beside = |op: &&Op| takes(op) && op.end().is_none_or(|end| end > last.start());
         let mut beside: Vec<&Op> = prefix.closed.iter().filter(is_beside).collect();
         if beside.len() == 1 {
-            // Of those that ended unknown only a single one must have been it.
+            // Blame an open operation only if it is the sole candidate.
             beside.extend(prefix.open.iter().filter(is_beside));
         }
         let is_sure =
@@ -275,7 +275,7 @@ impl<'h> Subject<'h, Register> for Part<'h> {
 
     fn op_text(&self, _: &Register, op: &Op) -> String {
         let text = self.operation(op).last_event().text();
-        if matches!(op.action, Action::Not(_)) { format!("the refusal of {text}") } else { text }
+        if matches!(op.action, Action::Not(_)) { format!("the failure of {text}") } else { text }
     }
 
     fn met(&self, op: &Op) -> Option<String> {
@@ -286,13 +286,14 @@ impl<'h> Subject<'h, Register> for Part<'h> {
             return Some(format!("was told that {key} does not exist"));
         }
         let value = self.state_text(&Register, op.action.expects()?);
-        let verb = if operation.f() == "read" { "read" } else { "replaced" };
-        let key = if self.key.is_nil() { "" } else { &format!(" in key {}", self.key.to_edn()) };
+        let (verb, at) =
+            if operation.f() == "read" { ("read", "from") } else { ("replaced", "in") };
+        let key = if self.key.is_nil() { "" } else { &format!(" {at} key {}", self.key.to_edn()) };
         Some(format!("{verb} {value}{key}"))
     }
 
-    /// Each value is tried in the place of what the operation met: it is possible if then there is
-    /// an order.
+    /// Substitutes each value for the one that the operation observed. A value is possible if the
+    /// history then becomes linearizable.
     fn possible_states(&self, last: &Op, options: &Options) -> Option<Vec<u32>> {
         let mut ops = self.until(last.end()?);
         let place = ops.iter().position(|op| op.end() == last.end())?;
@@ -332,21 +333,21 @@ impl<'h> Subject<'h, Register> for Part<'h> {
     }
 }
 
-/// All parts of a history, in the order of their keys. Each is made when it is judged: a history of
-/// many keys never has all of its operations in memory twice.
+/// All parts of a history, in key order. Each is built only when it is checked, so the operations
+/// of a history with many keys are never all in memory twice.
 pub(super) struct Parts<'h> {
     operations: &'h PackedOperations<'h>,
     registers: Registers<'h>,
-    /// Whether there is a write of which nobody knows the key.
+    /// Whether any write has an unreadable key.
     has_lost_write: bool,
-    /// By part its key and, if there are keys, the places of its operations.
+    /// Each part's key and, in a keyed history, the indices of its operations.
     list: Vec<(&'h Value, Vec<u32>)>,
     /// Operations whose key cannot be read.
     pub problems: Vec<Problem>,
 }
 
-/// Splits by key (registers of different keys are independent, so a history is linearizable if
-/// every part is).
+/// Splits a history by key. Registers are independent, so a history is linearizable if every part
+/// is.
 pub(super) fn split<'h>(
     operations: &'h PackedOperations<'h>,
     options: &Options,
@@ -368,10 +369,10 @@ pub(super) fn split<'h>(
         let Some((key, _)) = operation.invocation.value.as_pair() else {
             let is_read = operation.f() == "read";
             parts.has_lost_write |= operation.outcome() != Kind::Fail && !is_read;
-            // Of what did not succeed nobody misses the key.
+            // A missing key matters only for successful operations and possible writes.
             let matters = operation.outcome() == Kind::Ok || parts.has_lost_write;
             if matters && parts.problems.len() < PROBLEMS_MAX {
-                let hint = "the value must be a pair: key and value";
+                let hint = "the value must be a [key value] pair";
                 parts.problems.push(operation.misfit(hint));
             }
             continue;
@@ -391,12 +392,12 @@ impl<'h> Parts<'h> {
         self.list.len()
     }
 
-    /// Operations of all parts.
+    /// Returns the total number of operations in all parts.
     pub(super) fn ops_count(&self) -> usize {
         self.operations.len()
     }
 
-    /// The part at a place, if there is one.
+    /// Builds the part at index `at`, if there is one.
     pub(super) fn get(&self, at: usize, options: &Options) -> Option<Part<'h>> {
         let (key, places) = self.list.get(at)?;
         let part = || Part::of(key, self.operations, options.is_keyed, self.registers);
@@ -417,7 +418,7 @@ impl<'h> Parts<'h> {
         Some(part)
     }
 
-    /// Adds the operations of a part. Ends early if clusters were to decide, and cannot any more.
+    /// Adds a part's operations. Stops early if the clusters can no longer decide the part.
     fn fill(&self, part: &mut Part<'h>, places: &[u32], options: &Options) {
         if !options.is_keyed {
             let mut all = (0..).zip(self.operations.iter());
@@ -429,7 +430,7 @@ impl<'h> Parts<'h> {
             next.clear();
             next.extend(places.iter().map(|&number| {
                 let operation = self.operations.get(number as usize);
-                (number, operation.expect("a part has operations of the history"))
+                (number, operation.expect("a part holds only indices into the history"))
             }));
             fetch(&next);
             for &(number, operation) in &next {
@@ -445,14 +446,14 @@ impl<'h> Parts<'h> {
 
 pub(super) static NIL: Value = Value::Nil;
 
-/// An operation with its number in the history.
+/// An operation with its index in the history.
 type Numbered<'h> = (u32, Operation<'h>);
 
-/// Operations that are fetched together.
+/// Number of operations prefetched together.
 const AT_ONCE: usize = 32;
 
-/// Reads what will be needed of these operations. Those of one key are far apart in a history, and
-/// memory answers many reads in the time of one if none waits for another.
+/// Prefetches the data of these operations. The operations of one key are scattered across the
+/// history, and independent memory loads can overlap.
 fn fetch(operations: &[Numbered<'_>]) {
     let kinds = operations.iter().map(|(_, operation)| operation.outcome() as usize);
     black_box(kinds.sum::<usize>());
@@ -487,7 +488,7 @@ impl<'h> Part<'h> {
         }
     }
 
-    /// Settles whether it is right without its operations.
+    /// Tries to establish from the clusters alone that the part is linearizable.
     fn decide(&mut self) {
         let WithoutOps::Perhaps(clusters) =
             std::mem::replace(&mut self.without_ops, WithoutOps::No)
@@ -503,8 +504,8 @@ impl<'h> Part<'h> {
         }
     }
 
-    /// Adds an operation. Whether the next ones are wanted: they are not if clusters were to
-    /// decide, and cannot any more.
+    /// Adds an operation. Returns `false` if the clusters can no longer decide the part, so that
+    /// parsing must start over.
     fn takes(&mut self, numbered: Numbered<'h>, argument: &'h Value, options: &Options) -> bool {
         let are_kept = matches!(self.without_ops, WithoutOps::No);
         self.add(numbered, argument, options);
@@ -519,16 +520,21 @@ impl<'h> Part<'h> {
                 let result = if options.is_keyed { value.as_pair() } else { Some((&NIL, value)) };
                 match result {
                     Some((key, result)) if !options.is_keyed || *key == self.key => Some(result),
-                    _ => return self.unreadable(&operation, "the reply has another key"),
+                    _ => {
+                        return self.unreadable(
+                            &operation,
+                            "the response has a different key than the request",
+                        );
+                    }
                 }
             }
             Kind::Fail | Kind::Info | Kind::Invoke => None,
         };
-        // What was written, if the completion repeats it.
+        // The written value, if the completion echoes it.
         let repeated = result.filter(|result| !result.is_nil());
         match operation.f() {
             "cas" if !self.has_cas => {
-                self.unreadable(&operation, "this register has read and write only");
+                self.unreadable(&operation, "this register supports only read and write");
             }
             "read" | "cas" if met_no_key(&operation) => {
                 self.push(numbered, Action::Read(INITIAL));
@@ -536,7 +542,7 @@ impl<'h> Part<'h> {
             "read" => self.add_read(numbered, result, options),
             "write" => self.add_write(numbered, argument, repeated),
             "cas" => self.add_cas(numbered, argument, repeated, options),
-            _ => self.unreadable(&operation, "a register has read, write and cas only"),
+            _ => self.unreadable(&operation, "a register supports only read, write and cas"),
         }
     }
 
@@ -585,7 +591,8 @@ impl<'h> Part<'h> {
             self.mismatches.push(operation);
         }
         let Some((from, to)) = result.unwrap_or(argument).as_pair() else {
-            return self.unreadable(&operation, "a cas has a pair: the expected and the new value");
+            return self
+                .unreadable(&operation, "the value of a cas must be an [expected new] pair");
         };
         if operation.outcome() == Kind::Fail {
             let says_why = operation.completion.is_some_and(says_precondition);
@@ -600,7 +607,7 @@ impl<'h> Part<'h> {
         let (from, to) = (self.values.id(from), self.values.id(to));
         match operation.outcome() {
             Kind::Ok if from == to => self.push(numbered, Action::Read(from)),
-            // Open and without effect.
+            // An open compare-and-set of a value to itself has no effect.
             _ if from == to => {}
             _ => self.push(numbered, Action::Cas(from, to)),
         }
@@ -621,15 +628,15 @@ impl<'h> Part<'h> {
     }
 }
 
-/// Whether an event says that a compare-and-set failed because of the value, and not before it came
-/// to that.
+/// Returns whether an event reports a compare-and-set that failed because of a value mismatch,
+/// rather than before the comparison.
 pub(crate) fn says_precondition(event: &Event) -> bool {
     event.kind == Kind::Fail
         && event.f == "cas"
         && event.error.as_ref().and_then(error_name).is_some_and(is_precondition)
 }
 
-/// Whether an error says so, as other stores and languages put it. More text may follow.
+/// Returns whether an error starts with a common name for a failed precondition.
 fn is_precondition(error: &str) -> bool {
     const WORDS: [&str; 6] = [
         "preconditionfailed",
@@ -639,7 +646,7 @@ fn is_precondition(error: &str) -> bool {
         "valuemismatch",
         "unexpectedvalue",
     ];
-    // Nearly always.
+    // Fast path for the most common spelling.
     if error == "precondition-failed" {
         return true;
     }
@@ -648,19 +655,19 @@ fn is_precondition(error: &str) -> bool {
     WORDS.iter().any(|word| letters.starts_with(word))
 }
 
-/// Whether it was refused since nobody had written the key (Maelstrom's error 20): that says as
-/// much as a value does. It is how a store answers that has lost everything.
+/// Returns whether an operation failed because the key does not exist (Maelstrom's error 20). This
+/// is as informative as a value: it is how a store responds after losing all its data.
 pub(crate) fn met_no_key(operation: &Operation<'_>) -> bool {
     operation.completion.is_some_and(says_no_key)
 }
 
-/// Whether an event says so.
+/// Returns whether an event reports that the key does not exist.
 pub(crate) fn says_no_key(event: &Event) -> bool {
     event.kind == Kind::Fail && event.error.as_ref().and_then(error_name).is_some_and(is_no_key)
 }
 
-/// Whether an error says that there is no such key, as other stores and languages put it. Other
-/// things may not be found, too: the whole text must say so.
+/// Returns whether an error is a common name for a missing key. The whole text must match, because
+/// other things can be "not found" too.
 fn is_no_key(error: &str) -> bool {
     const NO_KEY: [&str; 15] = [
         "keydoesnotexist",
@@ -679,15 +686,15 @@ fn is_no_key(error: &str) -> bool {
         "keymissing",
         "redisnil",
     ];
-    // Nearly always.
+    // Fast path for the most common spelling.
     if error == "key-does-not-exist" {
         return true;
     }
     NO_KEY.contains(&letters(error).as_str()) || error.starts_with("KeyError")
 }
 
-/// The name of an error that is told by name or by number, Maelstrom's or HTTP's, alone or before a
-/// text.
+/// Returns the name of an error given by name or by Maelstrom or HTTP code, optionally followed by
+/// a message.
 fn error_name(error: &Value) -> Option<&str> {
     let error = match error {
         Value::List(items) => items.first()?,

@@ -1,21 +1,21 @@
-//! The search: take any operation that may come next, go on, step back where nothing can come next.
+//! The linearizability search: linearize any operation that may come next, and backtrack when none
+//! can.
 //!
-//! Entries are the invocations and completions of the operations that must have happened, in the
-//! order of the history, in a doubly linked list. To linearize an operation is to unlink its two
-//! entries. What may come next: every invocation before the first completion. That completion
-//! belongs to the **blocking** operation of a configuration: no order goes past it without
-//! linearizing it.
+//! A doubly linked list holds the invocations and completions of the closed operations, in history
+//! order. Linearizing an operation unlinks its two entries. Any invocation before the first
+//! completion may come next. That completion belongs to the configuration's **blocking** operation:
+//! the search cannot advance past it without linearizing it.
 //!
-//! What keeps it short, beside the memory of [`super::memo`]:
+//! Besides memoization ([`super::memo`]), four rules prune the search:
 //!
-//! 1. An observer that is legal now is linearized now, without a way back: that changes no state
-//!    and only makes room.
-//! 2. A step that replaces a value which is still to be observed, and which nobody can produce
-//!    again, is not taken.
-//! 3. First comes the operation with the earliest deadline: its own completion, or that of an
-//!    operation which cannot come before somebody sets the value that this one sets. Unknown
-//!    operations have only the latter, and are tried only if somebody still expects what they set.
-//! 4. Of several candidates with one effect only the one that ends first is tried.
+//! 1. A legal observer is linearized immediately, without backtracking, because it changes no state
+//!    and only removes constraints.
+//! 2. A step is skipped if it overwrites a value that must still be observed and cannot be produced
+//!    again.
+//! 3. The operation with the earliest deadline is tried first. The deadline is its own completion,
+//!    or that of an operation waiting for the value it sets. Open operations have only the latter,
+//!    and are tried only if their value is still expected.
+//! 4. Among candidates with the same effect, only the one that ends first is tried.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -26,32 +26,33 @@ use super::model::Model;
 use super::op::Op;
 use super::prepare::Prepared;
 
-/// Configurations kept for the explanation.
+/// Maximum number of configurations kept for the explanation.
 const CONFIGS_MAX: usize = 10;
-/// Steps after which no more of them are looked for, once it is known what blocks.
+/// Number of extra steps spent collecting configurations once the blocking operation is reached.
 const STEPS_FOR_CONFIGS: u64 = 500;
-/// Last steps kept of the way to each of them.
+/// Number of final steps kept of the path to each configuration.
 const PATH_STEPS_MAX: usize = 1000;
-/// Rarely are more operations under way at once.
+/// Initial capacity for concurrent operations; rarely exceeded.
 const PENDING_USUAL: usize = 16;
-/// The entry before the first and after the last.
+/// The sentinel entry of the circular list.
 const HEAD: u32 = 0;
 
-/// What may be spent, and how.
+/// The budget and mode of a search.
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub steps_max: u64,
     pub memo_bytes_max: usize,
-    /// Rule 2. Without it a search takes longer, but goes as far as it can before it gives up an
-    /// order.
+    /// Whether to apply rule 2. Without it the search is slower, but follows each order as far as
+    /// possible.
     pub looks_ahead: bool,
-    /// The operation that ends last and that no order gets past, if that is known: its number in
-    /// `closed`. Then nothing is done for it, and the search ends when it has seen enough of it.
+    /// The index in `closed` of the last operation to complete, if it is known that no order gets
+    /// past it. The search then does not look ahead for it, and stops once it has collected enough
+    /// configurations.
     pub blamed: Option<usize>,
 }
 
 impl Limits {
-    /// Those of a search that only decides.
+    /// Returns the limits for a search that only needs a verdict.
     pub(super) fn of(options: &Options) -> Self {
         Self {
             steps_max: options.steps_max,
@@ -69,48 +70,49 @@ pub(super) enum Answer {
     Exhausted(Spent),
 }
 
-/// Where all orders end.
+/// The point at which every order gets stuck.
 pub(super) struct Deadlock {
-    /// The operation that none gets past: of all blocking ones that with the last completion.
-    /// Number in `closed`.
+    /// The index in `closed` of the operation that no order gets past: the blocking operation that
+    /// completes last.
     pub blocking: usize,
-    /// Configurations in which it blocks, in the order they were found; none if nobody was blamed.
+    /// The configurations in which the operation blocks, in order of discovery. Empty unless
+    /// [`Limits::blamed`] is set.
     pub configs: Vec<Config>,
-    /// Whether there may be more of them.
+    /// Whether there may be more configurations.
     pub has_more: bool,
 }
 
-/// A configuration out of which nothing leads.
+/// A configuration from which the search cannot continue.
 pub(super) struct Config {
     pub state: u32,
-    /// Operations under way that were not linearized. Numbers in `closed`.
+    /// Indices in `closed` of the operations in progress that are not yet linearized.
     pub pending: Vec<usize>,
-    /// Of each class of unknown ones the first that was not used. Numbers in `open`.
+    /// Indices in `open` of the first unused member of each class.
     pub open: Vec<usize>,
-    /// The last steps that led to it, each with the state after it.
+    /// The last steps of the path to this configuration, each with its resulting state.
     pub path: Vec<(Taken, u32)>,
 }
 
 /// An operation that was linearized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Taken {
-    /// Number in `closed`.
+    /// An index in `closed`.
     Closed(usize),
-    /// Number in `open`.
+    /// An index in `open`.
     Open(usize),
 }
 
-/// How far a search got that was given up.
+/// The progress of a search that ran out of budget.
 pub(super) struct Spent {
     pub is_memory: bool,
     pub configurations: u64,
-    /// The most operations that were under way at once, unknown ones left out.
+    /// The maximum number of concurrent operations, excluding open ones.
     pub concurrency: u64,
-    /// The furthest that any order got, if one had to be given up.
+    /// The furthest point that any order reached, if the search had to backtrack.
     pub deepest: Option<Deadlock>,
 }
 
-/// A candidate, and what is needed to take a step back.
+/// A linearized candidate, with the information needed to undo it.
 #[derive(Clone, Copy)]
 struct Step {
     taken: Candidate,
@@ -125,27 +127,27 @@ enum Candidate {
     Class(u32),
 }
 
-/// A configuration on the way, with the candidates still to be tried.
+/// A configuration on the current path, with its untried candidates.
 struct Frame {
     /// Length of the trail before the step that led here.
     trail_before: usize,
     candidates_start: usize,
     next: usize,
-    /// Entry of the completion that blocks.
+    /// The entry of the blocking completion.
     blocking: u32,
 }
 
-/// What was found at a configuration.
+/// The result of visiting a configuration.
 enum Arrival {
-    /// Everything is linearized.
+    /// All operations are linearized.
     Complete,
-    /// Somebody was here before.
+    /// The configuration was already visited.
     Known,
-    /// To be explored; this completion blocks.
+    /// A new configuration, with the entry of its blocking completion.
     New(u32),
 }
 
-/// The invocation or the completion of an operation, in the list of those that are left.
+/// An invocation or completion in the list of remaining operations.
 #[derive(Clone, Copy)]
 struct Entry {
     op: u32,
@@ -154,26 +156,26 @@ struct Entry {
     prev: u32,
 }
 
-/// Where an operation is.
+/// The list entries and slot of an operation.
 #[derive(Clone, Copy, Default)]
 struct Place {
-    /// Its entries.
+    /// Indices of the operation's two entries.
     invocation: u32,
     completion: u32,
-    /// A number that no operation open at the same time has.
+    /// A number that is unique among concurrent operations.
     slot: u32,
 }
 
-/// What is left that has to do with a value.
+/// Counts of the remaining operations that involve a value.
 #[derive(Clone, Copy)]
 struct Left {
-    /// Operations that must meet it.
+    /// Closed operations that expect the value.
     must_expect: u32,
-    /// Unknown ones that could.
+    /// Open operations that expect the value.
     may_expect: u32,
-    /// Operations that set it.
+    /// Operations that set the value.
     producers: u32,
-    /// Scratch of `find_candidates`, `u32::MAX` outside of it.
+    /// Scratch space for `find_candidates`; `u32::MAX` at all other times.
     deadline: u32,
 }
 
@@ -192,25 +194,25 @@ pub(super) struct Search<'p, M: Model> {
     steps: u64,
 
     entries: Vec<Entry>,
-    /// By operation.
+    /// Indexed by operation.
     places: Vec<Place>,
     slots_count: usize,
-    /// Scratch of `pending_slots`; empty if one word is enough.
+    /// Scratch space for `pending_slots`; empty if one word is enough.
     words: Vec<u64>,
 
     state: u32,
     hi: u32,
-    /// How many of each class were used, and that list as one number.
+    /// The number of members used from each class. `used_id` encodes this list as one number.
     used: Vec<u64>,
     used_id: u32,
-    /// By class the lowest bit of its count in that number; `None` if they do not all fit into it,
-    /// and lists are interned.
+    /// The bit offset of each class's count in `used_id`, or `None` if the counts do not fit and
+    /// the lists are interned instead.
     used_bits: Option<Vec<u32>>,
 
-    /// By value.
+    /// Indexed by value.
     left: Vec<Left>,
 
-    /// Scratch of `find_candidates`, empty outside of it.
+    /// Scratch space for `find_candidates`; empty at all other times.
     legal: Vec<(M::Action, u32, u32)>,
     wanted: Vec<u32>,
     found: Vec<(u32, u32, Candidate)>,
@@ -266,7 +268,7 @@ impl<'p, M: Model> Search<'p, M> {
     fn lay_out_entries(&mut self) {
         let closed = &self.prepared.closed;
         let end = |op: &Op<M::Action>| op.end().expect("closed operations have an end");
-        // Those under way, by their ends.
+        // Operations in progress, ordered by end.
         let mut ends: BinaryHeap<Reverse<(usize, u32)>> = BinaryHeap::with_capacity(PENDING_USUAL);
         let mut free = FreeSlots::default();
         let last = u32::try_from(2 * closed.len()).expect("fewer than 2^32 entries");
@@ -283,7 +285,8 @@ impl<'p, M: Model> Search<'p, M> {
             let next_start = closed.get(number as usize + 1).map_or(usize::MAX, Op::start);
             let first_end = ends.peek().map_or(usize::MAX, |Reverse((first, _))| *first);
             if end(op) < next_start.min(first_end) {
-                // It is over before anything else happens, as in most histories of few clients.
+                // Fast path: the operation ends before the next event, as is common with few
+                // clients.
                 self.end(number, &mut free);
             } else {
                 ends.push(Reverse((end(op), number)));
@@ -304,7 +307,7 @@ impl<'p, M: Model> Search<'p, M> {
         self.places[number as usize].completion = self.push_entry(number, true);
     }
 
-    /// Appends an entry to the list; its number.
+    /// Appends an entry to the list and returns its index.
     fn push_entry(&mut self, op: u32, is_completion: bool) -> u32 {
         let number = u32::try_from(self.entries.len()).expect("fewer than 2^32 entries");
         self.entries.push(Entry { op, is_completion, next: number + 1, prev: number - 1 });
@@ -330,7 +333,7 @@ impl<'p, M: Model> Search<'p, M> {
         }
     }
 
-    /// Searches until it knows or its budget is used up.
+    /// Searches until it reaches a verdict or exhausts its budget.
     pub(super) fn run(&mut self) -> Answer {
         let found = self.explore();
         let blocking = self.entries[self.deepest as usize].op;
@@ -348,7 +351,7 @@ impl<'p, M: Model> Search<'p, M> {
         }
     }
 
-    /// Whether there is an order.
+    /// Returns whether a valid order exists.
     fn explore(&mut self) -> Result<bool, GivenUp> {
         if self.used_bits.is_none() {
             self.used_id = self.memo.intern(&self.used)?;
@@ -365,7 +368,7 @@ impl<'p, M: Model> Search<'p, M> {
                     self.frames.push(Frame { trail_before, candidates_start, next, blocking });
                 }
             }
-            // Take the next candidate of the last configuration that has one.
+            // Backtrack to the last configuration with an untried candidate, and take it.
             loop {
                 let Some(frame) = self.frames.last_mut() else { return Ok(false) };
                 if let Some(&candidate) = self.candidates.get(frame.next) {
@@ -392,7 +395,7 @@ impl<'p, M: Model> Search<'p, M> {
         }
     }
 
-    /// Linearizes the observers that are legal, and looks the configuration up.
+    /// Linearizes all legal observers, then looks up the configuration in the memo table.
     fn arrive(&mut self) -> Result<Arrival, GivenUp> {
         self.steps += 1;
         if self.steps > self.steps_max {
@@ -410,7 +413,7 @@ impl<'p, M: Model> Search<'p, M> {
             let action = self.prepared.closed[op as usize].action;
             if self.model.is_observer(action) && self.model.step(action, self.state).is_some() {
                 self.take(Candidate::Closed(op))?;
-                // If this was the last entry before its own completion, go on behind that.
+                // If the next entry is this operation's own completion, skip it.
                 entry = if after == self.places[op as usize].completion {
                     self.entries[after as usize].next
                 } else {
@@ -428,8 +431,8 @@ impl<'p, M: Model> Search<'p, M> {
         Ok(if self.memo.insert(key)? { Arrival::New(entry) } else { Arrival::Known })
     }
 
-    /// The slots of operations invoked up to `hi` and not linearized, as bits, or as the number of
-    /// a list of them.
+    /// Returns the slots of operations invoked up to `hi` but not linearized, as a bit set or, if
+    /// that is too large, its interned id.
     fn pending_slots(&mut self) -> Result<u64, OutOfMemory> {
         let mut bits = 0_u64;
         let mut words = std::mem::take(&mut self.words);
@@ -439,7 +442,7 @@ impl<'p, M: Model> Search<'p, M> {
         let mut entry = self.entries[HEAD as usize].next;
         while entry != HEAD && entry <= self.hi {
             let Entry { op, is_completion, next, .. } = self.entries[entry as usize];
-            debug_assert!(!is_completion, "a completion before hi stops the search");
+            debug_assert!(!is_completion, "no completion can precede hi");
             let slot = self.places[op as usize].slot;
             match words.get_mut(slot as usize / 64) {
                 Some(word) => *word |= 1 << (slot % 64),
@@ -453,12 +456,12 @@ impl<'p, M: Model> Search<'p, M> {
         list
     }
 
-    /// Appends the operations that may come next, the most promising first.
+    /// Appends the operations that may come next, most promising first.
     fn find_candidates(&mut self, blocking: u32) {
         let first = self.entries[HEAD as usize].next;
         let Entry { op, next, .. } = self.entries[first as usize];
         if next == blocking && self.prepared.classes.is_empty() {
-            // Nothing else is under way.
+            // No other operation is in progress.
             let action = self.prepared.closed[op as usize].action;
             let is_legal = self.model.is_legal(action, self.state);
             self.candidates.extend(is_legal.then_some(Candidate::Closed(op)));
@@ -504,14 +507,14 @@ impl<'p, M: Model> Search<'p, M> {
         (self.legal, self.wanted, self.found) = (legal, wanted, found);
     }
 
-    /// The earliest end of an operation that waits for what this one sets.
+    /// Returns the earliest completion of an operation waiting for the value that `action` sets.
     fn deadline_of(&self, action: M::Action) -> u32 {
         let value = self.model.produces(action);
         value.map_or(u32::MAX, |value| self.left[value as usize].deadline)
     }
 
-    /// Whether the next member of a class may come now, changes the state, and sets what somebody
-    /// can still meet.
+    /// Returns whether the next member of a class is legal now, changes the state, and sets a value
+    /// that can still be observed.
     fn is_class_useful(&mut self, number: usize, blocking: u32) -> bool {
         let prepared = self.prepared;
         let class = &prepared.classes[number];
@@ -530,8 +533,8 @@ impl<'p, M: Model> Search<'p, M> {
             && self.model.step(class.action, self.state).is_some_and(|after| after != self.state)
     }
 
-    /// Whether the last step replaced a value that somebody must still meet and nobody can set
-    /// again.
+    /// Returns whether the last step overwrote a value that must still be observed and cannot be
+    /// set again.
     fn is_dead(&self, state_before: u32) -> bool {
         let is_missed = || {
             let left = &self.left[state_before as usize];
@@ -540,7 +543,7 @@ impl<'p, M: Model> Search<'p, M> {
         M::IS_REGISTER && self.looks_ahead && self.state != state_before && is_missed()
     }
 
-    /// Linearizes a candidate that is legal.
+    /// Linearizes a legal candidate.
     fn take(&mut self, candidate: Candidate) -> Result<(), GivenUp> {
         self.trail.push(Step {
             taken: candidate,
@@ -550,7 +553,7 @@ impl<'p, M: Model> Search<'p, M> {
         });
         let action = self.action_of(candidate);
         let after = self.model.step(action, self.state);
-        self.state = after.expect("only legal operations are taken");
+        self.state = after.expect("only legal operations are linearized");
         self.count(candidate, action, u32::wrapping_sub);
         match candidate {
             Candidate::Closed(op) => {
@@ -570,7 +573,7 @@ impl<'p, M: Model> Search<'p, M> {
         Ok(())
     }
 
-    /// Steps back until the trail has this length.
+    /// Undoes steps until the trail has the given length.
     fn undo_to(&mut self, length: usize) {
         while self.trail.len() > length {
             let Some(step) = self.trail.pop() else { return };
@@ -625,7 +628,7 @@ impl<'p, M: Model> Search<'p, M> {
         self.entries[next as usize].prev = entry;
     }
 
-    /// Whether it is known what blocks, and in which configurations.
+    /// Returns whether enough configurations have been collected for the blamed operation.
     fn has_seen_enough(&mut self) -> bool {
         if self.blamed.is_none_or(|op| self.entries[self.deepest as usize].op != op) {
             return false;
@@ -635,8 +638,8 @@ impl<'p, M: Model> Search<'p, M> {
         self.has_more
     }
 
-    /// Notes a configuration out of which nothing leads, and keeps it if no order got further and
-    /// it is known what is to be explained.
+    /// Records a dead end. Its configuration is kept if no order got further and an operation is
+    /// being blamed.
     fn remember(&mut self, blocking: u32) {
         if blocking > self.deepest {
             self.deepest = blocking;
@@ -685,10 +688,10 @@ impl<'p, M: Model> Search<'p, M> {
     }
 }
 
-/// Numbers for operations that are open at the same time: always the least that is free.
+/// Allocates slots for concurrent operations, always choosing the lowest free one.
 #[derive(Default)]
 struct FreeSlots {
-    /// A bit for each.
+    /// A bit set of the free slots.
     words: Vec<u64>,
     slots_count: u32,
 }
@@ -715,7 +718,7 @@ impl FreeSlots {
     }
 }
 
-/// The budget is used up.
+/// The error returned when the budget is exhausted.
 struct GivenUp {
     is_memory: bool,
 }

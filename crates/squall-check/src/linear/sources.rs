@@ -1,4 +1,4 @@
-//! Values without a source: what was returned although nobody can have written it. Needs no search.
+//! Detects, without a search, observed values that no operation could have written.
 
 use squall_history::Operation;
 
@@ -8,16 +8,16 @@ use super::register::{INITIAL, Part};
 use crate::anomaly::{ABORTED_READ, Class, FUTURE_READ, THIN_AIR_READ};
 use crate::intern::NONE;
 
-/// An operation that met a value which cannot have been there.
+/// An operation that observed a value the register cannot have held.
 pub(super) struct Impossible<'h> {
     pub class: &'static Class,
-    /// The operation that met the value.
+    /// The operation that observed the value.
     pub op: Op,
-    /// The operation that wrote it, but failed or began too late.
+    /// The operation that tried to write the value, but failed or began too late.
     pub source: Option<Operation<'h>>,
 }
 
-/// The earliest completed one, if there is any.
+/// Returns the impossible observation that completed first, if any.
 pub(super) fn first_impossible<'h>(part: &Part<'h>) -> Option<Impossible<'h>> {
     // As operations are in order of invocation, the first producer of a value is the earliest.
     let mut producers = vec![NONE; part.values_count()];
@@ -28,7 +28,7 @@ pub(super) fn first_impossible<'h>(part: &Part<'h>) -> Option<Impossible<'h>> {
         }
     }
     let producer_of = |value: u32| part.ops.get(producers[value as usize] as usize);
-    // What an operation met, and when it ended, if that cannot have been there.
+    // Returns an operation's end and observed value, if that value is impossible.
     let impossible = |op: &Op| {
         let value = op.action.expects().filter(|&value| value != INITIAL)?;
         let end = op.end()?;

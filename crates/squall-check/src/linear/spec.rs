@@ -1,4 +1,4 @@
-//! What makes an object: a sequential specification.
+//! Sequential specifications of objects.
 
 use std::hash::Hash;
 
@@ -6,27 +6,27 @@ use squall_history::{Process, Value};
 
 use crate::anomaly::Class;
 
-/// An operation of a history as a specification reads it. Failed operations are never shown: they
-/// did not happen.
+/// An operation as presented to a specification. Failed operations are never presented, because
+/// they had no effect.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'h> {
-    /// Who.
+    /// The process that invoked the operation.
     pub process: &'h Process,
-    /// The function.
+    /// The function name.
     pub f: &'h str,
     /// The value of the invocation, without its key if values are keyed.
     pub argument: &'h Value,
-    /// The value of the `ok` event, without its key; `None` if nobody knows whether the operation
-    /// happened.
+    /// The value of the `ok` event, without its key, or `None` if the outcome is unknown.
     pub result: Option<&'h Value>,
 }
 
 impl<'h> Call<'h> {
-    /// What came back beside the argument: `None` if nothing did, or if nobody knows. The value of
-    /// an `ok` event is nil, the argument, or the pair of argument and answer.
+    /// Returns the response without the echoed argument, or `None` if there is none or the outcome
+    /// is unknown. The value of an `ok` event is nil, the argument, or a pair of argument and
+    /// response.
     ///
     /// # Errors
-    /// The event answers another argument.
+    /// Returns [`Misfit::Mismatch`] if the event echoes a different argument.
     pub fn answer(&self) -> Result<Option<&'h Value>, Misfit> {
         let says_more = |result: &&Value| !result.is_nil() && *result != self.argument;
         let Some(result) = self.result.filter(says_more) else { return Ok(None) };
@@ -37,12 +37,12 @@ impl<'h> Call<'h> {
     }
 }
 
-/// Why an operation cannot be read.
+/// An error in parsing an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Misfit {
-    /// A value does not have the shape it must have; which one that is.
+    /// A value has the wrong shape. The text describes the expected one.
     Shape(&'static str),
-    /// The answer belongs to another request.
+    /// The response does not match the request.
     Mismatch,
 }
 
@@ -52,38 +52,38 @@ impl From<&'static str> for Misfit {
     }
 }
 
-/// An operation with its time, as [`Spec::special_case`] sees it.
+/// An operation with its start and end, as passed to [`Spec::special_case`].
 #[derive(Clone, Copy, Debug)]
 pub struct Timed<'a, O> {
-    /// What it did.
+    /// The operation.
     pub op: &'a O,
-    /// Where it begins. All starts and ends of a history differ.
+    /// The time of the invocation. All starts and ends in a history are distinct.
     pub start: usize,
-    /// Where it ends; `None` if nobody knows whether it happened.
+    /// The time of the completion, or `None` if the outcome is unknown.
     pub end: Option<usize>,
 }
 
 impl<O> Timed<'_, O> {
-    /// Where it ends, with an end after everything for one that is open.
+    /// Returns the time of the completion, or `usize::MAX` for an open operation.
     #[must_use]
     pub fn end_or_never(&self) -> usize {
         self.end.unwrap_or(usize::MAX)
     }
 }
 
-/// What an operation does to a text, as [`Spec::on_text`] says.
+/// An operation on a string, as returned by [`Spec::on_text`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnText<'a> {
-    /// Returned it.
+    /// Read this string.
     Get(&'a str),
-    /// Replaced it with this one.
+    /// Replaced the contents with this string.
     Put(&'a str),
-    /// Added this at its end.
+    /// Appended this string.
     Append(&'a str),
 }
 
 impl<'a> OnText<'a> {
-    /// What was returned, put or appended.
+    /// Returns the string that was read, put or appended.
     #[must_use]
     pub fn text(&self) -> &'a str {
         let (Self::Get(text) | Self::Put(text) | Self::Append(text)) = self;
@@ -95,33 +95,33 @@ impl<'a> OnText<'a> {
     }
 }
 
-/// What a special case says.
+/// The result of [`Spec::special_case`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Special {
-    /// Its conditions do not hold: search.
+    /// The special case does not apply, so a search is needed.
     None,
-    /// There is an order.
+    /// The history is linearizable.
     Linearizable,
-    /// There is none.
+    /// The history is not linearizable.
     Broken(Pattern),
 }
 
-/// A few operations that no order can bring together.
+/// A small set of operations that cannot be linearized together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern {
-    /// Which kind.
+    /// The class of the anomaly.
     pub class: &'static Class,
-    /// Their places in the list; the first one is the operation that must not be so.
+    /// Indices of the operations, starting with the offending one.
     pub ops: Vec<usize>,
-    /// What happened, as the rest of a sentence that begins with the first operation.
+    /// A description that completes a sentence whose subject is the first operation's client.
     pub text: String,
 }
 
-/// A sequential object: what one client alone would see.
+/// A sequential specification: the behavior of an object as seen by a single client.
 ///
-/// - `step` is a function: equal states and operations give equal states.
-/// - Equal operations are interchangeable: what tells two of them apart (a result, for locks the
-///   client) belongs into `Op`.
+/// - `step` must be deterministic: equal states and operations yield equal states.
+/// - Equal operations are interchangeable, so anything that distinguishes two of them (a result or,
+///   for locks, the client) must be part of `Op`.
 ///
 /// ```
 /// use squall_check::linear::{Call, Misfit, Options, Spec, check_spec};
@@ -172,83 +172,85 @@ pub struct Pattern {
 /// {"type":"ok","process":1,"f":"is-up","value":false}"#).expect("a history").history;
 /// let outcome = check_spec(&Flag, &history, &Options::register());
 /// assert_eq!(outcome.verdict, Verdict::Broken);
-/// assert!(outcome.anomalies[0].title.ends_with("after all others the state is up"));
+/// assert!(outcome.anomalies[0].title.ends_with("after all other operations the state is up"));
 /// ```
 pub trait Spec {
-    /// What the object remembers.
+    /// The state of the object.
     type State: Clone + Eq + Hash;
-    /// What an operation does: function, arguments and, if it is known, the result.
+    /// An operation: its function, its arguments and, if known, its result.
     type Op: Clone + Eq + Hash;
 
-    /// The state before everything.
+    /// Returns the initial state.
     fn initial(&self) -> Self::State;
 
-    /// What an operation of a history does; `None` if it cannot matter, such as a read without a
-    /// result.
+    /// Parses an operation. Returns `None` if it cannot affect the verdict, such as a read without
+    /// a result.
     ///
     /// # Errors
-    /// Its values do not have the shape they must have.
+    /// Returns an error if the operation's values have the wrong shape.
     fn read(&self, call: &Call<'_>) -> Result<Option<Self::Op>, Misfit>;
 
-    /// The state after an operation, if that is legal with its result.
+    /// Returns the state after an operation, or `None` if the operation or its result is illegal in
+    /// `state`.
     fn step(&self, state: &Self::State, op: &Self::Op) -> Option<Self::State>;
 
-    /// A state in a few words.
+    /// Returns a short description of a state.
     fn describe_state(&self, state: &Self::State) -> String;
 
-    /// Whether an operation never changes any state. What is said to be one is linearized as soon
-    /// as it is legal, and dropped if nobody knows whether it happened.
+    /// Returns whether an operation never changes the state. Such an operation is linearized as
+    /// soon as it is legal, and dropped if its outcome is unknown.
     fn is_observer(&self, _op: &Self::Op) -> bool {
         false
     }
 
-    /// Whether an operation is legal in every state, as one that returned nothing is. Then it need
-    /// not be tried to know that, which saves a state.
+    /// Returns whether an operation is legal in every state, as is typical of one without a result.
+    /// This lets the search test its legality without computing a new state.
     fn is_total(&self, _op: &Self::Op) -> bool {
         false
     }
 
-    /// Whether values are always pairs of a key and the value proper, each key with an object of
-    /// its own, whatever [`super::Options::is_keyed`] says.
+    /// Returns whether values are always key-value pairs, with a separate object per key,
+    /// regardless of [`super::Options::is_keyed`].
     fn is_keyed(&self) -> bool {
         false
     }
 
-    /// Whether a client keeps its name after a time-out, as whoever holds a lock does.
+    /// Returns whether a client keeps its identity after a timeout, as the holder of a lock does.
     fn has_owners(&self) -> bool {
         false
     }
 
-    /// The independent parts of the object that an operation touches; `None` for all of it.
-    /// Operations without a part in common, not even through others, are judged apart.
+    /// Returns the independent parts of the object that an operation touches, or `None` for the
+    /// whole object. Operations that share no part, even transitively, are checked separately.
     fn partition(&self, _op: &Self::Op) -> Option<Vec<Value>> {
         None
     }
 
-    /// Whether an open operation can be left out: every order with it is still one without it.
-    /// `closed` are the different operations that did happen.
+    /// Returns whether an open operation can be dropped, because every valid order stays valid
+    /// without it. `closed` holds the distinct operations that definitely took effect.
     fn is_droppable(&self, _open: &Self::Op, _closed: &[&Self::Op]) -> bool {
         false
     }
 
-    /// What an operation does to the text that the object is, if it is nothing else. At first it is
-    /// empty. Such histories are decided much sooner if their words tell who wrote them.
+    /// Returns an operation's effect on the string, if the object is simply an initially empty
+    /// string. Such histories are decided much faster if each appended word identifies its writer.
     fn on_text<'o>(&self, _op: &'o Self::Op) -> Option<OnText<'o>> {
         None
     }
 
-    /// An operation in one phrase; an empty text for what the history says.
+    /// Returns a short description of an operation, or an empty string to use the text from the
+    /// history.
     fn describe_op(&self, _op: &Self::Op) -> String {
         String::new()
     }
 
-    /// Bytes that a state takes, for the budget of memory.
+    /// Returns the size of a state in bytes, for the memory budget.
     fn state_size(&self, _state: &Self::State) -> usize {
         size_of::<Self::State>()
     }
 
-    /// A decision without a search, if the operations of a part have a form that allows one. They
-    /// are in order of invocation.
+    /// Decides a part without a search, if its operations have a form that allows it. `ops` is in
+    /// order of invocation.
     fn special_case(&self, _ops: &[Timed<'_, Self::Op>]) -> Special {
         Special::None
     }

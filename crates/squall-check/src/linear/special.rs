@@ -1,8 +1,9 @@
-//! Objects that need no search: what can go wrong with them is one of a few patterns, and each is
+//! Objects that need no search, because every violation matches one of a few patterns that can be
 //! found by sorting.
 //!
-//! All of them need that no value is put in twice. They are complete: a history without a pattern
-//! has an order (queues: Henzinger, Sezgin and Vafeiadis, CONCUR 2013).
+//! All these checks require that no value is inserted twice. They are complete: a history that
+//! matches no pattern is linearizable (for queues, see Henzinger, Sezgin and Vafeiadis, CONCUR
+//! 2013).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,16 +19,16 @@ fn broken(class: &'static Class, ops: Vec<usize>, text: String) -> Special {
     Special::Broken(Pattern { class, ops, text })
 }
 
-/// Numbers that grow: sorted by number, they must respect real time.
+/// Checks increasing numbers, whose numeric order must respect real time.
 pub(super) fn growing(ops: &[Timed<'_, i64>]) -> Special {
     let mut order: Vec<usize> = (0..ops.len()).collect();
     order.sort_by_key(|&at| (*ops[at].op, at));
-    // The one that starts last of those with a smaller number.
+    // The operation that starts last among those with smaller numbers.
     let mut last: Option<usize> = None;
     for pair in order.windows(2) {
         let (a, b) = (pair[0], pair[1]);
         if ops[a].op == ops[b].op {
-            let text = format!("got {}, which was given twice", ops[b].op);
+            let text = format!("got {}, which was issued twice", ops[b].op);
             return broken(&DUPLICATE, vec![b, a], text);
         }
         if last.is_none_or(|last| ops[last].start < ops[a].start) {
@@ -35,14 +36,14 @@ pub(super) fn growing(ops: &[Timed<'_, i64>]) -> Special {
         }
         if let Some(smaller) = last.filter(|&last| ops[b].end_or_never() < ops[last].start) {
             let text =
-                format!("got {}, although {} had been given before", ops[smaller].op, ops[b].op);
+                format!("got {}, although {} had already been issued", ops[smaller].op, ops[b].op);
             return broken(&ORDER, vec![smaller, b], text);
         }
     }
     Special::Linearizable
 }
 
-/// A set to which elements are only added, and that is read whole.
+/// Checks a grow-only set that is always read in full.
 pub(super) fn grow_only_set(ops: &[Timed<'_, SetOp>]) -> Special {
     let mut adds: BTreeMap<&Value, usize> = BTreeMap::new();
     let mut reads: Vec<(usize, &BTreeSet<Value>)> = Vec::new();
@@ -54,13 +55,14 @@ pub(super) fn grow_only_set(ops: &[Timed<'_, SetOp>]) -> Special {
                 }
             }
             SetOp::Read(elements) if timed.end.is_some() => reads.push((at, elements)),
-            // It was under way where the history was cut.
+            // The read was still in progress when the history was truncated.
             SetOp::Read(_) => {}
             SetOp::Add(..) | SetOp::Remove(..) | SetOp::Contains(..) => return Special::None,
         }
     }
     reads.sort_by_key(|&(at, elements)| (elements.len(), at));
-    // Groups in the order that the reads dictate: what is new in a read, then the read.
+    // The reads dictate an order of groups: the additions that are new in each read, then the read
+    // itself.
     let mut groups: Vec<Vec<usize>> = Vec::with_capacity(2 * reads.len() + 1);
     let none = BTreeSet::new();
     let mut before: (Option<usize>, &BTreeSet<Value>) = (None, &none);
@@ -68,8 +70,8 @@ pub(super) fn grow_only_set(ops: &[Timed<'_, SetOp>]) -> Special {
         let (at, known) = before;
         if let (Some(at), Some(missing)) = (at, known.difference(elements).next()) {
             let text = format!(
-                "read a set without {}, and another read one with it that lacks \
-                                what this one has",
+                "read a set without {}, while another read contained it but lacked an element of \
+                 this one",
                 missing.to_edn()
             );
             return broken(&INCOMPARABLE_READS, vec![read, at], text);
@@ -77,11 +79,11 @@ pub(super) fn grow_only_set(ops: &[Timed<'_, SetOp>]) -> Special {
         let mut new = Vec::new();
         for element in elements.difference(known) {
             let Some(&add) = adds.get(element) else {
-                let text = format!("met {}, but nobody added it", element.to_edn());
+                let text = format!("read {}, but no client added it", element.to_edn());
                 return broken(&THIN_AIR_READ, vec![read], text);
             };
             if ops[read].end_or_never() < ops[add].start {
-                let text = format!("met {}, which was added only afterwards", element.to_edn());
+                let text = format!("read {} before it was added", element.to_edn());
                 return broken(&FUTURE_READ, vec![read, add], text);
             }
             adds.remove(element);
@@ -95,18 +97,22 @@ pub(super) fn grow_only_set(ops: &[Timed<'_, SetOp>]) -> Special {
     in_real_time(ops, &groups)
 }
 
-/// Whether no operation of a group ends before one of an earlier group begins.
+/// Checks that no operation ends before one in an earlier group begins.
 fn in_real_time(ops: &[Timed<'_, SetOp>], groups: &[Vec<usize>]) -> Special {
     let mut last: Option<usize> = None;
     for group in groups {
         for &at in group {
             if let Some(last) = last.filter(|&last| ops[at].end_or_never() < ops[last].start) {
-                // One of the two is a read, or there is a read between them that would do as well.
+                // Either one of the two is a read, or a read between them shows the same violation.
                 let text = match (ops[last].op, ops[at].op) {
                     (SetOp::Read(_), SetOp::Add(element, _)) => {
-                        format!("read a set without {}, which had been added", element.to_edn())
+                        format!(
+                            "read a set without {}, which had already been added",
+                            element.to_edn()
+                        )
                     }
-                    _ => "must come before an operation that had ended when it began".to_owned(),
+                    _ => "ran an operation that must precede one that had already finished"
+                        .to_owned(),
                 };
                 return broken(&ORDER, vec![last, at], text);
             }
@@ -120,17 +126,17 @@ fn in_real_time(ops: &[Timed<'_, SetOp>], groups: &[Vec<usize>]) -> Special {
     Special::Linearizable
 }
 
-/// What became of a value of a queue.
+/// The enqueue and dequeue of one value.
 struct Passage<'a> {
     value: &'a Value,
     enqueue: usize,
     dequeue: Option<usize>,
-    /// When somebody may have begun to take it; never is the latest.
+    /// The earliest time at which its dequeue may have begun, or `usize::MAX` for never.
     taken: usize,
 }
 
-/// A queue. If nobody knows what some dequeues took, a pattern proves a history wrong, and that
-/// there is none does not prove it right.
+/// Checks a queue. If the results of some dequeues are unknown, a pattern still proves a violation,
+/// but its absence does not prove linearizability.
 pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
     let mut passages: Vec<Passage<'_>> = Vec::new();
     let mut by_value: BTreeMap<&Value, usize> = BTreeMap::new();
@@ -156,23 +162,23 @@ pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
             continue;
         }
         let Some(&number) = by_value.get(value) else {
-            let text = format!("took {}, but nobody put it in", value.to_edn());
+            let text = format!("dequeued {}, but no client enqueued it", value.to_edn());
             return broken(&THIN_AIR_READ, vec![at], text);
         };
         let passage = &mut passages[number];
         if let Some(other) = passage.dequeue.replace(at) {
-            let text = format!("took {}, which was taken twice", value.to_edn());
+            let text = format!("dequeued {}, which was dequeued twice", value.to_edn());
             return broken(&DUPLICATE, vec![at, other, passage.enqueue], text);
         }
         passage.taken = timed.start;
         if timed.end_or_never() < ops[passage.enqueue].start {
-            let text = format!("took {}, which was put in only afterwards", value.to_edn());
+            let text = format!("dequeued {} before it was enqueued", value.to_edn());
             return broken(&FUTURE_READ, vec![at, passage.enqueue], text);
         }
     }
-    // What nobody knows to have been put in, and nobody took, was not.
+    // An open enqueue whose value was never dequeued is assumed to have had no effect.
     passages.retain(|passage| passage.dequeue.is_some() || ops[passage.enqueue].end.is_some());
-    // Of several that may have taken a value the first one may have been it.
+    // Any value may have been removed by the earliest dequeue with an unknown result.
     let first_unknown = unknown_starts.first().copied();
     let found = falsely_empty(ops, &passages, &empties, first_unknown.unwrap_or(usize::MAX));
     take_unknown(ops, &mut passages, &unknown_starts);
@@ -180,13 +186,13 @@ pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
     found.unwrap_or(if first_unknown.is_some() { Special::None } else { Special::Linearizable })
 }
 
-/// Gives the values that nobody is known to have taken to the dequeues of which nobody knows what
-/// they took, so that as many as possible are gone in time: what had to go first gets the first.
+/// Assigns the values that were never seen to be dequeued to the dequeues with unknown results,
+/// earliest deadline first, so that as many as possible are removed in time.
 fn take_unknown(ops: &[Timed<'_, FifoOp>], passages: &mut [Passage<'_>], unknown_starts: &[usize]) {
     if unknown_starts.is_empty() {
         return;
     }
-    // The first end of a dequeue of this value or a later one.
+    // The earliest end of a dequeue of this value or a later one.
     let mut ends = vec![usize::MAX; passages.len() + 1];
     for (at, passage) in passages.iter().enumerate().rev() {
         let end = passage.dequeue.map_or(usize::MAX, |dequeue| ops[dequeue].end_or_never());
@@ -206,7 +212,7 @@ fn take_unknown(ops: &[Timed<'_, FifoOp>], passages: &mut [Passage<'_>], unknown
     }
 }
 
-/// A value that was put in after another and taken before it.
+/// Finds a value that was enqueued after another but dequeued before it.
 fn out_of_order(
     ops: &[Timed<'_, FifoOp>],
     passages: &[Passage<'_>],
@@ -215,7 +221,7 @@ fn out_of_order(
     let mut by_end: Vec<&Passage<'_>> = passages.iter().collect();
     by_end.sort_by_key(|passage| (ops[passage.enqueue].end_or_never(), passage.enqueue));
     let mut earlier = by_end.into_iter().peekable();
-    // Of those that had been put in, the one that was taken last. Passages are in order of start.
+    // Among the values already enqueued, the one dequeued last. Passages are sorted by start.
     let mut latest: Option<&Passage<'_>> = None;
     for passage in passages {
         let start = ops[passage.enqueue].start;
@@ -228,9 +234,9 @@ fn out_of_order(
         if ops[dequeue].end_or_never() < a.taken {
             let (later, first) = (passage.value.to_edn(), a.value.to_edn());
             let text = if a.dequeue.is_some() || !has_unknown {
-                format!("took {later} while {first}, which had been put in before, stayed")
+                format!("dequeued {later} ahead of {first}, which was enqueued earlier")
             } else {
-                format!("took {later} while something that had been put in before stayed")
+                format!("dequeued {later} ahead of a value that was enqueued earlier")
             };
             let involved = [Some(dequeue), Some(a.enqueue), Some(passage.enqueue), a.dequeue];
             return Some(broken(&ORDER, involved.into_iter().flatten().collect(), text));
@@ -239,14 +245,14 @@ fn out_of_order(
     None
 }
 
-/// A dequeue that found nothing while there was something at every moment.
+/// Finds a dequeue that returned nothing although the queue was non-empty throughout.
 fn falsely_empty(
     ops: &[Timed<'_, FifoOp>],
     passages: &[Passage<'_>],
     empties: &[usize],
     first_unknown: usize,
 ) -> Option<Special> {
-    // When a value was certainly in the queue.
+    // The intervals during which a value was definitely in the queue.
     let mut stays: Vec<(usize, usize, usize)> = passages
         .iter()
         .filter_map(|passage| {
@@ -256,7 +262,7 @@ fn falsely_empty(
         })
         .collect();
     stays.sort_unstable();
-    // Stays that overlap, as one, with the first of them.
+    // Merge overlapping intervals, keeping the enqueue of the first.
     let mut joined: Vec<(usize, usize, usize)> = Vec::new();
     for (begin, end, enqueue) in stays {
         match joined.last_mut() {
@@ -269,7 +275,8 @@ fn falsely_empty(
         let before = joined.partition_point(|&(begin, ..)| begin < start);
         let &(_, until, enqueue) = joined[..before].last()?;
         (end < until).then(|| {
-            let text = "found the queue empty, which it was at no moment".to_owned();
+            let text = "found the queue empty, although it was never empty during that operation"
+                .to_owned();
             broken(&EMPTY, vec![at, enqueue], text)
         })
     })

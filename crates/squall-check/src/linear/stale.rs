@@ -1,30 +1,30 @@
-//! Registers that somebody found with a value which was surely gone. Needs no search.
+//! Detects, without a search, observations of a value that had definitely been overwritten.
 //!
-//! The last operation that set a value before somebody met it set just that value. So nothing can
-//! explain an operation if after each one that may have set its value, and before it began itself,
-//! somebody met or set another one.
+//! The last write before an observation must have set the observed value. An observation is
+//! therefore impossible if every operation that could have set its value was followed, before the
+//! observation began, by one that observed or set a different value.
 
 use super::op::Op;
 use super::prepare::Prepared;
 use super::register::{Action, INITIAL};
 
-/// When some operations had shown that the register has changed: the first end of any, and of any
-/// that shows another value than that one.
+/// A summary of a set of operations: their earliest end, and the earliest end among those that show
+/// a different value from the one that ends first.
 #[derive(Clone, Copy)]
 struct Shown {
     end: usize,
-    /// [`ALL`] for an operation that meets one value and sets another.
+    /// The value shown by the first operation to end, or [`ALL`] if that is a compare-and-set.
     value: u32,
     other_end: usize,
 }
 
-/// Shows another value than any that is asked for.
+/// A marker that differs from every real value.
 const ALL: u32 = u32::MAX;
 
 impl Shown {
     const NOTHING: Self = Self { end: usize::MAX, value: ALL, other_end: usize::MAX };
 
-    /// With one more operation.
+    /// Returns the summary with one more operation included.
     fn and(self, op: &Op) -> Self {
         let value = match op.action {
             Action::Read(value) | Action::Write(value) => value,
@@ -42,24 +42,25 @@ impl Shown {
         }
     }
 
-    /// When the first of them had shown that another value was there.
+    /// Returns the earliest end of an operation that shows a value other than `value`.
     fn end_of_other(self, value: u32) -> usize {
         if value == self.value { self.other_end } else { self.end }
     }
 }
 
-/// Whether an operation met a value that was gone.
+/// Returns whether any operation observed a value that had already been overwritten.
 pub(super) fn is_met(prepared: &Prepared) -> bool {
     let closed = &prepared.closed;
-    // By operation: what it shows with all that begin later.
+    // For each operation, the summary of it and all that begin later.
     let mut shown = vec![Shown::NOTHING; closed.len() + 1];
     for (at, op) in closed.iter().enumerate().rev() {
         shown[at] = shown[at + 1].and(op);
     }
-    // By value: until when those that began so far may have left it.
+    // For each value, the latest time until which the writes begun so far could have kept it in
+    // place.
     let mut until = vec![0; prepared.values_count];
     until[INITIAL as usize] = shown[0].end_of_other(INITIAL);
-    // By value: since when it may appear at any time.
+    // For each value, the time from which an open operation could set it.
     let mut open_since = vec![usize::MAX; prepared.values_count];
     for (op, value) in prepared.open.iter().filter_map(|op| Some((op, op.action.produces()?))) {
         let since = &mut open_since[value as usize];

@@ -1,23 +1,22 @@
-//! Texts that are appended to and read whole, judged as registers.
+//! Checks appendable strings by reducing them to registers.
 //!
-//! A read of `"abc"` tells more than a value: `"a"` was put, then `"b"` was appended, then `"c"`.
-//! If the words of every read can be told apart in one way only, and it is certain who appended
-//! each of them, every operation does to the text what an operation of a register does to a value:
+//! A read of `"abc"` reveals more than a value: `"a"` was put, then `"b"` was appended, then `"c"`.
+//! If every read splits into words in only one way, and the writer of each word is unambiguous,
+//! then every string operation maps to a register operation:
 //!
-//! - `get` reads a text, and `put` writes one.
-//! - An append whose word is in some read replaced one text with another: a compare-and-set.
-//! - Any other append leads to a text that no read returned or begins with, and so does the `put`
-//!   of such a text. All of these are one value, [`UNSEEN`]: only a `put` leads out of it.
+//! - `get` is a read, and `put` is a write.
+//! - An append whose word occurs in some read is a compare-and-set from one string to another.
+//! - Any other append produces a string that is not a prefix of any read, as does a `put` of such a
+//!   string. All these strings map to one value, [`UNSEEN`], which only a `put` can leave.
 //!
-//! The two histories have the same orders. An order of the text is one of the register: a read
-//! needs each of its words, and the source of a word must have found the text before it.
-//! Whatever else is appended makes a text that no read begins with, or that read could be told
-//! apart in a second way. An order of the register is one of the text: by induction, the text is
-//! the value of the register or, at [`UNSEEN`], one that nobody reads.
+//! The two histories have the same valid orders. An order that is valid for the string is valid for
+//! the register: a read needs each of its words, and each word's append must have found the
+//! preceding prefix. Any other append produces a string that is not a prefix of any read, or else
+//! that read could be split in a second way. Conversely, by induction over a valid register order,
+//! the string equals the register's value or, at [`UNSEEN`], is never read.
 //!
-//! So most histories need no search (`zones.rs`), and the others are searched with all that is
-//! known of registers. Where it is not certain who appended a word, the text is searched like any
-//! other object.
+//! Most histories therefore need no search (`zones.rs`), and the rest benefit from the register
+//! optimizations. If the writer of a word is ambiguous, the generic search is used.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -34,62 +33,62 @@ use super::{Options, by_halving};
 use crate::anomaly::{Anomaly, NOT_LINEARIZABLE, OpRef, client};
 use crate::intern::{FixedMap, NONE, number};
 
-/// Bytes that may be looked at to find the words of all reads. A history that needs more is
-/// searched like any other.
+/// Maximum number of bytes examined to split all reads into words. A history that needs more falls
+/// back to the generic search.
 const LOOKED_AT_MAX: usize = 1 << 27;
-/// Every text that no read returned or begins with.
+/// The value that represents all strings that are not a prefix of any read.
 const UNSEEN: u32 = 1;
-/// The first of all other texts.
+/// The id of the first observed string.
 const FIRST_SEEN: u32 = 2;
 
-/// The operations on one text, as those of a register.
+/// The operations on one string, translated to register operations.
 pub(super) struct Texts<'t, 'h> {
     key: Value,
     operations: &'h PackedOperations<'h>,
     ops: Vec<Op>,
-    /// By operation.
+    /// The string operation behind each entry of `ops`.
     does: Vec<OnText<'t>>,
-    /// By value.
+    /// The observed strings, indexed by value.
     seen: Vec<Seen<'t>>,
 }
 
-/// A text that a read returned or begins with.
+/// A string that a read returned, or a prefix of one.
 #[derive(Clone, Copy)]
 struct Seen<'t> {
     text: &'t str,
-    /// The text before its last word.
+    /// The id of the string without its last word.
     before: u32,
-    /// Length of that word.
+    /// Length of the last word.
     word_len: usize,
-    /// When the last of its words can first have been written.
+    /// The earliest time by which all its words could have been written.
     begin: usize,
-    /// The end of the first read that shows it.
+    /// The end of the first read that observed this string or an extension of it.
     end: usize,
 }
 
 impl<'t> Seen<'t> {
-    /// The last word.
+    /// Returns the last word.
     fn word(&self) -> &'t str {
         &self.text[self.text.len() - self.word_len..]
     }
 }
 
-/// Who may have brought a word into a text.
+/// The operations that may have written a word.
 #[derive(Default)]
 struct Sources {
     puts_count: usize,
-    /// The begin of the first of them.
+    /// The start of the first `put` of the word.
     put_start: usize,
-    /// Operations that appended it.
+    /// The operations that appended the word.
     appends: Vec<usize>,
-    /// The text of this word alone, if a `put` may have made it.
+    /// The string that consists of just this word, if a `put` may have produced it.
     put: Option<u32>,
-    /// Texts that end with it and are made by an append.
+    /// The strings that were produced by appending this word.
     appended: Vec<u32>,
 }
 
 impl<'t, 'h> Texts<'t, 'h> {
-    /// `None` if it is not certain who appended a word.
+    /// Translates the operations. Returns `None` if the writer of a word is ambiguous.
     pub(super) fn of(
         key: &Value,
         operations: &'h PackedOperations<'h>,
@@ -98,7 +97,7 @@ impl<'t, 'h> Texts<'t, 'h> {
     ) -> Option<Self> {
         let does: Vec<OnText<'t>> =
             ops.iter().map(|op| on_text(op.action)).collect::<Option<_>>()?;
-        // To append nothing changes nothing.
+        // Appending an empty string has no effect.
         let matters = |(_, does): &(&Op<u32>, OnText<'t>)| *does != OnText::Append("");
         let (ops, does): (Vec<_>, Vec<_>) = ops.iter().zip(does).filter(matters).unzip();
         let mut words = Words::of(&ops, &does);
@@ -109,7 +108,7 @@ impl<'t, 'h> Texts<'t, 'h> {
                 *first = end.min(*first);
             }
         }
-        // Whoever reads a text has seen those that it begins with; they have lower numbers.
+        // A read of a string also observes its prefixes, which have lower ids.
         for id in (FIRST_SEEN as usize..seen.len()).rev() {
             let Seen { end, before, .. } = seen[id];
             let first = &mut seen[before as usize].end;
@@ -136,20 +135,20 @@ impl<'t, 'h> Texts<'t, 'h> {
 struct Words<'t> {
     ids: FixedMap<&'t [u8], u32>,
     sources: Vec<Sources>,
-    /// Their lengths, each once.
+    /// The distinct word lengths.
     lens: Vec<usize>,
-    /// Bytes that may still be looked at.
+    /// The remaining budget, in bytes examined.
     left: usize,
 }
 
-/// How the beginning of a text up to some byte is made of words.
+/// How a prefix of a string splits into words.
 #[derive(Clone, Copy)]
 struct Cut {
-    /// In how many ways; 2 stands for more as well.
+    /// The number of possible splits, capped at 2.
     ways_count: u8,
-    /// Length of the last word, if there is one way.
+    /// Length of the last word, if the split is unique.
     word_len: usize,
-    /// The number of that beginning, if it has one.
+    /// The id of the prefix, or [`NONE`].
     id: u32,
 }
 
@@ -184,7 +183,8 @@ impl<'t> Words<'t> {
         Self { ids, sources, lens, left: LOOKED_AT_MAX }
     }
 
-    /// What a `put` led to. What was read before anybody began to write it has no source.
+    /// Returns the value that a `put` produced. A string that was read before any `put` of it began
+    /// has no source.
     fn put_text(&self, word: &str, seen: &[Seen<'t>]) -> u32 {
         let sources = self.ids.get(word.as_bytes()).map(|&id| &self.sources[id as usize]);
         let in_time = |sources: &&Sources| {
@@ -193,8 +193,8 @@ impl<'t> Words<'t> {
         sources.filter(in_time).and_then(|sources| sources.put).unwrap_or(UNSEEN)
     }
 
-    /// By operation what it read, and all texts that were seen; `None` if the words of one can be
-    /// told apart in several ways.
+    /// Returns the value that each operation read, and all observed strings. Returns `None` if a
+    /// string can be split in more than one way.
     fn of_reads(
         &mut self,
         ops: &[&Op<u32>],
@@ -205,7 +205,7 @@ impl<'t> Words<'t> {
         let mut reads = vec![None; ops.len()];
         let is_read = |&at: &usize| matches!(does[at], OnText::Get(_));
         let mut order: Vec<usize> = (0..does.len()).filter(is_read).collect();
-        // Texts with one beginning follow each other, and it is looked at once.
+        // Sorting groups strings with a common prefix, so each prefix is examined only once.
         order.sort_unstable_by_key(|&at| does[at].text());
         let mut before = "";
         let mut cuts = vec![Cut { ways_count: 1, word_len: 0, id: INITIAL }];
@@ -223,7 +223,7 @@ impl<'t> Words<'t> {
         Some((reads, seen))
     }
 
-    /// How a text is made of words, where that is known of all that it begins with.
+    /// Computes how a string splits into words, given the splits of all its prefixes.
     fn cut(&mut self, text: &[u8], before: &[Cut]) -> Option<Cut> {
         let mut cut = Cut { ways_count: 0, word_len: 0, id: NONE };
         for &word_len in self.lens.iter().take_while(|&&len| len <= text.len()) {
@@ -234,7 +234,7 @@ impl<'t> Words<'t> {
             }
             self.left = self.left.checked_sub(word_len)?;
             let Some(&word) = self.ids.get(&text[start..]) else { continue };
-            // Only the first word can have been put.
+            // Only the first word can come from a `put`.
             if start == 0 || !self.sources[word as usize].appends.is_empty() {
                 cut.ways_count = (cut.ways_count + before[start].ways_count).min(2);
                 cut.word_len = word_len;
@@ -243,11 +243,12 @@ impl<'t> Words<'t> {
         Some(cut)
     }
 
-    /// Notes every text that was seen with its last word, and when it can first have been there.
+    /// Registers each observed string under its last word, and computes the earliest time it could
+    /// have existed.
     fn note_texts(&mut self, ops: &[&Op<u32>], seen: &mut [Seen<'t>]) {
         for id in FIRST_SEEN as usize..seen.len() {
             let text = seen[id];
-            // What nobody can have written has no source.
+            // A word that was never written has no source.
             let Some(&word) = self.ids.get(text.word().as_bytes()) else { continue };
             let sources = &mut self.sources[word as usize];
             let mut first = sources.appends.first().map_or(usize::MAX, |&at| ops[at].start());
@@ -261,12 +262,12 @@ impl<'t> Words<'t> {
         }
     }
 
-    /// By operation the text that its append led to, if somebody saw that; `None` if one of them is
-    /// not certain.
+    /// Returns the observed string, if any, that each append produced, or `None` if any is
+    /// ambiguous.
     ///
-    /// A text needs an append that began before the text was first read, and ended after the text
-    /// before it could be there. Texts are looked at in the order of their first reads, so that
-    /// what is said of a history does not depend on what comes later.
+    /// A string needs an append that began before the string was first read and ended after its
+    /// predecessor could have existed. Strings are processed in order of their first reads, so that
+    /// the result does not depend on later events.
     fn who_appended(
         &mut self,
         ops: &[&Op<u32>],
@@ -289,14 +290,14 @@ impl<'t> Words<'t> {
                 };
                 let mut sources = (0..left.len()).filter(|&place| may_be(&left[place]));
                 match (sources.next(), sources.next()) {
-                    // Nothing explains the reads of it.
+                    // No append explains the reads of this string.
                     (None, _) => {}
                     (Some(place), None) => led_to[left.remove(place)] = Some(id),
                     (Some(_), Some(_)) => return None,
                 }
             }
-            // The others led to texts that nobody saw, if none of these can have come back, and if
-            // they did not come to an empty text, where they would have done what a `put` does.
+            // The remaining appends produced unobserved strings, unless an observed string could
+            // have recurred, or they could have acted as a `put` on an empty string.
             let comes_back = |&id: &u32| is_emptied || self.may_come_back(id, seen);
             let may_be_first = |&at: &usize| is_emptied || ops[at].start() < written_at;
             let is_put = self.sources[word].put.is_some();
@@ -309,7 +310,7 @@ impl<'t> Words<'t> {
         Some(led_to)
     }
 
-    /// Whether the first word of a text was put several times.
+    /// Returns whether the first word of a string was put more than once.
     fn may_come_back(&self, mut id: u32, seen: &[Seen<'t>]) -> bool {
         while seen[id as usize].before != INITIAL {
             id = seen[id as usize].before;
@@ -319,8 +320,8 @@ impl<'t> Words<'t> {
     }
 }
 
-/// The number of a text; it and all that it begins with get one. `None` if it can be made in
-/// several ways.
+/// Assigns ids to a string and its prefixes, and returns the string's id. Returns `None` if it can
+/// be split in more than one way.
 fn number_of<'t>(text: &'t str, cuts: &mut [Cut], seen: &mut Vec<Seen<'t>>) -> Option<u32> {
     let whole = cuts[text.len()];
     if whole.ways_count == 0 && whole.id == NONE {
@@ -369,7 +370,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
         self.seen.len()
     }
 
-    /// An append whose word nobody had read by then may have come to any text.
+    /// An append whose word had not been read by `end` could have been applied to any string.
     fn until(&self, end: usize) -> Vec<Op> {
         let known = |op: &Op| match op.action {
             Action::Cas(_, id) if self.seen[id as usize].end > end => {
@@ -386,7 +387,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
         Some(by_halving(self, &mut Register, &ends, options, Limits::of(options)))
     }
 
-    /// A long text is better told by what it lacks.
+    /// Describes a long string by the write that is missing from it.
     fn named(&self, prefix: &Prepared, _: &Options) -> Option<Anomaly> {
         let read = prefix.closed.iter().max_by_key(|op| op.end())?;
         let Action::Read(text) = read.action else { return None };
@@ -398,7 +399,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
             Some((op, does)) => {
                 let verb = if does.is_put() { "put" } else { "appended" };
                 format!(
-                    "although {} had {verb} {} before",
+                    "although {} had already {verb} {}",
                     client(&self.operation(op)),
                     quoted(does.text())
                 )
@@ -418,7 +419,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
 
     fn state_text(&self, _: &Register, state: u32) -> String {
         match state {
-            UNSEEN => "a text that nobody read".to_owned(),
+            UNSEEN => "a string that no client read".to_owned(),
             state => quoted(self.seen[state as usize].text),
         }
     }
@@ -426,7 +427,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
     fn met(&self, op: &Op) -> Option<String> {
         let Action::Read(text) = op.action else { return None };
         let text = self.state_text(&Register, text);
-        let key = if self.key.is_nil() { "" } else { &format!(" in key {}", self.key.to_edn()) };
+        let key = if self.key.is_nil() { "" } else { &format!(" from key {}", self.key.to_edn()) };
         Some(format!("read {text}{key}"))
     }
 
@@ -437,8 +438,8 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
 }
 
 impl<'h> Texts<'_, 'h> {
-    /// The first operation that a read must have seen, and did not: it had ended when the read
-    /// began, and nobody can have replaced the text since.
+    /// Returns the first write that a read should have observed but did not: it ended before the
+    /// read began, and no `put` could have overwritten it since.
     fn missed(&self, read: &Op, text: u32) -> Option<(&Op, OnText<'_>)> {
         let mut words = BTreeSet::new();
         let (mut at, mut first) = (text, "");

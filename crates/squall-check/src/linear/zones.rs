@@ -1,27 +1,27 @@
-//! Registers whose values are written once need no search.
+//! Decides registers with unique values without a search.
 //!
-//! The operations that set or meet one value are a *cluster*; where a compare-and-set leads from
-//! one value to the next, clusters make a *chain*, which nothing can come between. Let *m* be the
-//! first end and *M* the last begin of the operations of a chain. If m < M, its values must be
-//! there from m to M (a forward zone), else the whole chain fits into any moment between M and m (a
-//! backward zone). A history is not linearizable exactly if
+//! The operations that set or observe one value form a *cluster*. Clusters linked by
+//! compare-and-sets form a *chain*, which no other operation can interrupt. Let *m* be the earliest
+//! end and *M* the latest start among a chain's operations. If m < M, the register must hold the
+//! chain's values from m to M (a forward zone); otherwise, the whole chain fits into any instant
+//! between M and m (a backward zone). A history is not linearizable if and only if
 //!
-//! 1. two compare-and-sets expect one value, or they run in a ring;
-//! 2. within a chain an operation ends before one of an earlier cluster begins;
+//! 1. two compare-and-sets expect the same value, or compare-and-sets form a cycle;
+//! 2. within a chain, an operation ends before one in an earlier cluster begins; or
 //! 3. two forward zones overlap, or a backward zone lies inside a forward one.
 //!
-//! (Gibbons and Korach, *Testing shared memories*, 1997.) For 3: draw an arrow from A to B if
-//! m of A < M of B. If there is a ring of arrows, the chain with the greatest M lies on a ring of
-//! two, and those are 3.
+//! See Gibbons and Korach, *Testing shared memories*, 1997. To see why 3 suffices, draw an edge
+//! from A to B if m of A < M of B. If the edges form a cycle, the chain with the largest M lies on
+//! a cycle of length two, which is case 3.
 
 use super::op::Op;
 use super::prepare::Prepared;
 use super::register::{Action, INITIAL};
 use crate::intern::number;
 
-/// What is said without a search.
+/// The result of the zone analysis.
 pub(super) enum Zones {
-    /// Nothing: values are not unique, or it is not clear what happened.
+    /// Values are not unique, or some outcomes are uncertain.
     Undecided,
     Linearizable,
     NotLinearizable,
@@ -30,13 +30,13 @@ pub(super) enum Zones {
 /// The operations on one value.
 #[derive(Clone, Copy)]
 struct Cluster {
-    /// The one that set it, by its number; `None` if nobody did.
+    /// How the value was set, or `None` if it never was.
     source: Option<Source>,
-    /// Whether somebody met the value.
+    /// Whether any operation observed the value.
     is_met: bool,
-    /// What a compare-and-set replaces it with.
+    /// The value that a compare-and-set replaced this one with.
     successor: Option<u32>,
-    /// When that one began.
+    /// The start of the operation that set the value.
     source_start: Moment,
     end_first: Moment,
     start_last: Moment,
@@ -44,23 +44,23 @@ struct Cluster {
 
 #[derive(Clone, Copy)]
 enum Source {
-    /// It was there from the beginning.
+    /// The register's initial value.
     Initial,
     Write,
     Cas,
 }
 
-/// A chain of clusters: the first end and the last begin of its operations.
+/// The earliest end and the latest start among the operations of a chain.
 struct Zone {
     end_first: Moment,
     start_last: Moment,
 }
 
-/// One later than in the history, so that the initial value can have been set at 0. As large
-/// histories have as many clusters as values, it takes half the memory of a place.
+/// A history time plus one, so that the initial value can be set at time 0. It is half the size of
+/// a `usize`, because large histories have as many clusters as values.
 type Moment = u32;
 
-/// When an operation ends that has no end.
+/// The end time of an operation that never completes.
 const NEVER: Moment = Moment::MAX;
 
 impl Cluster {
@@ -86,7 +86,8 @@ impl Cluster {
     }
 }
 
-/// Decides, if every value was set once. The operations are in order of invocation.
+/// Decides a register, provided that every value was set only once. `ops` is in order of
+/// invocation.
 pub(super) fn decide(ops: &[Op], values_count: usize) -> Zones {
     let mut clusters = Clusters::of(values_count);
     if ops.iter().all(|op| clusters.add(op).is_some()) {
@@ -96,18 +97,18 @@ pub(super) fn decide(ops: &[Op], values_count: usize) -> Zones {
     }
 }
 
-/// The clusters of a register while its operations are read, so that these need not be kept.
+/// The clusters of a register, built incrementally so that its operations need not be stored.
 pub(super) struct Clusters {
     by_value: Vec<Cluster>,
-    /// Writes whose value was set before. If nobody met it, each of them is a cluster by itself.
+    /// Repeated writes of a value. If the value is never observed, each forms its own cluster.
     again: Vec<(u32, Zone)>,
-    /// Writes that ended unknown. One has happened if somebody met its value, and can be left out
+    /// Writes with unknown outcomes. Each took effect if its value was observed, and can be ignored
     /// otherwise.
     open: Vec<(u32, Op)>,
 }
 
 impl Clusters {
-    /// Of a register with so many values, or with more.
+    /// Creates the clusters for a register with at least `values_count` values.
     pub(super) fn of(values_count: usize) -> Self {
         let mut by_value = vec![Cluster::NONE; values_count.max(1)];
         let initial = &mut by_value[INITIAL as usize];
@@ -123,8 +124,8 @@ impl Clusters {
         &mut self.by_value[place]
     }
 
-    /// Adds the next operation in order of invocation. `None` if nothing can be decided any more:
-    /// values are not unique, or it is not clear what happened.
+    /// Adds the next operation, in order of invocation. Returns `None` if the analysis no longer
+    /// applies, because values are not unique or an outcome is uncertain.
     pub(super) fn add(&mut self, op: &Op) -> Option<()> {
         if op.end().is_none() {
             match op.action {
@@ -144,7 +145,8 @@ impl Clusters {
             Action::Not(_) => return None,
             Action::Write(value) => (value, Source::Write),
             Action::Cas(from, to) => {
-                // If another one had replaced it, no chain comes to what that set.
+                // If another compare-and-set had already replaced this value, its result is now
+                // unreachable from any chain.
                 let from = self.at(from);
                 from.is_met = true;
                 from.successor = Some(to);
@@ -165,12 +167,12 @@ impl Clusters {
         Some(())
     }
 
-    /// Whether somebody met a value.
+    /// Returns whether any value was observed.
     pub(super) fn is_any_met(&self) -> bool {
         self.by_value.iter().any(|cluster| cluster.is_met)
     }
 
-    /// Decides, when all operations are there.
+    /// Decides the register, once all operations have been added.
     pub(super) fn decide(mut self) -> Zones {
         for (value, op) in std::mem::take(&mut self.open) {
             let cluster = self.at(value);
@@ -190,12 +192,12 @@ impl Clusters {
         let is_first = |one: &&Cluster| matches!(one.source, Some(Source::Initial | Source::Write));
         zones.reserve_exact(clusters.iter().filter(is_first).count());
         for first in &clusters {
-            // Somebody met the value before anybody began to set it.
+            // The value was observed before its write began.
             if first.end_first < first.source_start {
                 return Zones::NotLinearizable;
             }
             match first.source {
-                // A value that nobody set: whoever meets it makes the history wrong in another way.
+                // A value that was observed but never set is a different anomaly.
                 None if first.end_first != NEVER => return Zones::Undecided,
                 Some(Source::Initial | Source::Write) => {
                     let Some((zone, count)) = chain(&clusters, first) else {
@@ -207,7 +209,8 @@ impl Clusters {
                 None | Some(Source::Cas) => {}
             }
         }
-        // What no chain has met is in a ring, or behind a second compare-and-set of one value.
+        // A cluster outside every chain is part of a cycle, or follows a second compare-and-set of
+        // the same value.
         let all_count = clusters.iter().filter(|cluster| cluster.source.is_some()).count();
         if met_count < all_count || !are_apart(&zones) {
             return Zones::NotLinearizable;
@@ -216,8 +219,8 @@ impl Clusters {
     }
 }
 
-/// The zone of the chain that begins with a cluster, and how many clusters it has; `None` if it
-/// contradicts itself.
+/// Returns the zone and the number of clusters of the chain that begins with `first`, or `None` if
+/// the chain is inconsistent.
 fn chain(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
     let mut zone = Zone { end_first: first.end_first, start_last: first.start_last };
     let mut count = 1;
@@ -225,7 +228,7 @@ fn chain(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
     while let Some(next) = cluster.successor {
         cluster = &clusters[next as usize];
         count += 1;
-        // If one of a later cluster ends too early, the one before it starts too late for it.
+        // An operation in this cluster must not end before one in an earlier cluster begins.
         if cluster.end_first < zone.start_last {
             return None;
         }
@@ -235,10 +238,10 @@ fn chain(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
     Some((zone, count))
 }
 
-/// Whether no two forward zones overlap, and no backward zone lies inside a forward one.
+/// Returns whether no two forward zones overlap and no backward zone lies inside a forward one.
 ///
-/// No two of them begin at the same moment: each is a place in the history, which belongs to one
-/// operation, and this to one zone.
+/// No two zones begin at the same time, because each position in the history belongs to one
+/// operation, and each operation to one zone.
 fn are_apart(zones: &[Zone]) -> bool {
     let mut forward_end = 0;
     for at in order_by(zones, |zone| zone.end_first.min(zone.start_last)) {
@@ -256,22 +259,23 @@ fn are_apart(zones: &[Zone]) -> bool {
     true
 }
 
-/// The places of these things in the order of a number that each has. Whole numbers are sorted in a
-/// fraction of the time that the things would take.
+/// Returns the indices of `list`, sorted by the key `by`. Sorting packed integers is much faster
+/// than sorting the items themselves.
 fn order_by<T>(list: &[T], by: impl Fn(&T) -> Moment) -> impl Iterator<Item = usize> {
     let keyed = |(at, it): (usize, &T)| u64::from(by(it)) << 32 | u64::from(number(at));
     let mut order: Vec<u64> = list.iter().enumerate().map(keyed).collect();
     order.sort_unstable();
-    let place = |key: u64| usize::try_from(key & u64::from(u32::MAX)).expect("it was a place");
+    let place =
+        |key: u64| usize::try_from(key & u64::from(u32::MAX)).expect("the low bits hold an index");
     order.into_iter().map(place)
 }
 
-/// The end of the first operation with which everything before is not linearizable. `None` if there
-/// is none, or if it is not known, as where a compare-and-set makes chains.
+/// Returns the end of the shortest prefix that is not linearizable. Returns `None` if there is none
+/// or it cannot be determined, as when compare-and-sets form chains.
 ///
-/// Operations are taken in the order of their ends. A cluster is born with the first of them, so
-/// its *m* never changes, and clusters are born in the order of *m*; its *M* only grows. Of two
-/// clusters that contradict each other, *m* of each is before *M* of the other.
+/// Operations are processed in order of completion. A cluster is created by its first operation, so
+/// its *m* never changes, its *M* only grows, and clusters are created in order of *m*. Two
+/// clusters conflict if the *m* of each precedes the *M* of the other.
 pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
     if !prepared.open.is_empty() || prepared.has_negative_observers {
         return None;
@@ -316,10 +320,12 @@ pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
     None
 }
 
-/// Numbers that grow, and the greatest of any range of them, each in logarithmic time.
+/// A segment tree of non-decreasing numbers, with updates and range-maximum queries in logarithmic
+/// time.
 struct Maxima {
     count: usize,
-    /// A binary tree; the children of `i` are `2 i` and `2 i + 1`, the leaves are the numbers.
+    /// A binary tree in which the children of `i` are `2 i` and `2 i + 1`. The leaves hold the
+    /// numbers.
     tree: Vec<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! A store with revisions, as etcd's.
+//! A key-value store with revisions, modeled on etcd.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -8,25 +8,26 @@ use squall_history::Value;
 use super::integer;
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A store in which every change has a revision, from 1:
+/// A store in which every change has a revision number, starting from 1:
 ///
-/// | function | argument | answer |
+/// | function | argument | response |
 /// |---|---|---|
 /// | `put` | `[key value]` | revision |
 /// | `get` | key | `[value mod create version revision]`; a missing key is `[nil 0 0 0 revision]` |
-/// | `delete` | key, or `[from to]` without `to` | `[how many, revision]` |
-/// | `txn` | `[[comparison…] [then…] [else…]]` | `[whether then, revision, [result…]]` |
+/// | `delete` | key, or the half-open range `[from to]` | `[count, revision]` |
+/// | `txn` | `[[comparison…] [then…] [else…]]` | `[succeeded, revision, [result…]]` |
 ///
-/// A comparison is `[what relation key with]`, *what* being `value`, `version`, `create` or `mod`
-/// and the relation `=`, `!=`, `<` or `>`. A missing key has zeros, and no comparison with its
-/// value holds, be it that of inequality, as in etcd.
+/// A comparison is `[field relation key operand]`, where *field* is `value`, `version`, `create` or
+/// `mod`, and *relation* is `=`, `!=`, `<` or `>`. As in etcd, the numeric fields of a missing key
+/// are zero, and every comparison with its value is false, even `!=`.
 ///
-/// What a transaction does is `["put" key value]` → nil, `["get" key]` → `[value mod create
-/// version]`, `["delete" key]` → how many. All its changes have one revision. It puts no key twice.
+/// A transaction's actions are `["put" key value]` → nil, `["get" key]` → `[value mod create
+/// version]` and `["delete" key]` → count. All its changes share one revision, and it must not put
+/// a key twice.
 #[derive(Clone, Copy, Debug)]
 pub struct EtcdKv;
 
-/// A value with its revisions; all zero where there is none.
+/// A value with its revisions, which are all zero for a missing key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Entry {
     value: Value,
@@ -35,14 +36,14 @@ pub struct Entry {
     version: i64,
 }
 
-/// The keys, and the revision of the last change.
+/// The entries, and the revision of the last change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct State {
     entries: BTreeMap<Value, Entry>,
     revision: i64,
 }
 
-/// A number of an entry, or its value.
+/// The field of an entry that a comparison tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Field {
     Value,
@@ -59,7 +60,7 @@ enum Relation {
     Greater,
 }
 
-/// What a transaction asks before it does anything.
+/// A condition that a transaction tests before it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Comparison {
     field: Field,
@@ -68,7 +69,7 @@ struct Comparison {
     with: Value,
 }
 
-/// One thing that is done.
+/// One action in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Act {
     /// Sets a key.
@@ -79,17 +80,17 @@ enum Act {
     Delete(Value),
 }
 
-/// An operation on the store. A result that nobody knows is `None`.
+/// An operation on the store. Unknown results are `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Set a key, with this revision.
+    /// Set a key, at this revision.
     Put(Value, Value, Option<i64>),
     /// Returned this entry, at this revision.
     Get(Value, Entry, i64),
-    /// Deleted the keys from the first up to the second, so many of them, with this revision. With
-    /// one key only that.
+    /// Deleted one key, or the range from the first key up to the second. The result is the number
+    /// of keys deleted and the revision.
     Delete(Value, Option<Value>, Option<(i64, i64)>),
-    /// Did the one or the other.
+    /// Ran one branch of a transaction.
     Txn(Box<Txn>),
 }
 
@@ -163,14 +164,15 @@ impl Act {
     }
 }
 
-/// Each member of a list, if all can be read.
+/// Parses every item of a list, or returns `None` if any is invalid.
 fn each<T>(value: &Value, read: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
     value.as_list()?.iter().map(read).collect()
 }
 
 impl Txn {
     fn of(call: &Call<'_>) -> Result<Self, Misfit> {
-        const SHAPE: Misfit = Misfit::Shape("a txn has lists of comparisons, then and else");
+        const SHAPE: Misfit =
+            Misfit::Shape("a txn must have three lists: comparisons, then and else");
         let Some([compare, then, otherwise]) = call.argument.as_list() else { return Err(SHAPE) };
         let txn = Self {
             compare: each(compare, Comparison::of).ok_or(SHAPE)?,
@@ -186,7 +188,7 @@ impl Txn {
             }));
             keys.sort();
             if keys.windows(2).any(|pair| pair[0] == pair[1]) {
-                return Err("a txn puts no key twice".into());
+                return Err("a txn must not put the same key twice".into());
             }
         }
         Ok(txn)
@@ -205,7 +207,7 @@ impl TxnAnswer {
                 revision: integer(revision)?,
                 results: results.as_list().unwrap_or_default().to_vec(),
             }),
-            _ => Err("a txn answers with a branch, a revision and a list".into()),
+            _ => Err("a txn must return the branch taken, a revision and a list of results".into()),
         }
     }
 }
@@ -222,7 +224,7 @@ impl State {
         self.entries.get(key).cloned().unwrap_or_default()
     }
 
-    /// Sets a key with a change that has this revision.
+    /// Sets a key at the given revision.
     fn put(&mut self, key: &Value, value: &Value, revision: i64) {
         let entry = self.entries.entry(key.clone()).or_default();
         if entry.version == 0 {
@@ -233,7 +235,7 @@ impl State {
         entry.version += 1;
     }
 
-    /// Deletes keys; how many.
+    /// Deletes a key or a range, and returns the number of keys deleted.
     fn delete(&mut self, from: &Value, to: Option<&Value>) -> i64 {
         let before = self.entries.len();
         match to {
@@ -243,7 +245,7 @@ impl State {
         i64::try_from(before - self.entries.len()).unwrap_or(i64::MAX)
     }
 
-    /// Does one branch of a transaction: the results, and whether anything changed.
+    /// Runs one branch of a transaction. Returns the results and whether anything changed.
     fn run(&mut self, acts: &[Act], revision: i64) -> (Vec<Value>, bool) {
         let mut has_changed = false;
         let mut results = Vec::with_capacity(acts.len());
@@ -288,8 +290,10 @@ impl Spec for EtcdKv {
         let answer = call.answer()?;
         match call.f {
             "put" => {
-                let (key, value) =
-                    call.argument.as_pair().ok_or(Misfit::Shape("a put has a key and a value"))?;
+                let (key, value) = call
+                    .argument
+                    .as_pair()
+                    .ok_or(Misfit::Shape("a put must have a key and a value"))?;
                 Ok(Some(Op::Put(key.clone(), value.clone(), answer.map(integer).transpose()?)))
             }
             "get" => match answer.map(|answer| answer.as_list()) {
@@ -303,7 +307,7 @@ impl Spec for EtcdKv {
                     };
                     Ok(Some(Op::Get(call.argument.clone(), entry, integer(revision)?)))
                 }
-                Some(_) => Err("a get answers with a value and four numbers".into()),
+                Some(_) => Err("a get must return a value and four numbers".into()),
             },
             "delete" => {
                 let (from, to) = match call.argument.as_pair() {
@@ -312,13 +316,13 @@ impl Spec for EtcdKv {
                 };
                 let answer = match answer.map(Value::as_pair) {
                     None => None,
-                    Some(None) => return Err("a delete answers with two numbers".into()),
+                    Some(None) => return Err("a delete must return two numbers".into()),
                     Some(Some((count, revision))) => Some((integer(count)?, integer(revision)?)),
                 };
                 Ok(Some(Op::Delete(from.clone(), to, answer)))
             }
             "txn" => Ok(Some(Op::Txn(Box::new(Txn::of(call)?)))),
-            _ => Err("this store has put, get, delete and txn only".into()),
+            _ => Err("this store supports only put, get, delete and txn".into()),
         }
     }
 

@@ -1,25 +1,25 @@
-//! A lock with tokens.
+//! A lock with fencing tokens.
 
 use squall_history::{Process, Value};
 
 use super::integer;
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A lock whose `acquire` → token, an integer larger than every token before; `release` by its
-/// holder.
+/// A lock whose `acquire` returns an integer token larger than all previous ones. Only the holder
+/// may `release` it.
 #[derive(Clone, Copy, Debug)]
 pub struct Fenced;
 
 /// An operation on a lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// This process took it with a token, which may be unknown.
+    /// The process acquired the lock with this token, which may be unknown.
     Acquire(Process, Option<i64>),
-    /// This process gave it back.
+    /// The process released the lock.
     Release(Process),
 }
 
-/// Who holds the lock, and the last token.
+/// The current holder and the last token issued.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct State {
     holder: Option<Process>,
@@ -40,7 +40,7 @@ impl Spec for Fenced {
             ("acquire", None | Some(Value::Nil)) => Ok(Some(Op::Acquire(process, None))),
             ("acquire", Some(token)) => Ok(Some(Op::Acquire(process, Some(integer(token)?)))),
             ("release", _) => Ok(Some(Op::Release(process))),
-            _ => Err("this lock has acquire and release only".into()),
+            _ => Err("this lock supports only acquire and release".into()),
         }
     }
 
@@ -51,7 +51,8 @@ impl Spec for Fenced {
     fn step(&self, state: &State, op: &Op) -> Option<State> {
         match op {
             Op::Acquire(process, token) => {
-                // Of the tokens that an unknown one can be, the least leaves most to the others.
+                // For an unknown token, assume the smallest possible one, which constrains later
+                // tokens least.
                 let least = state.last.map_or(Some(i64::MIN), |last| last.checked_add(1))?;
                 let token = token.unwrap_or(least);
                 let is_legal = state.holder.is_none() && least <= token;

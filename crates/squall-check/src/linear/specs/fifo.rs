@@ -1,4 +1,4 @@
-//! A queue: first in, first out.
+//! A first-in, first-out queue.
 
 use std::collections::VecDeque;
 
@@ -7,21 +7,21 @@ use squall_history::Value;
 use crate::linear::spec::{Call, Misfit, Spec, Special, Timed};
 use crate::linear::special::queue;
 
-/// A queue: `enqueue` a value that is not nil, `dequeue` → the oldest, `peek` → the oldest, which
-/// stays. Nil is what an empty queue gives.
+/// A queue. `enqueue` adds a non-nil value, `dequeue` removes and returns the oldest one, and
+/// `peek` returns it without removing it. An empty queue returns nil.
 #[derive(Clone, Copy, Debug)]
 pub struct Fifo;
 
 /// An operation on a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Put this value at the end.
+    /// Enqueued this value.
     Enqueue(Value),
-    /// Took this value, nil if there was none.
+    /// Dequeued this value, or nil if the queue was empty.
     Dequeue(Value),
-    /// Took the oldest value, and nobody knows which.
+    /// Dequeued the oldest value, with an unknown result.
     DequeueUnknown,
-    /// Saw this value, nil if there was none.
+    /// Observed this value, or nil if the queue was empty.
     Peek(Value),
 }
 
@@ -43,13 +43,13 @@ impl Spec for Fifo {
             ("dequeue", Some(result)) => Ok(Some(Op::Dequeue(result.clone()))),
             ("dequeue", None) => Ok(Some(Op::DequeueUnknown)),
             ("peek", result) => Ok(result.map(|result| Op::Peek(result.clone()))),
-            _ => Err("a queue has enqueue, dequeue and peek only".into()),
+            _ => Err("a queue supports only enqueue, dequeue and peek".into()),
         }
     }
 
     fn step(&self, state: &Self::State, op: &Op) -> Option<Self::State> {
         let oldest = state.front().unwrap_or(&Value::Nil);
-        // A copy with room for one more: a queue that grows doubles.
+        // Reserve space for one more item, because growing the copy would double its capacity.
         let mut after = VecDeque::with_capacity(state.len() + 1);
         after.extend(state.iter().cloned());
         match op {
@@ -74,7 +74,8 @@ impl Spec for Fifo {
         matches!(op, Op::Enqueue(_) | Op::DequeueUnknown)
     }
 
-    /// If nobody got the value: an order in which an unknown dequeue took it is one without both.
+    /// An enqueue is droppable if its value was never observed: an order in which an open dequeue
+    /// removed it stays valid without both.
     fn is_droppable(&self, open: &Op, closed: &[&Op]) -> bool {
         let Op::Enqueue(value) = open else { return false };
         !closed.iter().any(|op| matches!(op, Op::Dequeue(got) | Op::Peek(got) if got == value))

@@ -1,4 +1,4 @@
-//! A source of ids.
+//! A unique ID generator.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,14 @@ use squall_history::Value;
 use crate::anomaly::DUPLICATE_ID;
 use crate::linear::spec::{Call, Misfit, Pattern, Spec, Special, Timed};
 
-/// A source of ids: `next` → an id that was not given before.
+/// An ID generator whose `next` returns an ID that has not been issued before.
 #[derive(Clone, Copy, Debug)]
 pub struct IdGen;
 
 impl Spec for IdGen {
-    /// The ids that were given.
+    /// The IDs issued so far.
     type State = BTreeSet<Value>;
-    /// The id that was given.
+    /// The ID that was issued.
     type Op = Value;
 
     fn initial(&self) -> Self::State {
@@ -24,7 +24,7 @@ impl Spec for IdGen {
     fn read(&self, call: &Call<'_>) -> Result<Option<Value>, Misfit> {
         match call.f {
             "next" => Ok(call.result.cloned()),
-            _ => Err("a source of ids has next only".into()),
+            _ => Err("an ID generator supports only next".into()),
         }
     }
 
@@ -37,7 +37,7 @@ impl Spec for IdGen {
         Value::set(state.iter().cloned()).to_edn()
     }
 
-    /// What one id is does not matter to another.
+    /// Distinct IDs are independent of each other.
     fn partition(&self, id: &Value) -> Option<Vec<Value>> {
         Some(vec![id.clone()])
     }
@@ -48,7 +48,7 @@ impl Spec for IdGen {
             None => Special::Linearizable,
             Some(second) => {
                 let first = ops.iter().position(|op| op.op == ops[second].op).unwrap_or(second);
-                let text = format!("got {}, which was given twice", ops[second].op.to_edn());
+                let text = format!("got {}, which was issued twice", ops[second].op.to_edn());
                 let ops = vec![second, first];
                 Special::Broken(Pattern { class: &DUPLICATE_ID, ops, text })
             }

@@ -1,4 +1,4 @@
-//! A text per key, with append.
+//! A key-value store of appendable strings.
 
 use std::cell::RefCell;
 use std::hash::{Hash, Hasher};
@@ -9,16 +9,16 @@ use squall_history::Value;
 use crate::intern::FixedMap;
 use crate::linear::spec::{Call, Misfit, OnText, Spec};
 
-/// A store of texts: `get`, `put`, `append`. Values are pairs of key and text; a key that nobody
-/// has written reads `""`. Its state is the number of a text: texts are kept as the text before and
-/// the piece that was appended, so that they are never copied. It keeps all that it has seen: take
-/// a new one for each history.
+/// A string store with `get`, `put` and `append`. Values are pairs of key and string, and an
+/// unwritten key reads as `""`. The state is the id of a rope, which consists of a previous string
+/// and an appended piece, so strings are never copied. Ropes are never freed, so use a new instance
+/// for each history.
 #[derive(Debug, Default)]
 pub struct Kv {
     ropes: RefCell<Ropes>,
 }
 
-/// A text with its hash.
+/// A string with its precomputed hash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Text {
     text: Arc<str>,
@@ -34,22 +34,22 @@ impl Hash for Text {
 /// An operation on one key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Returned this text.
+    /// Returned this string.
     Get(Text),
-    /// Set this text.
+    /// Set this string.
     Put(Arc<str>),
-    /// Appended this text.
+    /// Appended this string.
     Append(Arc<str>),
 }
 
-/// The number of the empty text.
+/// The id of the empty string.
 const EMPTY: u32 = 0;
 
-/// Texts by number; each is another text with a piece at its end.
+/// Interned strings, each stored as an earlier string plus an appended piece.
 #[derive(Debug)]
 struct Ropes {
     ropes: Vec<Rope>,
-    /// By length and hash: the last rope that has them.
+    /// The most recent rope with each length and hash.
     last_by_hash: FixedMap<(usize, u64), u32>,
 }
 
@@ -59,11 +59,12 @@ struct Rope {
     piece: Arc<str>,
     len: usize,
     hash: u64,
-    /// Another rope with this length and hash.
+    /// The next rope with the same length and hash.
     other: Option<u32>,
 }
 
-/// What is left of a rope, from its end: a rope, and how much of its piece.
+/// A cursor that moves backward through a rope: the preceding rope, and the unconsumed part of the
+/// current piece.
 #[derive(Clone, Copy)]
 struct Rest<'r> {
     before: u32,
@@ -77,9 +78,9 @@ impl Default for Ropes {
     }
 }
 
-/// Texts are hashed as polynomials in this, modulo 2^64.
+/// The base of the polynomial string hash, modulo 2^64.
 const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
-/// Its powers from the seventh down to the zeroth.
+/// The powers of [`BASE`], from the seventh down to the zeroth.
 const POWERS: [u64; 8] = {
     let mut powers = [1; 8];
     let mut at = 7;
@@ -90,10 +91,11 @@ const POWERS: [u64; 8] = {
     powers
 };
 
-/// The hash of a text that goes on with `piece`: the same, wherever a text is cut into pieces.
+/// Extends a string's hash with `piece`. The result does not depend on how the string is split into
+/// pieces.
 fn hash_on(hash: u64, piece: &str) -> u64 {
     let (chunks, rest) = piece.as_bytes().as_chunks::<8>();
-    // Eight bytes at once, as their products do not wait for each other.
+    // Process eight bytes at a time, since their products are independent.
     let hash = chunks.iter().fold(hash, |hash, chunk| {
         let products = chunk.iter().zip(POWERS).map(|(&b, power)| u64::from(b).wrapping_mul(power));
         let sum = products.fold(0, u64::wrapping_add);
@@ -103,7 +105,7 @@ fn hash_on(hash: u64, piece: &str) -> u64 {
 }
 
 impl Ropes {
-    /// The number of a text with a piece at its end.
+    /// Returns the id of the string `before` followed by `piece`.
     fn join(&mut self, before: u32, piece: &Arc<str>) -> u32 {
         if piece.is_empty() {
             return before;
@@ -120,7 +122,8 @@ impl Ropes {
             }
             candidate = rope.other;
         }
-        let id = u32::try_from(self.ropes.len()).expect("memory ends before 2^32 texts");
+        let id =
+            u32::try_from(self.ropes.len()).expect("memory runs out before there are 2^32 strings");
         self.ropes.push(Rope { before, piece: Arc::clone(piece), len, hash, other: last });
         self.last_by_hash.insert((len, hash), id);
         id
@@ -135,7 +138,7 @@ impl Ropes {
             )
     }
 
-    /// Compares two texts from their ends.
+    /// Compares two strings, starting from their ends.
     fn is_equal<'r>(&'r self, mut a: Rest<'r>, mut b: Rest<'r>) -> bool {
         loop {
             self.advance(&mut a);
@@ -146,7 +149,7 @@ impl Ropes {
             let len = a.piece.len().min(b.piece.len());
             let (a_rest, a_end) = a.piece.split_at(a.piece.len() - len);
             let (b_rest, b_end) = b.piece.split_at(b.piece.len() - len);
-            // One of them has come to its beginning.
+            // A length of zero means that one string is exhausted.
             if len == 0 || a_end != b_end {
                 return false;
             }
@@ -154,7 +157,7 @@ impl Ropes {
         }
     }
 
-    /// Goes on to the piece before, if nothing is left of this one.
+    /// Moves to the previous piece if the current one is exhausted.
     fn advance<'r>(&'r self, rest: &mut Rest<'r>) {
         if rest.piece.is_empty() && rest.before != EMPTY {
             let rope = &self.ropes[rest.before as usize];
@@ -178,9 +181,9 @@ fn text(value: &Value) -> Result<Arc<str>, Misfit> {
     match value {
         Value::Str(text) => Ok(Arc::clone(text)),
         Value::Nil => Err(Misfit::Shape(
-            "it must be a string; a store whose missing keys have no value is kv-delete",
+            "the value must be a string; use kv-delete for a store whose missing keys read as nil",
         )),
-        _ => Err(Misfit::Shape("it must be a string")),
+        _ => Err(Misfit::Shape("the value must be a string")),
     }
 }
 
@@ -204,7 +207,7 @@ impl Spec for Kv {
                 let text = text(call.argument)?;
                 Ok(Some(if call.f == "put" { Op::Put(text) } else { Op::Append(text) }))
             }
-            _ => Err(Misfit::Shape("a store of texts has get, put and append only")),
+            _ => Err(Misfit::Shape("a string store supports only get, put and append")),
         }
     }
 
@@ -240,7 +243,8 @@ impl Spec for Kv {
         })
     }
 
-    /// If no read contains its text: from it to the next put, nobody looked.
+    /// A write is droppable if no read contains its string, since nothing can then have been read
+    /// between it and the next put.
     fn is_droppable(&self, open: &Op, closed: &[&Op]) -> bool {
         let (Op::Put(new) | Op::Append(new)) = open else { return true };
         !closed.iter().any(|op| match op {

@@ -1,37 +1,37 @@
-//! A value per key that can be missing.
+//! A key-value store with deletion.
 
 use squall_history::Value;
 
 use super::boolean_answer;
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A store whose keys come and go: `get` → value, nil if missing; `put`; `delete` → whether it was
-/// there; `put-if-absent` → whether it was not; `get-and-set` → the value before. Values are pairs
-/// of key and value proper; that is never nil.
+/// A store whose keys can be deleted. It supports `get` (nil if missing), `put`, `delete` (returns
+/// whether the key existed), `put-if-absent` (returns whether it was absent) and `get-and-set`
+/// (returns the previous value). Values are key-value pairs, and nil cannot be stored.
 #[derive(Clone, Copy, Debug)]
 pub struct KvDelete;
 
-/// An operation on one key. A result that nobody knows is `None`.
+/// An operation on one key. Unknown results are `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Returned this value; nil if missing.
+    /// Returned this value, or nil if the key was missing.
     Get(Value),
     /// Set this value.
     Put(Value),
-    /// Deleted it, and said whether it was there.
+    /// Deleted the key, and returned whether it existed.
     Delete(Option<bool>),
-    /// Set this value if there was none, and said whether it did.
+    /// Set this value if the key was missing, and returned whether it did so.
     PutIfAbsent(Value, Option<bool>),
-    /// Set this value, and returned the one before.
+    /// Set this value, and returned the previous one.
     GetAndSet(Value, Option<Value>),
 }
 
 fn present(value: &Value) -> Result<Value, Misfit> {
-    if value.is_nil() { Err("a value that is stored is not nil".into()) } else { Ok(value.clone()) }
+    if value.is_nil() { Err("nil cannot be stored".into()) } else { Ok(value.clone()) }
 }
 
 impl Spec for KvDelete {
-    /// Nil if missing.
+    /// The key's value, or nil if it is missing.
     type State = Value;
     type Op = Op;
 
@@ -49,14 +49,19 @@ impl Spec for KvDelete {
                 call.answer()?;
                 Op::Put(present(call.argument)?)
             }
-            // It has no argument but its key.
+            // A delete has no argument other than its key.
             "delete" => match call.result {
                 None | Some(Value::Nil) => Op::Delete(None),
                 Some(existed) => Op::Delete(Some(super::boolean(existed)?)),
             },
             "put-if-absent" => Op::PutIfAbsent(present(call.argument)?, boolean_answer(call)?),
             "get-and-set" => Op::GetAndSet(present(call.argument)?, call.answer()?.cloned()),
-            _ => return Err("it has get, put, delete, put-if-absent and get-and-set only".into()),
+            _ => {
+                return Err(
+                    "this store supports only get, put, delete, put-if-absent and get-and-set"
+                        .into(),
+                );
+            }
         }))
     }
 

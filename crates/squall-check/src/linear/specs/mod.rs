@@ -1,8 +1,7 @@
-//! The objects whose specification comes with the checker, a file each, and their registry
-//! [`SPECS`].
+//! The built-in specifications, one per file, and their registry [`SPECS`].
 //!
-//! Values are those of the `ok` event: the argument, or, where something came back beside it, the
-//! pair of argument and answer. Operations without an argument have the answer alone.
+//! The value of an `ok` event is the argument or, if the operation returns something, a pair of
+//! argument and response. For operations without an argument, it is just the response.
 
 mod multi_register;
 
@@ -53,28 +52,28 @@ pub use set::{Op as SetOp, Set};
 pub use tso::Tso;
 pub use txn_map::TxnMap;
 
-/// How often the holder of the registry's reentrant lock may hold it at once.
+/// Maximum hold count of the `reentrant` lock in the registry.
 pub(crate) const REENTRANT_LIMIT: u32 = 2;
 
-/// A specification that is asked for by name.
+/// A specification that can be selected by name.
 #[derive(Clone, Copy, Debug)]
 pub struct Named {
-    /// Its name.
+    /// The specification's name.
     pub name: &'static str,
-    /// What it is, in one line.
+    /// A one-line description.
     pub help: &'static str,
     run: fn(&History, &Options) -> Outcome,
 }
 
 impl Named {
-    /// Judges a history.
+    /// Checks a history against this specification.
     #[must_use]
     pub fn check(&self, history: &History, options: &Options) -> Outcome {
         (self.run)(history, options)
     }
 }
 
-/// The specification with this name.
+/// Looks up a specification by name.
 #[must_use]
 pub fn named(name: &str) -> Option<&'static Named> {
     SPECS.iter().find(|spec| spec.name == name)
@@ -82,47 +81,47 @@ pub fn named(name: &str) -> Option<&'static Named> {
 
 macro_rules! specs {
     ($($name:literal, $help:literal, $run:expr;)*) => {
-        /// Every specification with a name.
+        /// All named specifications.
         pub static SPECS: &[Named] = &[$(Named { name: $name, help: $help, run: $run }),*];
     };
 }
 
 specs! {
-    "register", "a value: read, write",
+    "register", "a register: read, write",
         |history, options| check_register(history, options, false);
-    "cas-register", "a value: read, write, cas [expected new]",
+    "cas-register", "a register: read, write, cas [expected new]",
         |history, options| check_register(history, options, true);
-    "multi-register", "several values: read and write lists of [key value], all or nothing",
+    "multi-register", "several registers: atomic read and write of [key value] lists",
         |history, options| check_spec(&MultiRegister::new(options.nil_read), history, options);
-    "kv", "a text per key: get, put, append; a missing key reads \"\"",
+    "kv", "a string per key: get, put, append; a missing key reads as \"\"",
         |history, options| check_spec(&Kv::default(), history, options);
     "kv-delete", "a value per key: get, put, delete, put-if-absent, get-and-set",
         |history, options| check_spec(&KvDelete, history, options);
     "set", "a set: add, remove, contains, read",
         |history, options| check_spec(&Set, history, options);
-    "pn-counter", "a number: add, read, add-and-get",
+    "pn-counter", "a counter: add, read, add-and-get",
         |history, options| check_spec(&PnCounter, history, options);
-    "fifo", "a queue: enqueue, dequeue, peek; nil is what an empty one gives",
+    "fifo", "a queue: enqueue, dequeue, peek; an empty queue returns nil",
         |history, options| check_spec(&Fifo, history, options);
-    "mutex", "a lock that anybody releases: acquire, release, try-acquire",
+    "mutex", "a lock that any client may release: acquire, release, try-acquire",
         |history, options| check_spec(&Mutex, history, options);
-    "owner-mutex", "a lock that its holder releases: acquire, release, try-acquire",
+    "owner-mutex", "a lock that only its holder may release: acquire, release, try-acquire",
         |history, options| check_spec(&OwnerMutex, history, options);
-    "reentrant", "a lock that its holder may take twice: acquire, release, try-acquire",
+    "reentrant", "a lock that its holder may acquire twice: acquire, release, try-acquire",
         |history, options| check_spec(&Reentrant { limit: REENTRANT_LIMIT }, history, options);
-    "fenced", "a lock whose acquire gives a token larger than all before: acquire, release",
+    "fenced", "a lock with increasing fencing tokens: acquire, release",
         |history, options| check_spec(&Fenced, history, options);
-    "id-gen", "a source of ids that are all different: next",
+    "id-gen", "a unique ID generator: next",
         |history, options| check_spec(&IdGen, history, options);
-    "tso", "a source of numbers, each larger than the one before: ts",
+    "tso", "a source of strictly increasing timestamps: ts",
         |history, options| check_spec(&Tso, history, options);
     "etcd-kv", "a store with revisions: put, get, delete, txn",
         |history, options| check_spec(&EtcdKv, history, options);
-    "txn-map", "transactions of r, w and append on a map, each at one moment: txn",
+    "txn-map", "atomic transactions of r, w and append on a map: txn",
         |history, options| check_spec(&TxnMap, history, options);
 }
 
-/// Bytes that a `BTreeMap` takes: its nodes have places for eleven entries, and half are filled.
+/// Estimates the size of a `BTreeMap` in bytes, assuming half-full nodes of eleven entries.
 fn map_size<K, V>(len: usize) -> usize {
     const PLACES: usize = 11;
     const NODE_BYTES: usize = 32;
@@ -130,26 +129,26 @@ fn map_size<K, V>(len: usize) -> usize {
 }
 
 fn integer(value: &Value) -> Result<i64, Misfit> {
-    value.as_int().ok_or(Misfit::Shape("it must be an integer"))
+    value.as_int().ok_or(Misfit::Shape("the value must be an integer"))
 }
 
 fn boolean(value: &Value) -> Result<bool, Misfit> {
     match value {
         Value::Bool(bool) => Ok(*bool),
-        _ => Err(Misfit::Shape("it must be true or false")),
+        _ => Err(Misfit::Shape("the value must be true or false")),
     }
 }
 
-/// The answer of an operation that may have one.
+/// Returns the boolean response of an operation, if it has one.
 fn boolean_answer(call: &Call<'_>) -> Result<Option<bool>, Misfit> {
     call.answer()?.map(boolean).transpose()
 }
 
-/// What was asked of a lock.
+/// A parsed lock operation.
 enum Ask {
     Acquire,
     Release,
-    /// Tried, and was told that it was taken.
+    /// A `try-acquire` that found the lock held.
     Busy,
 }
 
@@ -161,6 +160,6 @@ fn lock_call(call: &Call<'_>) -> Result<Ask, Misfit> {
         ("try-acquire", Some(taken)) => {
             boolean(taken).map(|taken| if taken { Ask::Acquire } else { Ask::Busy })
         }
-        _ => Err(Misfit::Shape("a lock has acquire, release and try-acquire only")),
+        _ => Err(Misfit::Shape("a lock supports only acquire, release and try-acquire")),
     }
 }

@@ -7,22 +7,23 @@ use squall_history::Value;
 use crate::linear::NilRead;
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// Registers with names: `read` and `write` take lists of `[key value]` and do all at one moment.
-/// A register that nobody has written is nil.
+/// Named registers. `read` and `write` take lists of `[key value]` and execute atomically. An
+/// unwritten register reads as nil.
 #[derive(Clone, Copy, Debug)]
 pub struct MultiRegister {
     nil_read: NilRead,
 }
 
 impl MultiRegister {
-    /// `nil_read`: what a nil in a successful read says.
+    /// Creates the specification. `nil_read` determines how nil in a successful read is
+    /// interpreted.
     #[must_use]
     pub fn new(nil_read: NilRead) -> Self {
         Self { nil_read }
     }
 }
 
-/// Keys with values.
+/// A list of key-value pairs.
 type Pairs = Vec<(Value, Value)>;
 
 /// An operation on several registers.
@@ -37,7 +38,7 @@ pub enum Op {
 fn pairs(value: &Value) -> Result<Pairs, Misfit> {
     let pair = |item: &Value| item.as_pair().map(|(key, value)| (key.clone(), value.clone()));
     let pairs = value.as_list().and_then(|items| items.iter().map(pair).collect());
-    pairs.ok_or(Misfit::Shape("the value must be a list of pairs: key and value"))
+    pairs.ok_or(Misfit::Shape("the value must be a list of [key value] pairs"))
 }
 
 impl Spec for MultiRegister {
@@ -68,7 +69,7 @@ impl Spec for MultiRegister {
                 call.answer()?;
                 Ok(Some(Op::Write(pairs(call.argument)?)))
             }
-            _ => Err(Misfit::Shape("these registers have read and write only")),
+            _ => Err(Misfit::Shape("these registers support only read and write")),
         }
     }
 
@@ -101,7 +102,7 @@ impl Spec for MultiRegister {
         Some(pairs.iter().map(|(key, _)| key.clone()).collect())
     }
 
-    /// If no read returned any of its values.
+    /// A write is droppable if no read returned any of its values.
     fn is_droppable(&self, open: &Op, closed: &[&Op]) -> bool {
         let Op::Write(written) = open else { return true };
         !closed.iter().any(|op| match op {

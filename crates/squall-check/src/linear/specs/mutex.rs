@@ -3,24 +3,24 @@
 use super::{Ask, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A lock that anybody may release: `acquire` when it is free, `release` when it is taken,
-/// `try-acquire` → whether it was got.
+/// A lock that any client may release. `acquire` requires it to be free, `release` requires it to
+/// be held, and `try-acquire` returns whether it succeeded.
 #[derive(Clone, Copy, Debug)]
 pub struct Mutex;
 
 /// An operation on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Took it.
+    /// Acquired the lock.
     Acquire,
-    /// Gave it back.
+    /// Released the lock.
     Release,
-    /// Found it taken.
+    /// Found the lock already held.
     Busy,
 }
 
 impl Spec for Mutex {
-    /// Whether it is taken.
+    /// Whether the lock is held.
     type State = bool;
     type Op = Op;
 

@@ -5,24 +5,24 @@ use squall_history::Process;
 use super::{Ask, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A lock that only its holder may release: `acquire` when it is free, `release`, `try-acquire` →
-/// whether it was got. The holder is the process.
+/// A lock that only the process holding it may release. `acquire` requires it to be free, and
+/// `try-acquire` returns whether it succeeded.
 #[derive(Clone, Copy, Debug)]
 pub struct OwnerMutex;
 
 /// An operation on a lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// This process took it.
+    /// The process acquired the lock.
     Acquire(Process),
-    /// This process gave it back.
+    /// The process released the lock.
     Release(Process),
-    /// Somebody found it taken.
+    /// A process found the lock already held.
     Busy,
 }
 
 impl Spec for OwnerMutex {
-    /// Who holds it.
+    /// The current holder.
     type State = Option<Process>;
     type Op = Op;
 

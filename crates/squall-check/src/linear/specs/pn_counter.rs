@@ -1,27 +1,28 @@
-//! A number that goes up and down.
+//! A counter that can be incremented and decremented.
 
 use squall_history::Value;
 
 use super::integer;
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A counter from 0: `add` a number, `read` → its value, `add-and-get` → the value after.
+/// A counter that starts at 0. `add` adds a number, `read` returns the value, and `add-and-get`
+/// returns the value after adding.
 #[derive(Clone, Copy, Debug)]
 pub struct PnCounter;
 
 /// An operation on a counter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Added this.
+    /// Added this amount.
     Add(i64),
-    /// Returned this.
+    /// Returned this value.
     Read(i64),
-    /// Added the first, and returned the second.
+    /// Added the first number, and returned the second.
     AddAndGet(i64, i64),
 }
 
 impl Spec for PnCounter {
-    /// No history has enough operations to overflow it.
+    /// Wide enough that no history can overflow it.
     type State = i128;
     type Op = Op;
 
@@ -42,7 +43,7 @@ impl Spec for PnCounter {
                 let answer = call.answer()?.unwrap_or(&Value::Nil);
                 Op::AddAndGet(integer(call.argument)?, integer(answer)?)
             }
-            _ => return Err("a counter has add, read and add-and-get only".into()),
+            _ => return Err("a counter supports only add, read and add-and-get".into()),
         }))
     }
 

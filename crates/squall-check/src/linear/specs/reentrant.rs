@@ -1,31 +1,31 @@
-//! A lock that its holder may take again.
+//! A reentrant lock.
 
 use squall_history::Process;
 
 use super::{Ask, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A lock that its holder may take up to `limit` times, and must give back as often. `try-acquire`
-/// → whether it was got.
+/// A lock that its holder may acquire up to `limit` times, and must release as many times.
+/// `try-acquire` returns whether it succeeded.
 #[derive(Clone, Copy, Debug)]
 pub struct Reentrant {
-    /// How often it can be held at once; at least 1 to be of use.
+    /// The maximum hold count. Should be at least 1.
     pub limit: u32,
 }
 
 /// An operation on a lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// This process took it.
+    /// The process acquired the lock.
     Acquire(Process),
-    /// This process gave it back once.
+    /// The process released the lock once.
     Release(Process),
-    /// This process was refused: somebody else holds it, or it does as often as it may.
+    /// The process was refused, because another process holds the lock or the limit is reached.
     Busy(Process),
 }
 
 impl Spec for Reentrant {
-    /// Who holds it, and how often.
+    /// The current holder and its hold count.
     type State = Option<(Process, u32)>;
     type Op = Op;
 

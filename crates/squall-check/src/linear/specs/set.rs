@@ -8,19 +8,19 @@ use super::{boolean, boolean_answer};
 use crate::linear::spec::{Call, Misfit, Spec, Special, Timed};
 use crate::linear::special::grow_only_set;
 
-/// A set: `add` → whether it is new, `remove` → whether it was there, `contains` → whether it is
-/// there, `read` → all elements. The first two may answer nothing.
+/// A set. `add` returns whether the element is new, `remove` and `contains` whether it was present,
+/// and `read` returns all elements. The results of `add` and `remove` are optional.
 #[derive(Clone, Copy, Debug)]
 pub struct Set;
 
-/// An operation on a set. A result that nobody knows is `None`.
+/// An operation on a set. Unknown results are `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Added an element, and said whether it was new.
+    /// Added an element, and returned whether it was new.
     Add(Value, Option<bool>),
-    /// Removed an element, and said whether it was there.
+    /// Removed an element, and returned whether it was present.
     Remove(Value, Option<bool>),
-    /// Said whether an element is there.
+    /// Returned whether an element is present.
     Contains(Value, bool),
     /// Returned all elements.
     Read(BTreeSet<Value>),
@@ -41,18 +41,21 @@ impl Spec for Set {
             ("remove", _) => Ok(Some(Op::Remove(element(), boolean_answer(call)?))),
             ("contains" | "read", None) => Ok(None),
             ("contains", Some(_)) => {
-                let answer = call.answer()?.ok_or(Misfit::Shape("it must have an answer"))?;
+                let answer =
+                    call.answer()?.ok_or(Misfit::Shape("contains must return a result"))?;
                 Ok(Some(Op::Contains(element(), boolean(answer)?)))
             }
             ("read", Some(Value::List(items) | Value::Set(items))) => {
                 let elements: BTreeSet<Value> = items.iter().cloned().collect();
                 if elements.len() < items.len() {
-                    return Err("a set has no element twice; set-full says which".into());
+                    return Err(
+                        "a set cannot contain duplicate elements; use set-full to find them".into(),
+                    );
                 }
                 Ok(Some(Op::Read(elements)))
             }
-            ("read", Some(_)) => Err("a read returns a list or a set".into()),
-            _ => Err("a set has add, remove, contains and read only".into()),
+            ("read", Some(_)) => Err("a read must return a list or a set".into()),
+            _ => Err("a set supports only add, remove, contains and read".into()),
         }
     }
 
@@ -97,7 +100,8 @@ impl Spec for Set {
         }
     }
 
-    /// If nobody saw the element there, for an add; or missing, for a remove.
+    /// An add is droppable if the element was never observed to be present, and a remove if it was
+    /// never observed to be absent.
     fn is_droppable(&self, open: &Op, closed: &[&Op]) -> bool {
         let (element, is_added) = match open {
             Op::Add(element, _) => (element, true),

@@ -1,17 +1,17 @@
-//! A source of growing numbers.
+//! A timestamp oracle.
 
 use super::integer;
 use crate::linear::spec::{Call, Misfit, Spec, Special, Timed};
 use crate::linear::special::growing;
 
-/// A source of time stamps: `ts` → an integer larger than every one before.
+/// A timestamp oracle whose `ts` returns an integer larger than all previous ones.
 #[derive(Clone, Copy, Debug)]
 pub struct Tso;
 
 impl Spec for Tso {
-    /// The last number, if there is one.
+    /// The last timestamp issued, if any.
     type State = Option<i64>;
-    /// The number that was given.
+    /// The timestamp that was issued.
     type Op = i64;
 
     fn initial(&self) -> Self::State {
@@ -20,9 +20,9 @@ impl Spec for Tso {
 
     fn read(&self, call: &Call<'_>) -> Result<Option<i64>, Misfit> {
         match call.f {
-            // A number that nobody got only makes the next ones larger.
+            // An unobserved timestamp only makes later ones larger, so it can be ignored.
             "ts" => call.result.map(integer).transpose(),
-            _ => Err("a source of numbers has ts only".into()),
+            _ => Err("a timestamp oracle supports only ts".into()),
         }
     }
 
@@ -31,7 +31,7 @@ impl Spec for Tso {
     }
 
     fn describe_state(&self, last: &Self::State) -> String {
-        last.map_or_else(|| "no number yet".to_owned(), |last| format!("last number {last}"))
+        last.map_or_else(|| "no timestamp yet".to_owned(), |last| format!("last timestamp {last}"))
     }
 
     fn special_case(&self, ops: &[Timed<'_, i64>]) -> Special {

@@ -7,14 +7,14 @@ use squall_history::Value;
 use crate::isolation::micro_operation::{Function, MicroOperation};
 use crate::linear::spec::{Call, Misfit, Spec};
 
-/// A map on which transactions run at one moment each (strict serializability): lists of
-/// `["r" key value]`, `["w" key value]` and `["append" key value]`, whatever their function is. A
-/// missing key reads nil or, as a list, empty; what is appended to it becomes a list. A transaction
-/// sees its own writes.
+/// A map on which transactions execute atomically (strict serializability). A transaction is a list
+/// of `["r" key value]`, `["w" key value]` and `["append" key value]`, regardless of its function
+/// name. A missing key reads as nil or an empty list, and appending to it creates a list. A
+/// transaction sees its own writes.
 #[derive(Clone, Copy, Debug)]
 pub struct TxnMap;
 
-/// One access of a transaction.
+/// One access in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Access {
     /// Returned this value.
@@ -28,7 +28,10 @@ pub enum Access {
 impl Access {
     fn of(value: &Value) -> Result<Self, Misfit> {
         let Some(MicroOperation { function, key, value, .. }) = MicroOperation::of(value) else {
-            return Err("an access is a list of r, w or append, a key and a value".into());
+            return Err(
+                "a micro-operation must be a list of r, w or append, followed by a key and a value"
+                    .into(),
+            );
         };
         let (key, value) = (key.clone(), value.clone());
         Ok(match function {
@@ -49,11 +52,12 @@ impl Access {
 }
 
 fn accesses(value: &Value) -> Result<Vec<Access>, Misfit> {
-    let items = value.as_list().ok_or(Misfit::Shape("a transaction is a list of accesses"))?;
+    let items =
+        value.as_list().ok_or(Misfit::Shape("a transaction must be a list of micro-operations"))?;
     items.iter().map(Access::of).collect()
 }
 
-/// Whether a read says that there is nothing: lists have two ways of saying so.
+/// Returns whether a value represents a missing key: nil or an empty list.
 fn is_nothing(value: &Value) -> bool {
     value.is_nil() || value.as_list().is_some_and(<[Value]>::is_empty)
 }
@@ -80,7 +84,7 @@ impl Spec for TxnMap {
         if asked.len() != answered.len() || !asked.iter().zip(&answered).all(is_same) {
             return Err(Misfit::Mismatch);
         }
-        // What was read is not known where there is no place for it.
+        // Skip reads without a result field, whose results are unknown.
         let steps = result.as_list().unwrap_or_default().iter();
         let is_open = |step| MicroOperation::of(step).is_some_and(|step| step.is_open);
         let known = answered.into_iter().zip(steps).filter(|(_, step)| !is_open(step));
@@ -129,7 +133,7 @@ impl Spec for TxnMap {
     }
 
     fn state_size(&self, state: &Self::State) -> usize {
-        // Lists are shared between states, but for the one that was appended to.
+        // States share all lists except the one that was appended to.
         let longest = state.values().map(|value| value.as_list().map_or(0, <[_]>::len)).max();
         super::map_size::<Value, Value>(state.len()) + longest.unwrap_or(0) * size_of::<Value>()
     }
