@@ -1,4 +1,4 @@
-//! The chat for servers that speak with clients.
+//! The chat service used by client-facing servers.
 
 use std::borrow::Cow;
 
@@ -8,25 +8,25 @@ use squall_replica::{Ask, Service};
 
 use crate::{Answer, Chat, Command, Query, SERVERS_TOPIC, room_topic};
 
-/// The chat, as its servers see it.
+/// The chat service for client-facing servers.
 #[derive(Clone, Copy, Debug)]
 pub struct Doors;
 
-/// What a server says to a member, and hears.
+/// A request from a server to its member, or the response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Word {
-    /// Asks for a change.
+    /// A request to change the state.
     Command(Command),
-    /// Asks a question.
+    /// A read-only request.
     Query(Query),
-    /// Asks what is new, and waits for so long if there is nothing.
+    /// A long poll: blocks until the query has a new result or the timeout expires.
     Follow {
         /// [`Query::Since`] or [`Query::Servers`].
         query: Query,
-        /// Milliseconds.
+        /// Timeout, in milliseconds.
         wait_ms: u64,
     },
-    /// An answer.
+    /// A response.
     Answer(Answer),
 }
 
@@ -46,7 +46,7 @@ impl Wire for Word {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, self).expect("texts and numbers, into memory");
+        serde_json::to_writer(out, self).expect("strings and numbers always serialize to memory");
     }
 
     fn decode(name: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
@@ -77,7 +77,7 @@ impl Service for Doors {
                 Ok(Ask::Follow { topics: vec![topic], wait_ms: *wait_ms, query: query.clone() })
             }
             Word::Answer(_) => {
-                let text = "nothing that can be asked".to_owned();
+                let text = "expected a request, but received a response".to_owned();
                 Err(Refusal { code: code::NOT_SUPPORTED, text })
             }
         }

@@ -1,16 +1,16 @@
-//! A chat on several machines in which nobody misses a word.
+//! A replicated chat server whose clients never miss a message.
 //!
-//! Each room is a list of messages that all members keep alike. A client has a *cursor* in it: the
-//! sequence number of the last message that it has. To follow, to resume and to catch up is the
-//! same: the messages after the cursor, in their order.
+//! Each room is a list of messages that is replicated on all members. A client has a *cursor* in
+//! that list: the sequence number of the last message it received. Following a room, resuming and
+//! catching up are all one operation: reading the messages after the cursor, in order.
 //!
-//! - A message that was acknowledged is on the disks of a majority, and in the list for good.
-//! - Sent again with its id, a message is there once.
-//! - Whoever has said a secret with a name keeps that name: nobody else can speak in it.
-//! - Who is online is a guess: somebody whose member has died is gone after [`SILENT_MS`].
+//! - An acknowledged message is durable on a majority of members and is committed to the list.
+//! - A message that is retried with the same id is stored only once.
+//! - The first client to claim a name with a secret owns it, and no one else can post under it.
+//! - Presence is approximate: the clients of a failed member appear offline after [`SILENT_MS`].
 //!
-//! [`Chat`] is the state, [`Command`] and [`Query`] are what can be asked of it. `squall-replica`
-//! makes it a node.
+//! [`Chat`] is the state machine, and [`Command`] and [`Query`] are its requests. `squall-replica`
+//! turns it into a node.
 
 mod words;
 

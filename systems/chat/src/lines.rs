@@ -1,6 +1,6 @@
-//! The chat for programs that speak JSON lines: the words of the workload `chat`.
+//! The JSON-lines interface to the chat, as used by the `chat` workload.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
 //! | `say {room, user, text, id}` | `say_ok {sequence}` |
 //! | `history {room, since, limit}` | `history_ok {messages}`, each `[sequence, user, text]` |
@@ -14,44 +14,44 @@ use squall_replica::{Ask, Service};
 
 use crate::{Answer, Chat, Command, LISTED_MAX, Query, Say};
 
-/// The chat, as such programs see it.
+/// The chat service for JSON-lines clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Lines;
 
-/// What they say and hear.
+/// A JSON-lines request or response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Line {
-    /// A new message.
+    /// Posts a message.
     Say {
-        /// Where.
+        /// The room.
         room: String,
-        /// Who.
+        /// The sender.
         user: String,
-        /// What.
+        /// The message body.
         text: Value,
-        /// Whoever says something again with the same id means the same message.
+        /// Idempotency key: a retry with the same id refers to the same message.
         #[serde(default)]
         id: String,
     },
-    /// It is there for good.
+    /// Acknowledges that the message is committed.
     SayOk {
-        /// Its number in the room.
+        /// The message's sequence number in the room.
         sequence: u64,
     },
-    /// What comes after this message?
+    /// Requests the messages after a given sequence number.
     History {
-        /// Where.
+        /// The room.
         room: String,
-        /// The number of the message; 0: from the first one on.
+        /// The sequence number to read after, or 0 to read from the beginning.
         since: u64,
-        /// At most so many messages.
+        /// Maximum number of messages to return.
         #[serde(default = "listed_max")]
         limit: u64,
     },
-    /// These.
+    /// The response to a history request.
     HistoryOk {
-        /// Their numbers, senders and texts.
+        /// The sequence number, sender and body of each message.
         messages: Vec<(u64, String, Value)>,
     },
 }
@@ -71,7 +71,7 @@ impl Wire for Line {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, self).expect("texts and numbers, into memory");
+        serde_json::to_writer(out, self).expect("strings and numbers always serialize to memory");
     }
 
     fn decode(name: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
@@ -101,7 +101,7 @@ impl Service for Lines {
                 Ok(Ask::Read(Query::Since { room, after, changes, most: limit }))
             }
             Line::SayOk { .. } | Line::HistoryOk { .. } => {
-                let text = "an answer, but nothing was asked".to_owned();
+                let text = "expected a request, but received a response".to_owned();
                 Err(Refusal { code: code::NOT_SUPPORTED, text })
             }
         }
@@ -121,7 +121,7 @@ impl Service for Lines {
                 };
                 Line::HistoryOk { messages: part.messages.iter().map(message).collect() }
             }
-            // Nothing that is asked here has any of the others as its answer.
+            // No request of this service produces these responses.
             Answer::Done | Answer::Forgotten | Answer::Servers(_) | Answer::Rooms(_) => {
                 Line::HistoryOk { messages: Vec::new() }
             }

@@ -1,38 +1,39 @@
-//! Who owns which name, and when those of guests are free again.
+//! Ownership of user names, and expiry of guest names.
 
 use std::sync::Arc;
 
 use squall_replica::Table;
 
-/// How the names of those begin who have said none. Only a guest itself can say such a name, and
-/// keeps it in this way.
+/// Prefix of the names generated for clients that have not chosen one. Only the guest itself can
+/// claim such a name, which reserves it.
 pub(crate) const GUEST: &str = "user_";
-/// What private messages are in: a room with this and the name of their receiver.
+/// Prefix of private rooms. Private messages go to the room named by this prefix followed by the
+/// recipient's name.
 pub(crate) const PRIVATE: char = '@';
 
 /// The first edition that stores tokens as SHA-256 digests.
 pub(crate) const DIGEST_EDITION: u64 = 3;
 /// Separates a name from the digest of its token, in a claim and in [`Names::secrets`].
 pub(crate) const DIGEST: char = '\0';
-/// The secret of a name whose token is stored as a digest, in a second entry.
+/// Marks a name whose token is stored as a digest, in a separate entry.
 pub(crate) const HAS_DIGEST: u64 = u64::MAX;
 
-/// A guest that is away for so long loses its name, and the private messages with it.
+/// How long a guest can be absent before its name and private messages expire.
 pub const GUEST_MS: u64 = 24 * 60 * 60 * 1_000;
-/// So often is looked which guests are there, all of them at once.
+/// Interval between scans that check which guests are present.
 const LOOKED_EVERY_MS: u64 = 60 * 60 * 1_000;
 
-/// All names that somebody has spoken in.
+/// The registry of claimed names.
 ///
-/// - Each name in `guests` is in `secrets`, too.
-/// - There is a next look as long as there are guests.
+/// - Every name in `guests` is also in `secrets`.
+/// - A scan is scheduled whenever there are guests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {
-    /// A hash of the secret that belongs to a name; 0: everybody may use it.
+    /// The hash of each name's secret, or 0 if anyone may use the name.
     pub(crate) secrets: Table<Arc<str>, u64>,
-    /// When each guest was there last, as far as was looked, on the group's clock.
+    /// When each guest was last seen, on the group's clock.
     pub(crate) guests: Table<Arc<str>, u64>,
-    /// When to look again.
+    /// Time of the next scan.
     pub(crate) look_ms: u64,
 }
 
@@ -41,7 +42,8 @@ impl Names {
         self.secrets.get(name).map(|(_, secret)| *secret)
     }
 
-    /// Whether this 64-bit secret is the name's, or the name was free and is now taken.
+    /// Claims a name with a 64-bit secret. Returns whether the secret matches, or the name was free
+    /// and is now taken.
     pub(crate) fn claim(&mut self, name: &str, secret: u64, is_return: bool) -> bool {
         let known = self.secret(name);
         if known.is_none() && !is_return {
@@ -50,8 +52,8 @@ impl Names {
         known.map_or(!is_return, |known| known == secret)
     }
 
-    /// Like [`Names::claim`] for the digest of a token. A name with a 64-bit secret is converted if
-    /// `legacy` is that secret; 0 matches none.
+    /// Like [`Names::claim`], but takes the digest of a token. A name with a 64-bit secret is
+    /// migrated if `legacy` equals that secret; 0 never matches.
     pub(crate) fn claim_with_digest(
         &mut self,
         name: &str,
@@ -72,7 +74,7 @@ impl Names {
         is_granted
     }
 
-    /// A guest is there.
+    /// Records that a guest is present.
     pub(crate) fn meet(&mut self, name: &Arc<str>, now_ms: u64) {
         if self.guests.is_empty() {
             self.look_ms = now_ms + LOOKED_EVERY_MS;
@@ -84,7 +86,7 @@ impl Names {
         (!self.guests.is_empty()).then_some(self.look_ms)
     }
 
-    /// Looks who is there, if it is time. Returns the guests whose names are free again.
+    /// Scans the guests if a scan is due. Returns the names that have expired.
     pub(crate) fn look(&mut self, now_ms: u64, is_here: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
         if self.deadline().is_none_or(|look_ms| now_ms < look_ms) {
             return Vec::new();

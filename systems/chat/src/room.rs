@@ -1,4 +1,4 @@
-//! One room: its messages, and who is there.
+//! A chat room: its messages and the users present.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,17 +10,17 @@ use crate::rules::Rule;
 use crate::state::{HISTORY_MAX, LISTED_MAX, PEOPLE_MAX};
 use crate::words::{Message, Part, Say};
 
-/// What a message takes in memory beside its texts: itself, its places in two tables, and what
-/// these leave free.
+/// Memory overhead of a message, excluding its strings: the struct, its entries in two tables, and
+/// their unused capacity.
 const MESSAGE_BYTES: u64 = 200;
 
 /// A room.
 ///
-/// - `messages` has those from `oldest` to `last`, each with its number as key. `oldest` is 0 until
-///   something is said.
-/// - `ids` has the number of each of them that has an id.
-/// - `bytes` is the sum of what they weigh.
-/// - Everybody in `typing` and `seen` is in `people`, too.
+/// - `messages` holds the messages from `oldest` to `last`, keyed by sequence number. `oldest` is 0
+///   until the first message is posted.
+/// - `ids` holds the sequence number of every message that has an id.
+/// - `bytes` is the total size of the messages.
+/// - Every user in `typing` or `seen` is also in `people`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Room {
     pub(crate) oldest: u64,
@@ -28,30 +28,30 @@ pub(crate) struct Room {
     pub(crate) messages: Table<u64, Arc<Message>>,
     ids: Table<Arc<str>, u64>,
     pub(crate) bytes: u64,
-    /// Who is there, and at which members: one can come by several.
+    /// The users present, each with the members it is connected through (there may be several).
     pub(crate) people: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
-    /// Those of them who are writing something.
+    /// The users who are currently typing.
     typing: BTreeSet<Arc<str>>,
-    /// When each of them entered or spoke last, by the clock of their member. Only shown.
+    /// When each user last joined or posted, by the clock of its member. For display only.
     seen: Table<Arc<str>, u64>,
-    /// How often the names in `people` and `typing` have changed.
+    /// Version counter, incremented whenever the names in `people` or `typing` change.
     pub(crate) changes: u64,
-    /// Who has said the first message, and may clear the history.
+    /// The sender of the first message, who may clear the history.
     pub(crate) founder: Option<Arc<str>>,
 }
 
-/// How rooms are kept: alike at all members.
+/// Settings that govern how rooms behave. They are identical on all members.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Manner {
     /// See [`EDITION`](crate::EDITION).
     pub(crate) edition: u64,
-    /// A rule that is left out; see [`Rule`].
+    /// The disabled rule, if any; see [`Rule`].
     pub(crate) without: Option<Rule>,
 }
 
 impl Manner {
-    /// What a message is known by if it is sent again. Names and ids may have any character, so the
-    /// length says where the name ends.
+    /// Returns the deduplication key of a message. Names and ids may contain any character, so the
+    /// key starts with the length of the name.
     fn key(self, user: &str, id: &str) -> String {
         match self {
             Self { without: Some(Rule::OwnIds), .. } => id.to_owned(),
@@ -61,19 +61,20 @@ impl Manner {
     }
 }
 
-/// Bytes of a message in memory, about. Its id is there twice.
+/// Returns the approximate memory size of a message, in bytes. The id is stored twice.
 pub(crate) const fn weight(content: &str, id: &str) -> u64 {
     MESSAGE_BYTES + content.len() as u64 + 2 * id.len() as u64
 }
 
 impl Room {
-    /// An empty room whose people have changed so often, and whose first message comes after this
-    /// number.
+    /// Creates an empty room whose presence version is `changes` and whose sequence numbers start
+    /// after `last`.
     pub(crate) fn counting_from(changes: u64, last: u64) -> Self {
         Self { changes, last, ..Self::default() }
     }
 
-    /// `others`: how many messages other rooms have, if that should count.
+    /// Appends a message and returns its sequence number. `others` is the message count of the
+    /// other rooms if they share a counter, and 0 otherwise.
     pub(crate) fn say(&mut self, say: &Say, others: u64, manner: Manner) -> u64 {
         let (key, without) = (manner.key(&say.user, &say.id), manner.without);
         if !say.id.is_empty()
@@ -132,14 +133,14 @@ impl Room {
         self.oldest += 1;
     }
 
-    /// Lets the oldest messages go until the others have at most so many bytes.
+    /// Evicts the oldest messages until the rest fit in `bytes`.
     pub(crate) fn shrink(&mut self, bytes: u64, manner: Manner) {
         while self.bytes > bytes && self.oldest <= self.last {
             self.drop_oldest(manner);
         }
     }
 
-    /// Knows its messages by what they are known by from now on.
+    /// Rebuilds the deduplication index with the key format of `manner`.
     pub(crate) fn know_again(&mut self, manner: Manner) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
@@ -147,25 +148,25 @@ impl Room {
         }
     }
 
-    /// The number of messages, and when the last one was said.
+    /// Returns the number of messages and the timestamp of the last one.
     pub(crate) fn worth(&self) -> (u64, u64) {
         let last = self.messages.get(&self.last);
         (self.messages.len() as u64, last.map_or(0, |(_, message)| message.at_ms))
     }
 
-    /// Lets all messages go. The next one gets the next number all the same.
+    /// Removes all messages. Sequence numbers continue where they left off.
     pub(crate) fn clear(&mut self) {
         (self.messages, self.ids, self.bytes) = (Table::default(), Table::default(), 0);
         self.oldest = self.last + 1;
     }
 
-    /// Whether nobody is there, and nothing was ever said.
+    /// Returns whether the room has no users and has never had a message.
     pub(crate) fn is_over(&self) -> bool {
         self.people.is_empty() && self.oldest == 0
     }
 
-    /// Somebody enters by this member, or leaves. Says whether that is news, and whether others see
-    /// it.
+    /// Records that a user joined or left through `server`. Returns whether the state changed, and
+    /// whether the change is visible to other users.
     pub(crate) fn take(
         &mut self,
         user: &str,
@@ -177,7 +178,7 @@ impl Room {
         let mut is_news = false;
         if enters {
             is_news = self.people.entry(user.into()).or_default().insert(server.into());
-            // Older members do not say when.
+            // Older versions send no timestamp.
             if at_ms > 0 {
                 self.seen.insert(user.into(), at_ms);
             }
@@ -194,7 +195,7 @@ impl Room {
         (is_news, has_changed)
     }
 
-    /// Says whether that is news.
+    /// Records that a user started or stopped typing. Returns whether the state changed.
     pub(crate) fn type_in(&mut self, user: &str, begins: bool) -> bool {
         let is_news = match begins {
             true => self.people.contains_key(user) && self.typing.insert(user.into()),
@@ -240,7 +241,7 @@ impl Room {
     }
 }
 
-/// A room in a snapshot. What older members did not know is missing in theirs.
+/// The snapshot form of a room. Snapshots from older versions lack the newer fields.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct KeptRoom {
     name: Arc<str>,
@@ -257,7 +258,7 @@ pub(crate) struct KeptRoom {
     founder: Option<Arc<str>>,
 }
 
-/// Who is in a room, and by which members.
+/// Returns a (user, member) pair for each user in the room and each member it is connected through.
 pub(crate) fn seats(room: &Room) -> Vec<(Arc<str>, Arc<str>)> {
     let seats = room.people.iter().flat_map(|(user, servers)| {
         servers.iter().map(|server| (Arc::clone(user), Arc::clone(server)))

@@ -1,43 +1,43 @@
-//! The rules of the chat, each of which can be left out to see what it is for.
+//! The chat's rules, each of which can be disabled to show why it is needed.
 //!
-//! A chat begins with all of them, unless a test says otherwise.
+//! All rules are enabled unless a test disables one.
 
 squall_replica::state_rules! {
     crate::Chat;
     1 Ids "ids"
-        "A message that is sent again is the same message.",
-        without "a message that is sent again is there twice";
+        "A retried message is stored only once.",
+        without "a retried message is stored twice";
     2 OwnIds "own-ids"
-        "An id belongs to whoever has chosen it.",
-        without "a message is taken for that of somebody else with the same id";
+        "Message ids are scoped to their sender.",
+        without "a message is mistaken for another user's message with the same id";
     3 Count "count"
-        "Only a new message gets a number.",
-        without "a message that is sent again takes a number, too";
+        "Only a new message gets a sequence number.",
+        without "a retried message also uses up a sequence number";
     4 NextPart "next-part"
-        "Whoever has missed many messages gets the next ones.",
-        without "the newest ones come at once, and those between never";
+        "A client that is far behind receives the messages right after its cursor.",
+        without "a lagging client gets the newest messages and skips those in between";
     5 After "after"
-        "The messages after a cursor begin behind it.",
-        without "the last message comes again";
+        "A read after a cursor excludes the message at the cursor.",
+        without "the last message is delivered again";
     6 Keep "keep"
         "Messages stay in the history.",
-        without "a room keeps its last five messages only";
+        without "a room keeps only its last five messages";
     7 KeepLast "keep-last"
-        "A snapshot has every message.",
-        without "a snapshot lacks the newest message of each room";
+        "A snapshot contains every message.",
+        without "a snapshot omits the newest message of each room";
     8 KeepCount "keep-count"
-        "A snapshot says how many messages there were.",
-        without "after a restart, numbers are given again";
+        "A snapshot records the last sequence number of each room.",
+        without "sequence numbers are reused after a restart";
     9 Sender "sender"
-        "A message has the name of its sender.",
-        without "a message has the name of whoever has spoken before";
+        "A message carries the name of its sender.",
+        without "a message is attributed to the previous sender";
     10 OwnCount "own-count"
-        "Each room counts its own messages.",
+        "Each room numbers its own messages.",
         without "all rooms share one counter";
     11 FirstPlace "first-place"
-        "Who sends a message again hears where it is.",
-        without "the answer names the newest message";
+        "A retry returns the sequence number of the original message.",
+        without "a retry returns the sequence number of the newest message";
     12 Append "append"
-        "A new message comes last.",
-        without "now and then a message takes the place of the one before";
+        "A new message is appended at the end.",
+        without "a message is occasionally inserted before the previous one";
 }

@@ -1,13 +1,14 @@
-//! How much memory the messages of all rooms take together.
+//! The memory limit for the messages of all rooms combined.
 
-/// Maximum bytes of all histories. Beyond it, the oldest messages of the largest rooms go: every
-/// member keeps all of them in memory, and in its snapshot.
+/// Maximum total size of all histories, in bytes, since every member holds them in memory and in
+/// its snapshot. Above it, the oldest messages of the largest rooms are evicted.
 pub const HISTORY_BYTES_MAX: u64 = 256 << 20;
-/// What is kept then. The rest is room for new messages: to look for the largest rooms takes time.
+/// Target size after an eviction. It leaves headroom for new messages, because finding the largest
+/// rooms is expensive.
 pub(crate) const HISTORY_BYTES_KEPT: u64 = HISTORY_BYTES_MAX / 16 * 15;
 
-/// How many bytes each room may keep so that all of them have at most `total`: small rooms keep
-/// what they have, and the others have the same.
+/// Returns the per-room size cap that keeps the sum of `sizes` within `total`. Rooms below the cap
+/// are unaffected, and the others get equal shares.
 pub(crate) fn share(mut sizes: Vec<u64>, total: u64) -> u64 {
     sizes.sort_unstable();
     let (mut left, mut count) = (total, sizes.len() as u64);

@@ -1,4 +1,4 @@
-//! What is replicated: rooms with their messages, who is there, and who owns which name.
+//! The replicated state: rooms and their messages, presence, and name ownership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,77 +14,79 @@ use crate::rules::Rule;
 use crate::space::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, share};
 use crate::words::{Answer, Command, Part, Query, Say};
 
-/// Messages of a room that are kept; older ones go.
+/// Number of messages retained per room. Older messages are evicted.
 pub const HISTORY_MAX: u64 = 10_000;
-/// Maximum messages of one answer.
+/// Maximum number of messages in one response.
 pub const LISTED_MAX: u64 = 500;
-/// Clients of a member that the page of the cluster names.
+/// Number of client names that the cluster page shows for each member.
 const NAMES_SHOWN: usize = 5;
-/// Characters of each of them.
+/// Number of characters shown of each client name.
 const NAME_CHARS_SHOWN: usize = 20;
-/// Maximum names of people in one answer.
+/// Maximum number of user names in one response.
 pub const PEOPLE_MAX: usize = 500;
-/// A member that says nothing for so long is gone, and its clients with it.
+/// Heartbeat timeout, after which a member and its clients are considered offline.
 pub const SILENT_MS: u64 = 15_000;
-/// Maximum rooms. Beyond it, some in which nobody is end: those with the fewest messages, and of
-/// these the ones that have been silent for longest.
+/// Maximum number of rooms. At this limit, unoccupied rooms are evicted: first those with the
+/// fewest messages, and among them those that have been idle longest.
 pub const ROOMS_MAX: usize = 100_000;
-/// So many end at once: to look for them takes time.
+/// Number of rooms evicted at once, to amortize the cost of finding them.
 const ROOMS_ENDED: usize = ROOMS_MAX / 16;
-/// What this program does with a state. In edition 0 rooms never end, guests keep their names, and
-/// histories have no limit together. Up to edition 1, no room makes place for a new one, and
-/// the message `b/1` of `a` is the message `1` of `a/b`. All members must do the same with the same
-/// log, so a new edition begins with the entry by which the last member that is there has said that
-/// it knows it. A member with old data finds that entry in its log, too.
+/// The latest version of the state machine's behavior. In edition 0, rooms are never removed, guest
+/// names never expire, and there is no limit on the total size of all histories. Up to edition 1,
+/// no room is evicted for a new one, and message `b/1` from user `a` collides with message `1` from
+/// user `a/b`. All members must apply the same log identically, so a new edition takes effect at
+/// the entry in which the last live member announces support for it. A member with old data
+/// switches at the same entry.
 ///
 /// From edition 3 on, tokens are stored as SHA-256 digests. That edition also waits for members
 /// that are down, since they could not apply its entries.
 pub const EDITION: u64 = 3;
-/// A server announces the size of its group in the bits of its edition from here up. Older versions
-/// take that for a high edition, which is true.
+/// A server announces its group's size in the bits of its edition from this position up. Older
+/// versions interpret the value as a newer edition, which it is.
 pub(crate) const GROUP_SIZE_SHIFT: u32 = 32;
 
-/// The chat of a group. A copy is cheap, and shares what later changes leave alone.
+/// The chat state of a group. Clones are cheap, because they share data until it is modified.
 #[derive(Clone, Debug, Default)]
 pub struct Chat {
     rooms: Table<Arc<str>, Arc<Room>>,
     names: Names,
     /// Members that serve clients.
     servers: BTreeMap<Arc<str>, Server>,
-    /// What has changed since [`State::touched`] was asked.
+    /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
     manner: Manner,
-    /// All messages of all rooms, for [`Rule::OwnCount`].
+    /// The message counter shared by all rooms when [`Rule::OwnCount`] is disabled.
     count: u64,
-    /// How many were said.
+    /// Total number of messages posted.
     said: u64,
-    /// By member: its clients, and in how many rooms each of them is.
+    /// The clients of each member, with the number of rooms that each client is in.
     here: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>>,
-    /// The bytes of all rooms.
+    /// Total size of all rooms, in bytes.
     bytes: u64,
-    /// The highest [`Part::changes`] of rooms that have ended. New ones count on from there:
-    /// whoever follows a room that begins again sees that it has changed.
+    /// The highest [`Part::changes`] of any removed room. New rooms continue from this value, so
+    /// that subscribers notice when a room is recreated.
     ended: u64,
-    /// The same of [`Part::last`]: whoever goes on in such a room misses nothing.
+    /// The highest [`Part::last`] of any evicted room. New rooms continue from this value, so that
+    /// clients resuming in a recreated room miss nothing.
     ended_last: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Server {
     address: String,
-    /// It is gone then, on the group's clock, unless it is heard of before.
+    /// When the member times out unless it sends another heartbeat, on the group's clock.
     until_ms: u64,
     #[serde(default)]
     edition: u64,
 }
 
-/// What somebody waits for who follows a room.
+/// Returns the topic that a room's subscribers wait on.
 #[must_use]
 pub const fn room_topic(room: &str) -> u64 {
     hash_text(room)
 }
 
-/// What somebody waits for who wants to know where members are.
+/// The topic that signals changes to the members' addresses.
 pub const SERVERS_TOPIC: u64 = hash_text("servers of a chat");
 
 fn refused(code: u64, text: &str) -> Refusal {
@@ -92,19 +94,20 @@ fn refused(code: u64, text: &str) -> Refusal {
 }
 
 impl Chat {
-    /// An empty chat that no older member has ever seen.
+    /// Creates an empty chat at the latest edition.
     pub(crate) fn newest() -> Self {
         let manner = Manner { edition: EDITION, without: None };
         Self { manner, ..Self::default() }
     }
 
-    /// An empty chat that leaves out a rule.
+    /// Creates an empty chat with one rule disabled.
     pub(crate) fn without(rule: Rule) -> Self {
         let manner = Manner { edition: EDITION, without: Some(rule) };
         Self { manner, ..Self::default() }
     }
 
-    /// Changes a room, which begins to exist if it must, and ends if it can.
+    /// Applies `change` to a room, creating the room if necessary and removing it if it ends up
+    /// unused.
     fn with<T>(&mut self, name: &str, change: impl FnOnce(&mut Room) -> T) -> Result<T, Refusal> {
         if self.rooms.len() >= ROOMS_MAX && self.rooms.get(name).is_none() {
             self.end_rooms();
@@ -125,7 +128,7 @@ impl Chat {
         Ok(done)
     }
 
-    /// Makes place for new rooms. The messages to a person are kept for longest.
+    /// Evicts unoccupied rooms to make space for new ones. Private rooms are evicted last.
     fn end_rooms(&mut self) {
         if self.manner.edition < 2 {
             return;
@@ -136,14 +139,14 @@ impl Chat {
             .collect();
         empty.sort_unstable();
         for (_, _, name) in empty.into_iter().take(ROOMS_ENDED) {
-            let (_, room) = self.rooms.remove(&name[..]).expect("the room is there");
+            let (_, room) = self.rooms.remove(&name[..]).expect("the room exists");
             self.bytes -= room.bytes;
             self.ended = self.ended.max(room.changes);
             self.ended_last = self.ended_last.max(room.last);
         }
     }
 
-    /// Does more from now on if every member that is there knows how.
+    /// Advances to a newer edition if every live member supports it.
     fn advance(&mut self, at: Applied) {
         let announced = || self.servers.values().map(|server| server.edition);
         let known = announced().map(|it| it % (1 << GROUP_SIZE_SHIFT)).min().unwrap_or(0);
@@ -164,7 +167,7 @@ impl Chat {
                 }
                 room.know_again(manner);
             };
-            self.with(&name, adopt).expect("the room is there");
+            self.with(&name, adopt).expect("the room exists");
         }
         if before > 0 {
             return;
@@ -175,7 +178,7 @@ impl Chat {
         guests.iter().for_each(|name| self.names.meet(name, at.time_ms));
     }
 
-    /// Lets old messages go if there is no place for a new one.
+    /// Evicts old messages if there is no space for a new one.
     fn make_place(&mut self, bytes: u64) {
         if self.manner.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
             return;
@@ -186,7 +189,7 @@ impl Chat {
         let large: Vec<_> = large.map(|(name, _)| Arc::clone(name)).collect();
         let manner = self.manner;
         for name in large {
-            self.with(&name, |room| room.shrink(most, manner)).expect("the room is there");
+            self.with(&name, |room| room.shrink(most, manner)).expect("the room exists");
         }
     }
 
@@ -194,7 +197,7 @@ impl Chat {
         let manner = self.manner;
         let receiver = say.room.strip_prefix(PRIVATE);
         if manner.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
-            return Err(refused(code::KEY_DOES_NOT_EXIST, "nobody has this name"));
+            return Err(refused(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
         self.make_place(weight(&say.content, &say.id));
         let others = if manner.without == Some(Rule::OwnCount) { self.count } else { 0 };
@@ -235,11 +238,12 @@ impl Chat {
         Ok(Answer::Done)
     }
 
-    /// Forgets all messages of a room. A name that everybody may use proves nothing.
+    /// Deletes all messages in a room. A shared name does not count as proof that the user is the
+    /// founder.
     fn clear(&mut self, name: &str, user: &str) -> Result<Answer, Refusal> {
         let founder = self.rooms.get(name).and_then(|(_, room)| room.founder.as_deref());
         if founder != Some(user) || self.names.secret(user) == Some(0) {
-            let text = "only who has said the first message of a room may clear it";
+            let text = "only the sender of a room's first message may clear it";
             return Err(refused(code::PRECONDITION_FAILED, text));
         }
         self.with(name, Room::clear)?;
@@ -273,7 +277,7 @@ impl Chat {
         }
     }
 
-    /// The clients of a member are gone.
+    /// Removes all clients of a member from their rooms.
     fn forget(&mut self, server: &str) {
         let mut gone: Vec<(Arc<str>, Arc<str>)> = Vec::new();
         for (name, room) in self.rooms.iter() {
@@ -281,7 +285,7 @@ impl Chat {
             gone.extend(people.map(|(user, _)| (Arc::clone(name), Arc::clone(user))));
         }
         for (room, user) in gone {
-            self.move_in(&room, &user, server, false, 0).expect("the room is there");
+            self.move_in(&room, &user, server, false, 0).expect("the room exists");
         }
     }
 }
@@ -347,7 +351,7 @@ impl State for Chat {
         let here = &self.here;
         let is_here = |name: &str| here.values().any(|clients| clients.contains_key(name));
         for name in self.names.look(at.time_ms, is_here) {
-            // The next guest of this name is somebody else.
+            // The next guest with this name is a different person, so delete the private messages.
             if let Some((_, room)) = self.rooms.remove(&format!("{PRIVATE}{name}")[..]) {
                 self.bytes -= room.bytes;
             }
@@ -417,7 +421,8 @@ impl State for Chat {
         Ok(chat)
     }
 
-    /// First the names and the members, then one room after the other, and an empty piece.
+    /// Writes the names and members first, then one piece per room, and an empty piece as a
+    /// terminator.
     fn snapshot_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
         let Some(at) = cursor.checked_sub(1) else {
             let head = Head {
@@ -493,7 +498,7 @@ impl State for Chat {
     }
 }
 
-/// The beginning of a snapshot. What older members did not know is missing in theirs.
+/// The snapshot header. Snapshots from older versions lack the newer fields.
 #[derive(Serialize, Deserialize)]
 struct Head {
     names: Vec<(Arc<str>, u64)>,
@@ -513,7 +518,7 @@ struct Head {
 }
 
 fn write(value: &impl Serialize, sink: &mut dyn FnMut(&[u8])) {
-    write_bytes(&serde_json::to_vec(value).expect("texts and numbers"), sink);
+    write_bytes(&serde_json::to_vec(value).expect("strings and numbers always serialize"), sink);
 }
 
 fn write_bytes(bytes: &[u8], sink: &mut dyn FnMut(&[u8])) {

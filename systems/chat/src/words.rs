@@ -1,4 +1,4 @@
-//! What can be asked of the chat, and what it answers. All of it travels as JSON between members.
+//! The chat's requests and responses. Members exchange them as JSON.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -6,64 +6,65 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use squall_node::{Form, Wire, WireError};
 
-/// Something that changes the chat.
+/// A request that changes the chat state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// A member serves clients at this address, and says so every few seconds. Answered by
-    /// [`Answer::Done`], or by [`Answer::Forgotten`].
+    /// A heartbeat, sent every few seconds, announcing that a member serves clients at an address.
+    /// Returns [`Answer::Done`] or [`Answer::Forgotten`].
     Serve {
-        /// The member.
+        /// The member's name.
         server: String,
-        /// `127.0.0.1:8081`
+        /// The client-facing address, such as `127.0.0.1:8081`.
         address: String,
-        /// It has begun a new life: the clients of the last one are gone.
+        /// Whether the member has just restarted, so that its previous clients are gone.
         is_new: bool,
-        /// What its program knows, as [`EDITION`](crate::EDITION).
+        /// The latest [`EDITION`](crate::EDITION) that the member supports.
         #[serde(default)]
         edition: u64,
     },
-    /// Somebody wants to speak in this name. The first secret that is said with a name belongs to
-    /// it. Answered by [`Answer::Done`].
+    /// Claims a name. The first secret presented with a name becomes that name's secret. Returns
+    /// [`Answer::Done`].
     Claim {
-        /// The name.
+        /// The name to claim.
         user: String,
-        /// A hash of the secret; 0: none. A name that begins without one is everybody's for good.
+        /// A hash of the secret, or 0 for none. A name first claimed without a secret stays shared
+        /// permanently.
         secret: u64,
-        /// Only if the name has this secret already.
+        /// Whether to succeed only if the name already has this secret.
         #[serde(default)]
         is_return: bool,
     },
-    /// A client of a member enters a room, or leaves it. Answered by [`Answer::Done`].
+    /// Records that a client joined or left a room. Returns [`Answer::Done`].
     Move {
         /// The room.
         room: String,
-        /// Who.
+        /// The user's name.
         user: String,
-        /// The member.
+        /// The member's name.
         server: String,
-        /// Whether it is there now.
+        /// Whether the user joined, rather than left.
         enters: bool,
-        /// Milliseconds since 1970, by the clock of the member.
+        /// Milliseconds since the Unix epoch, by the member's clock.
         #[serde(default)]
         at_ms: u64,
     },
-    /// Somebody who is in a room begins to write something, or stops. Answered by [`Answer::Done`].
+    /// Records that a user in a room started or stopped typing. Returns [`Answer::Done`].
     Type {
         /// The room.
         room: String,
-        /// Who.
+        /// The user's name.
         user: String,
-        /// Whether it writes now.
+        /// Whether the user is now typing.
         begins: bool,
     },
-    /// Somebody says something. Answered by [`Answer::Said`].
+    /// Posts a message. Returns [`Answer::Said`].
     Say(Say),
-    /// Who has said the first message of a room wants all of them forgotten. Answered by
-    /// [`Answer::Done`]. Members of edition 0 cannot read this; see [`Part::edition`].
+    /// Deletes all messages in a room, at the request of the sender of its first message. Returns
+    /// [`Answer::Done`]. Members at edition 0 cannot decode this command; see [`Part::edition`].
     Clear {
         /// The room.
         room: String,
-        /// Who.
+        /// The user's name.
         user: String,
     },
 }
@@ -71,106 +72,107 @@ pub enum Command {
 /// A new message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Say {
-    /// Where.
+    /// The room.
     pub room: String,
-    /// Who.
+    /// The user's name.
     pub user: String,
-    /// What.
+    /// The message text.
     pub content: String,
-    /// Whoever says something again with the same id means the same message. Empty: none.
+    /// Idempotency key: a retry with the same id refers to the same message. Empty if there is
+    /// none.
     pub id: String,
-    /// Milliseconds since 1970, by the clock of the member that was asked.
+    /// Milliseconds since the Unix epoch, by the clock of the member that received the message.
     pub at_ms: u64,
 }
 
-/// A message, as it stays.
+/// A stored message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Its place in the room, from 1 on, without gaps.
+    /// The sequence number within the room. Numbers start at 1 and have no gaps.
     pub sequence: u64,
-    /// Who has said it.
+    /// The sender.
     pub user: Arc<str>,
-    /// What.
+    /// The message text.
     pub content: String,
-    /// The id that its sender has given it.
+    /// The id assigned by the sender.
     pub id: String,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub at_ms: u64,
 }
 
-/// A question that changes nothing.
+/// A read-only request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Query {
-    /// What is new in a room. Answered by [`Answer::Part`], or refused with `not_yet()`.
+    /// Reads the updates to a room. Returns [`Answer::Part`], or fails with `not_yet()` if there
+    /// are none.
     Since {
         /// The room.
         room: String,
-        /// Only messages with a higher number. `None`: the newest ones.
+        /// Returns only messages with a higher sequence number, or the newest messages if `None`.
         after: Option<u64>,
-        /// The [`Part::changes`] that the client knows of those who are there. If there is only a
-        /// new number, that is an answer, too. `u64::MAX`: it wants an answer, and no names.
+        /// The [`Part::changes`] that the client last saw. A different version counts as an update
+        /// even without new messages. `u64::MAX` forces a response and omits the names.
         changes: u64,
-        /// At most so many messages, and never more than [`LISTED_MAX`](crate::LISTED_MAX).
+        /// Maximum number of messages, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
-    /// Where members serve clients, once it is something else than this. Answered by
-    /// [`Answer::Servers`], or refused with `not_yet()`.
+    /// Reads the members' client-facing addresses. Returns [`Answer::Servers`], or fails with
+    /// `not_yet()` if they equal `known`.
     Servers {
-        /// What is known.
+        /// The addresses that the caller already has.
         known: Vec<String>,
     },
-    /// The names of all rooms, with the numbers of their last messages. Answered by
-    /// [`Answer::Rooms`].
+    /// Lists all rooms, each with its last sequence number. Returns [`Answer::Rooms`].
     Rooms,
 }
 
-/// What the chat says.
+/// A response from the chat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// It is done.
+    /// The command succeeded.
     Done,
-    /// It is done, and the group knows of no clients at this member.
+    /// The command succeeded, but the group has no record of this member's clients.
     Forgotten,
     /// The addresses at which members serve clients.
     Servers(Vec<String>),
-    /// The place of a message.
+    /// The message was stored.
     Said {
-        /// Its number in the room.
+        /// The message's sequence number in the room.
         sequence: u64,
     },
-    /// A part of a room.
+    /// A range of a room's messages, with presence information.
     Part(Part),
     /// All rooms.
     Rooms(Vec<(Arc<str>, u64)>),
 }
 
-/// A part of a room.
+/// A range of a room's messages, with presence information.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// The first message that is kept; older ones are gone.
+    /// Sequence number of the oldest retained message.
     pub oldest: u64,
-    /// The last message that there is.
+    /// Sequence number of the newest message.
     pub last: u64,
-    /// Messages in their order.
+    /// The messages, in order.
     pub messages: Vec<Arc<Message>>,
-    /// Who is there, at most [`PEOPLE_MAX`](crate::PEOPLE_MAX); empty if the client knows that
-    /// already.
+    /// Up to [`PEOPLE_MAX`](crate::PEOPLE_MAX) of the users present. Empty if the client is already
+    /// up to date.
     pub people: Vec<Arc<str>>,
-    /// When each of them entered or spoke last, in milliseconds since 1970; 0: nobody knows.
+    /// When each user last joined or posted, in milliseconds since the Unix epoch, or 0 if unknown.
     #[serde(default)]
     pub seen_ms: Vec<u64>,
-    /// How many are there.
+    /// Number of users present.
     pub people_count: u64,
-    /// Who is writing something; empty as well if the client knows that.
+    /// The users who are typing. Empty if the client is already up to date.
     pub typing: Vec<Arc<str>>,
-    /// How often that has changed.
+    /// Presence version, incremented whenever `people` or `typing` changes.
     pub changes: u64,
-    /// What all members know, as [`EDITION`](crate::EDITION).
+    /// The [`EDITION`](crate::EDITION) that all members support.
     #[serde(default)]
     pub edition: u64,
 }
 
-/// JSON in the binary form: only members speak so.
+/// Implements `Wire` as JSON inside a binary frame. Only members use this encoding.
 macro_rules! wire {
     ($type:ty, $name:literal) => {
         impl Wire for $type {
@@ -183,7 +185,8 @@ macro_rules! wire {
             }
 
             fn encode(&self, out: &mut Vec<u8>) {
-                serde_json::to_writer(out, self).expect("texts and numbers, into memory");
+                serde_json::to_writer(out, self)
+                    .expect("strings and numbers always serialize to memory");
             }
 
             fn decode(_: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {

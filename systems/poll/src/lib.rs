@@ -1,4 +1,4 @@
-//! A poll: `POST /vote/tea` counts a vote, and `GET /votes` says how many there are of each.
+//! A poll: `POST /vote/tea` casts a vote, and `GET /votes` returns the count for each choice.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use squall_system::axum::extract::Path;
 use squall_system::axum::routing::{get, post};
 use squall_system::{Applied, Error, Group, Json, Refusal, System};
 
-/// The votes for each answer.
+/// The number of votes for each choice.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Poll(BTreeMap<String, u64>);
 
 impl System for Poll {
     const NAME: &str = "poll";
     const PORT: u16 = 4100;
-    /// For what somebody votes.
+    /// The choice to vote for.
     type Command = String;
-    /// How many do so now.
+    /// The new vote count for that choice.
     type Answer = u64;
 
     fn apply(&mut self, _: Applied, choice: &String) -> Result<u64, Refusal> {

@@ -1,5 +1,4 @@
-//! A client of the queue's HTTP doors, for programs in Rust that want no more than that. Any HTTP
-//! client does as well.
+//! A minimal Rust client for the queue's HTTP API. Any other HTTP client also works.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -8,30 +7,30 @@ use std::time::Duration;
 use serde_json::Value;
 use ureq::Agent;
 
-/// Asks the members of a queue.
+/// An HTTP client for the members of a queue.
 #[derive(Debug)]
 pub struct Client {
     agent: Agent,
     members: Vec<String>,
-    /// The one that is asked next.
+    /// Index of the member that receives the next request.
     at: usize,
 }
 
-/// What a member has said.
+/// A member's HTTP response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
-    /// The status: 200, 404.
+    /// The HTTP status code, such as 200 or 404.
     pub status: u16,
     /// The body; null if there is none.
     pub body: Value,
 }
 
-/// Why there is no reply.
+/// The reason why no response was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoReply {
-    /// Nobody has heard the request.
+    /// The request did not reach any member.
     Refused(String),
-    /// It may have been done, or be done later.
+    /// The request may have taken effect, or may still do so.
     Unknown(String),
 }
 
@@ -43,19 +42,19 @@ impl fmt::Display for NoReply {
 }
 
 impl Client {
-    /// A client of these members, such as `http://127.0.0.1:3000`. It stays with one as long as
-    /// that answers.
+    /// Creates a client for these member URLs, such as `http://127.0.0.1:3000`. It keeps using one
+    /// member for as long as that member responds.
     #[must_use]
     pub fn new(members: Vec<String>) -> Self {
         let agent = Agent::config_builder().http_status_as_error(false).build().into();
         Self { agent, members, at: 0 }
     }
 
-    /// Asks once. `body`: what is posted; `None`: it is a `GET`. After an error the next request
-    /// goes to the next member.
+    /// Sends one request without retrying: a `POST` of `body`, or a `GET` if `body` is `None`.
+    /// After an error, the next request goes to the next member.
     ///
     /// # Errors
-    /// [`NoReply`].
+    /// Returns [`NoReply`] if no response was received.
     pub fn ask(
         &mut self,
         path: &str,
@@ -84,9 +83,9 @@ impl Client {
         }
         reply.map_err(|error| match error {
             ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                NoReply::Refused("it does not run".to_owned())
+                NoReply::Refused("not running".to_owned())
             }
-            ureq::Error::Timeout(_) => NoReply::Unknown("no answer".to_owned()),
+            ureq::Error::Timeout(_) => NoReply::Unknown("no response".to_owned()),
             error => NoReply::Unknown(error.to_string()),
         })
     }

@@ -1,7 +1,7 @@
-//! The binary form of what members say about the queue, and of its snapshot.
+//! The binary encoding of the queue's messages and snapshots.
 //!
-//! Fields follow each other in the order in which they are listed here, variants behind their tag.
-//! Both are kept on disks: new ones are added at the end, under a new tag.
+//! Fields are encoded in the order listed here, and each variant is preceded by its tag. This
+//! format is stored on disk, so additions go at the end, under a new tag.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use squall_node::{Form, Wire, WireError};
 
 use crate::command::{Answer, By, Command, Counts, Job, Put, Query, Reserve, Retry, Status, Tube};
 
-/// A value with a binary form. Reading is total: any bytes give a value or an error.
+/// A value with a binary encoding. Decoding never panics: any input yields a value or an error.
 pub(crate) trait Code: Sized {
     fn put(&self, out: &mut Vec<u8>);
     fn take(from: &mut Reader<'_>) -> Result<Self, WireError>;
 }
 
-/// A struct: its fields.
+/// Implements the encoding for a struct, given its fields.
 macro_rules! record {
     ($name:ident { $($field:ident),* $(,)? }) => {
         impl $crate::code::Code for $name {
@@ -34,7 +34,7 @@ macro_rules! record {
     };
 }
 
-/// An enum: tag, variant, and what that holds.
+/// Implements the encoding for an enum, given the tag, name and fields of each variant.
 macro_rules! choice {
     ($name:ident {
         $($tag:literal $variant:ident $(($inner:ident))? $({ $($field:ident),* })?,)*
@@ -60,7 +60,7 @@ macro_rules! choice {
                         Ok(Self::$variant $(($inner))? $({ $($field),* })?)
                     })*
                     tag => Err(squall_node::WireError::Malformed(format!(
-                        "{tag} is no {}", stringify!($name)
+                        "invalid tag {tag} for {}", stringify!($name)
                     ))),
                 }
             }
@@ -156,7 +156,7 @@ record!(Tube {
 });
 
 impl Command {
-    /// Its name, as people read it.
+    /// Returns the human-readable name of the command.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -177,7 +177,7 @@ impl Command {
     }
 }
 
-/// Reads a whole value: nothing may follow it.
+/// Decodes a value, rejecting trailing bytes.
 pub(crate) fn whole<T: Code>(body: &[u8]) -> Result<T, WireError> {
     let mut from = Reader::new(body);
     let value = T::take(&mut from)?;
@@ -230,7 +230,7 @@ impl Code for bool {
         match from.u8()? {
             0 => Ok(false),
             1 => Ok(true),
-            other => Err(WireError::Malformed(format!("{other} is no truth value"))),
+            other => Err(WireError::Malformed(format!("{other} is not a boolean"))),
         }
     }
 }
@@ -318,10 +318,13 @@ impl<T: Code> Code for Option<T> {
     }
 }
 
-/// Every item takes at least a byte, so no list is longer than its bytes.
+/// Every item occupies at least one byte, so the input size bounds the length of a list.
 impl<T: Code> Code for Vec<T> {
     fn put(&self, out: &mut Vec<u8>) {
-        put_u32(out, u32::try_from(self.len()).expect("fewer than 4 billion, or no memory"));
+        put_u32(
+            out,
+            u32::try_from(self.len()).expect("a list in memory has fewer than 2^32 items"),
+        );
         self.iter().for_each(|item| item.put(out));
     }
 

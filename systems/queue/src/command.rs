@@ -1,357 +1,362 @@
-//! What can be asked of the queue, and what it answers.
+//! The queue's requests and responses.
 //!
-//! All times are durations in milliseconds. They run on the group's clock, which stands still while
-//! there is no leader: a delay or a lease can end late, never early.
+//! All times are durations in milliseconds. They are measured on the group's clock, which stops
+//! while there is no leader, so a delay or lease can expire late but never early.
 //!
-//! What is refused has changed nothing; [`Reason`](crate::Reason) says why.
+//! A refused request has no effect; [`Reason`](crate::Reason) gives the cause.
 
 use std::sync::Arc;
 
-/// Something that changes the queue.
+/// A request that changes the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Adds a job. Answered by [`Answer::Put`].
+    /// Adds a job. Returns [`Answer::Put`].
     Put(Box<Put>),
-    /// Takes the best ready job of some tubes: the lowest priority, then the oldest. Answered by
-    /// [`Answer::Job`] or [`Answer::DeadlineSoon`], or refused with `not_yet()`.
+    /// Reserves the next ready job from a set of tubes: the one with the lowest priority value,
+    /// then the oldest. Returns [`Answer::Job`] or [`Answer::DeadlineSoon`], or fails with
+    /// `not_yet()`.
     Reserve(Reserve),
-    /// Takes this job, if it is ready, delayed or buried. Answered by [`Answer::Job`].
+    /// Reserves a specific job if it is ready, delayed or buried. Returns [`Answer::Job`].
     ReserveJob {
-        /// Which job.
+        /// The job's id.
         id: u64,
     },
-    /// Removes a job: one that is reserved by whoever asks or, with [`By::Connection`], that is
-    /// reserved by nobody. Answered by [`Answer::Done`].
+    /// Deletes a job that the caller has reserved or, with [`By::Connection`], one that is not
+    /// reserved. Returns [`Answer::Done`].
     Delete {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
     },
-    /// A job is done. It can still be looked up, with its result, until
-    /// [`COMPLETED_MAX`](crate::COMPLETED_MAX) others are. Answered by [`Answer::Done`], also if it
-    /// is repeated with the same token.
+    /// Marks a job as completed. The job and its result can be looked up until
+    /// [`COMPLETED_MAX`](crate::COMPLETED_MAX) more jobs have completed. Returns [`Answer::Done`],
+    /// even if retried with the same token.
     Complete {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
-        /// What came out.
+        /// The job's result.
         result: Arc<[u8]>,
     },
-    /// An attempt has failed: the job is tried again after a pause, or is a dead letter. Answered
-    /// by [`Answer::Failed`].
+    /// Reports a failed attempt. The job is retried after a backoff, or becomes a dead letter.
+    /// Returns [`Answer::Failed`].
     Fail {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
-        /// Why, for people.
+        /// A human-readable error message.
         error: String,
     },
-    /// Gives a job back. That counts as a failed attempt if the job has a bound on these. Answered
-    /// by [`Answer::Failed`].
+    /// Puts a reserved job back in the queue. This counts as a failed attempt if the job has an
+    /// attempt limit. Returns [`Answer::Failed`].
     Release {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
-        /// Its new priority.
+        /// The job's new priority.
         priority: u32,
-        /// It is ready after this time.
+        /// Delay before the job becomes ready.
         delay_ms: u64,
     },
-    /// Puts a job aside until it is kicked. Answered by [`Answer::Done`].
+    /// Sets a job aside until it is kicked. Returns [`Answer::Done`].
     Bury {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
-        /// Its new priority.
+        /// The job's new priority.
         priority: u32,
     },
-    /// A lease begins anew. Answered by [`Answer::Touched`].
+    /// Renews a lease. Returns [`Answer::Touched`].
     Touch {
-        /// Which job.
+        /// The job's id.
         id: u64,
-        /// Whose lease.
+        /// The lease holder.
         by: By,
     },
-    /// Makes buried jobs of a tube ready, the first buried first; if there are none, delayed ones.
-    /// Answered by [`Answer::Kicked`].
+    /// Makes a tube's buried jobs ready, in the order they were buried, or its delayed jobs if none
+    /// are buried. Returns [`Answer::Kicked`].
     Kick {
-        /// Which tube.
+        /// The tube's name.
         tube: String,
-        /// At most so many, and never more than [`KICKED_MAX`](crate::KICKED_MAX).
+        /// Maximum number of jobs, capped at [`KICKED_MAX`](crate::KICKED_MAX).
         most: u64,
     },
-    /// Makes one job ready that is buried or delayed, with all its attempts. Answered by
-    /// [`Answer::Done`].
+    /// Makes a buried or delayed job ready and resets its attempt count. Returns [`Answer::Done`].
     KickJob {
-        /// Which job.
+        /// The job's id.
         id: u64,
     },
-    /// Nobody gets a job of this tube for a while. Answered by [`Answer::Done`].
+    /// Temporarily stops jobs from being reserved from a tube. Returns [`Answer::Done`].
     Pause {
-        /// Which tube.
+        /// The tube's name.
         tube: String,
-        /// For how long.
+        /// Duration of the pause.
         pause_ms: u64,
-        /// Whether the tube exists although it has no job: a client uses or watches it.
+        /// Whether a client uses or watches the tube, in which case it exists even without jobs.
         is_used: bool,
     },
-    /// Answers a query through the log. That costs an entry, but ages and remaining times are
-    /// those of this moment; [`Query`] as a read sees the time of the last command.
+    /// Runs a query through the log. This costs a log entry, but reports current ages and remaining
+    /// times; a plain [`Query`] reports them as of the last command.
     Look(Query),
 }
 
 /// A new job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Put {
-    /// Where it waits. It need not exist.
+    /// The destination tube, which need not exist yet.
     pub tube: String,
-    /// Lower is better.
+    /// The priority. Lower values are served first.
     pub priority: u32,
-    /// It is ready after this time.
+    /// Delay before the job becomes ready.
     pub delay_ms: u64,
-    /// How long a worker has it, unless it asks for something else.
+    /// Lease duration, unless the worker requests a different one.
     pub lease_ms: u64,
-    /// The job itself.
+    /// The job's payload.
     pub body: Arc<[u8]>,
-    /// What workers may choose by; see [`Reserve::kinds`]. May be empty.
+    /// The job type, which workers can filter by; see [`Reserve::kinds`]. May be empty.
     pub kind: String,
-    /// The idempotency key; empty: none. For [`KEYS_MS`](crate::KEYS_MS) the same key and body give
-    /// the same job, and another body is refused.
+    /// The idempotency key, or empty for none. For [`KEYS_MS`](crate::KEYS_MS), reusing the key
+    /// returns the same job if the body matches, and is refused otherwise.
     pub key: String,
-    /// What happens when it fails.
+    /// The retry policy.
     pub retry: Retry,
-    /// The job is refused if as many wait in its tube, ready or delayed. 0: no bound.
+    /// The job is refused if its tube already has this many ready or delayed jobs. 0 means no
+    /// limit.
     pub waiting_max: u64,
-    /// The job is refused if the bodies and results of all jobs have as many bytes. 0: no bound.
+    /// The job is refused if the bodies and results of all jobs already total this many bytes. 0
+    /// means no limit.
     pub bytes_max: u64,
 }
 
-/// What happens when an attempt fails or its lease runs out.
+/// The retry policy for failed attempts and expired leases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retry {
-    /// After so many failed attempts the job is a dead letter. 0: never.
+    /// Number of failed attempts after which the job becomes a dead letter, or 0 for no limit.
     pub attempts_max: u32,
-    /// The pause before the next attempt is drawn below this, which doubles with each one.
+    /// Base of the exponential backoff. The delay before a retry is random, up to a bound that
+    /// starts from this value and doubles with each attempt.
     pub backoff_ms: u32,
-    /// And is never longer than this.
+    /// Maximum delay before a retry.
     pub backoff_max_ms: u32,
 }
 
 impl Retry {
-    /// The longest pause after so many failures.
+    /// Returns the maximum backoff after the given number of failures.
     pub(crate) fn pause_max_ms(self, failures: u32) -> u64 {
         let doubled = u64::from(self.backoff_ms).saturating_mul(1 << failures.min(32));
         doubled.min(self.backoff_max_ms.into())
     }
 }
 
-/// Who wants which job.
+/// A request to reserve a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reserve {
-    /// From these tubes.
+    /// The tubes to reserve from.
     pub tubes: Vec<String>,
-    /// Of one of these kinds, if there are any here. Only the first
-    /// [`SEARCHED_MAX`](crate::SEARCHED_MAX) ready jobs of a tube are looked at.
+    /// The acceptable job kinds, or empty for any kind. Only the first
+    /// [`SEARCHED_MAX`](crate::SEARCHED_MAX) ready jobs of each tube are searched.
     pub kinds: Vec<String>,
-    /// For how long. 0: as long as the job says.
+    /// Lease duration, or 0 to use the job's own setting.
     pub lease_ms: u64,
-    /// The worker's name, for people. `None`: the connection that asks has the job, and gives it
-    /// back when it closes.
+    /// The worker's display name. If `None`, the requesting connection holds the job, and releases
+    /// it on closing.
     pub worker: Option<String>,
 }
 
-/// Whose lease it is.
+/// Identifies the holder of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum By {
-    /// That of the connection that asks.
+    /// The requesting connection.
     Connection,
-    /// That with this token, whoever asks.
+    /// Any caller that presents this token.
     Token(u64),
-    /// Whoever has it. This protects nobody from a worker that is late.
+    /// The current holder, whoever it is. This gives no protection against a worker whose lease has
+    /// expired.
     Anyone,
 }
 
-/// A question that changes nothing.
+/// A read-only request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
-    /// One job. Answered by [`Answer::Job`].
+    /// Looks up one job. Returns [`Answer::Job`].
     Job {
-        /// Which.
+        /// The job's id.
         id: u64,
     },
-    /// The next ready job of a tube, the delayed one that is ready first, or the buried one that is
-    /// kicked first. Answered by [`Answer::Job`].
+    /// Looks up the next job with a given status in a tube: the next to be reserved, to become
+    /// ready, or to be kicked. Returns [`Answer::Job`].
     First {
-        /// Which tube.
+        /// The tube's name.
         tube: String,
         /// [`Status::Ready`], [`Status::Delayed`] or [`Status::Buried`].
         status: Status,
     },
-    /// Buried jobs of a tube, dead letters among them, the first buried first. Answered by
+    /// Lists a tube's buried jobs, including dead letters, in the order they were buried. Returns
     /// [`Answer::Jobs`].
     Buried {
-        /// Which tube.
+        /// The tube's name.
         tube: String,
-        /// Only jobs whose [`Job::buried`] is higher. 0: from the first one on.
+        /// Lists only jobs with a higher [`Job::buried`]. Use 0 to start from the beginning.
         after: u64,
-        /// At most so many, and never more than [`LISTED_MAX`](crate::LISTED_MAX).
+        /// Maximum number of results, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
-    /// Jobs of a tube that somebody works on, the oldest first. Answered by [`Answer::Jobs`].
+    /// Lists a tube's reserved jobs, oldest first. Returns [`Answer::Jobs`].
     Reserved {
-        /// Which tube.
+        /// The tube's name.
         tube: String,
-        /// Only jobs with a higher id. 0: from the first one on.
+        /// Lists only jobs with a higher id. Use 0 to start from the beginning.
         after: u64,
-        /// At most so many, and never more than [`LISTED_MAX`](crate::LISTED_MAX).
+        /// Maximum number of results, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
-    /// The figures of a tube. Answered by [`Answer::Tube`].
+    /// Reads the statistics of a tube. Returns [`Answer::Tube`].
     Tube {
-        /// Which tube.
+        /// The tube's name.
         name: String,
     },
-    /// The figures of all tubes together. Answered by [`Answer::Tube`], without a name.
+    /// Reads the combined statistics of all tubes. Returns [`Answer::Tube`] with an empty name.
     Total,
-    /// Tubes in the order of their names. Answered by [`Answer::Tubes`].
+    /// Lists tubes, sorted by name. Returns [`Answer::Tubes`].
     Tubes {
-        /// Only names after this one. Empty: from the first one on.
+        /// Lists only names that sort after this one. Leave it empty to start from the beginning.
         after: String,
-        /// At most so many, and never more than [`LISTED_MAX`](crate::LISTED_MAX).
+        /// Maximum number of results, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
 }
 
-/// What the queue says.
+/// A response from the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Answers [`Command::Put`].
+    /// The response to [`Command::Put`].
     Put {
-        /// The job's id. Ids begin at 1 and grow.
+        /// The job's id. Ids start at 1 and increase.
         id: u64,
-        /// Whether the key had put this job before.
+        /// Whether the job had already been put with the same idempotency key.
         is_repeated: bool,
     },
     /// A job.
     Job(Box<Job>),
-    /// No job is ready, and one that this connection has is about to be taken from it: less than
-    /// [`SOON_MS`](crate::SOON_MS) are left.
+    /// No job is ready, and a lease held by this connection expires in less than
+    /// [`SOON_MS`](crate::SOON_MS).
     DeadlineSoon,
-    /// It is done.
+    /// The command succeeded.
     Done,
-    /// Answers [`Command::Fail`] and [`Command::Release`].
+    /// The response to [`Command::Fail`] and [`Command::Release`].
     Failed {
         /// [`Status::Ready`], [`Status::Delayed`] or [`Status::Buried`].
         status: Status,
         /// Failed attempts so far.
         failures: u32,
-        /// The job is ready after this time.
+        /// Delay before the job becomes ready.
         delay_ms: u64,
     },
-    /// Answers [`Command::Touch`].
+    /// The response to [`Command::Touch`].
     Touched {
         /// How long the lease lasts.
         lease_ms: u64,
     },
-    /// Answers [`Command::Kick`]: how many jobs.
+    /// The response to [`Command::Kick`]: the number of jobs kicked.
     Kicked(u64),
-    /// Answers [`Query::Buried`] and [`Query::Reserved`].
+    /// The response to [`Query::Buried`] and [`Query::Reserved`].
     Jobs {
-        /// How many there are.
+        /// Total number of matching jobs.
         total: u64,
-        /// Some of them.
+        /// One page of the matching jobs.
         jobs: Vec<Job>,
     },
-    /// The figures of a tube.
+    /// The statistics of a tube.
     Tube(Box<Tube>),
-    /// Answers [`Query::Tubes`].
+    /// The response to [`Query::Tubes`].
     Tubes(Vec<Tube>),
 }
 
-/// Where a job is.
+/// The state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
-    /// It can be reserved.
+    /// The job can be reserved.
     Ready,
-    /// It will be ready later.
+    /// The job will become ready after a delay.
     Delayed,
-    /// Somebody works on it.
+    /// A worker holds a lease on the job.
     Reserved,
-    /// It was put aside, or is a dead letter.
+    /// The job was set aside, or is a dead letter.
     Buried,
-    /// It is done, and can still be looked up.
+    /// The job has completed, but can still be looked up.
     Completed,
 }
 
-/// Everything that is known of a job.
+/// A job and all its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
-    /// Its id.
+    /// The job's id.
     pub id: u64,
-    /// Where it waits.
+    /// The tube that the job belongs to.
     pub tube: String,
-    /// The job itself.
+    /// The job's payload.
     pub body: Arc<[u8]>,
-    /// Where it is.
+    /// The job's current state.
     pub status: Status,
-    /// Lower is better.
+    /// The priority. Lower values are served first.
     pub priority: u32,
-    /// How long a worker has it.
+    /// Lease duration.
     pub lease_ms: u64,
-    /// The last delay that it was given.
+    /// The most recent delay applied to the job.
     pub delay_ms: u64,
-    /// How long ago it was put.
+    /// Time since the job was put.
     pub age_ms: u64,
-    /// How long it is still delayed or reserved.
+    /// Time remaining on the job's delay or lease.
     pub left_ms: u64,
-    /// The token of its last lease; 0 if nobody has had it. Later leases have higher ones.
+    /// The fencing token of the latest lease, or 0 if the job was never reserved. Later leases have
+    /// higher tokens.
     pub token: u64,
-    /// Who has it, or had it last.
+    /// The current or most recent worker.
     pub worker: String,
-    /// What workers choose by.
+    /// The job type, which workers can filter by.
     pub kind: String,
-    /// The idempotency key; empty: none.
+    /// The idempotency key, or empty for none.
     pub key: String,
-    /// What happens when it fails.
+    /// The retry policy.
     pub retry: Retry,
-    /// Whether it is a dead letter.
+    /// Whether the job is a dead letter.
     pub is_dead: bool,
-    /// A number that grows with each job that is buried; 0 if this one is not.
+    /// A sequence number assigned when the job is buried, or 0 if it is not buried.
     pub buried: u64,
-    /// How often something happened to it.
+    /// The job's event counters.
     pub counts: Counts,
-    /// What came out, if it is completed.
+    /// The result, if the job has completed.
     pub result: Arc<[u8]>,
     /// Why the last attempt failed.
     pub error: String,
 }
 
-/// How often something happened to a job.
+/// Event counters for a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// It was reserved.
+    /// Number of times the job was reserved.
     pub reserves: u32,
-    /// A lease ran out.
+    /// Number of leases that expired.
     pub timeouts: u32,
-    /// It was released.
+    /// Number of times the job was released.
     pub releases: u32,
-    /// It was buried.
+    /// Number of times the job was buried.
     pub buries: u32,
-    /// It was kicked.
+    /// Number of times the job was kicked.
     pub kicks: u32,
-    /// Attempts have failed, since it was kicked last.
+    /// Number of failed attempts since the job was last kicked.
     pub failures: u32,
 }
 
-/// The figures of a tube.
+/// The statistics of a tube.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tube {
-    /// Its name.
+    /// The tube's name.
     pub name: String,
     /// Ready jobs.
     pub ready: u64,
@@ -361,28 +366,28 @@ pub struct Tube {
     pub delayed: u64,
     /// Reserved jobs.
     pub reserved: u64,
-    /// Buried jobs, dead letters among them.
+    /// Buried jobs, including dead letters.
     pub buried: u64,
     /// Dead letters.
     pub dead: u64,
-    /// Jobs that were ever put.
+    /// Total number of jobs put.
     pub puts: u64,
-    /// Jobs that were ever deleted.
+    /// Total number of jobs deleted.
     pub deletes: u64,
-    /// Jobs that were ever completed.
+    /// Total number of jobs completed.
     pub completed: u64,
-    /// Leases that ever ran out.
+    /// Total number of expired leases.
     pub timeouts: u64,
-    /// How often the tube was paused.
+    /// Number of times the tube was paused.
     pub pauses: u64,
-    /// For how long it was paused the last time; 0 if it is not paused.
+    /// Duration of the current pause, or 0 if the tube is not paused.
     pub pause_ms: u64,
-    /// How much of this is left.
+    /// Time remaining in the current pause.
     pub pause_left_ms: u64,
 }
 
 impl Tube {
-    /// How many jobs it has.
+    /// Returns the number of jobs in the tube.
     #[must_use]
     pub const fn jobs(&self) -> u64 {
         self.ready + self.delayed + self.reserved + self.buried

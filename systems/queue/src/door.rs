@@ -1,5 +1,5 @@
-//! The queue for doors: servers that speak some protocol with clients, and binary words with the
-//! members.
+//! The queue service for doors, which translate between a client protocol and the members' binary
+//! messages.
 
 use std::borrow::Cow;
 
@@ -9,28 +9,28 @@ use squall_replica::{Ask, Service, Urgency};
 use crate::code::{Code, choice, whole};
 use crate::{Answer, Command, Query, Queue, Reserve, job_topic, kind_topic, tube_topic};
 
-/// The queue, as doors see it.
+/// The queue service for protocol adapters.
 #[derive(Clone, Copy, Debug)]
 pub struct Doors;
 
-/// What a door says and hears.
+/// A request from a door, or the response to one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Word {
-    /// Asks for a change, now.
+    /// A command to execute without blocking.
     Command(Command),
-    /// Asks for a job, and waits for one: as [`Command::Reserve`].
+    /// Like [`Command::Reserve`], but blocks until a job is available.
     Wait {
-        /// Which job.
+        /// The criteria for the job to reserve.
         wanted: Reserve,
-        /// How long, from the arrival of the request. 0: one try.
+        /// Timeout, measured from the arrival of the request. 0 means a single attempt.
         wait_ms: u64,
-        /// The jobs that this connection has. It is answered [`Answer::DeadlineSoon`] when one of
-        /// them is about to be taken from it.
+        /// The jobs that this connection holds. The request returns [`Answer::DeadlineSoon`] when
+        /// the lease on one of them is about to expire.
         held: Vec<u64>,
     },
-    /// Asks a question.
+    /// A read-only request.
     Query(Query),
-    /// An answer.
+    /// A response.
     Answer(Answer),
 }
 
@@ -88,7 +88,7 @@ impl Service for Doors {
             }
             Word::Query(query) => Ok(Ask::Read(query.clone())),
             Word::Answer(_) => {
-                let text = "an answer, but nothing was asked".to_owned();
+                let text = "expected a request, but received a response".to_owned();
                 Err(Refusal { code: code::NOT_SUPPORTED, text })
             }
         }
@@ -115,7 +115,7 @@ impl Service for Doors {
         }
     }
 
-    /// A lease must not run out while its worker cannot report.
+    /// A lease must not expire while its worker is unable to report a result.
     fn pauses_when_full() -> bool {
         true
     }
@@ -126,7 +126,7 @@ impl Service for Doors {
 }
 
 impl Reserve {
-    /// What touches such a job when it is ready.
+    /// Returns the topics that are signaled when a matching job becomes ready.
     #[must_use]
     pub fn topics(&self) -> Vec<u64> {
         let of_kinds = |tube| self.kinds.iter().map(move |kind| kind_topic(tube, kind));

@@ -1,10 +1,10 @@
-//! The queue for programs that speak JSON lines: the words of the workload `queue`.
+//! The JSON-lines interface to the queue, as used by the `queue` workload.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
 //! | `enqueue {job, priority, delay_ms, attempts, key, limit}` | `enqueue_ok {id}`, or error 22 if the queue is full |
 //! | `dequeue {lease_ms}` | `dequeue_ok {id, job, token}`, or error 15 if nothing is ready |
-//! | `complete {id, token}`, `fail {id, token}`, `heartbeat {id, token}` | `…_ok`, or error 22 if the lease is over |
+//! | `complete {id, token}`, `fail {id, token}`, `heartbeat {id, token}` | `…_ok`, or error 22 if the lease has expired |
 //! | `dead_letters` | `dead_letters_ok {jobs}` |
 
 use std::borrow::Cow;
@@ -17,94 +17,93 @@ use squall_replica::{Ask, Service};
 
 use crate::{Answer, By, Command, LISTED_MAX, Put, Query, Queue, Reserve, Retry};
 
-/// The tube of all these jobs.
+/// The tube that holds all jobs of this interface.
 const TUBE: &str = "jobs";
-/// A worker is told that there is nothing to do after it has waited for so long.
+/// How long a `dequeue` waits for a job before reporting that none is ready.
 const WAIT_MS: u64 = 50;
-/// The pause after the first failed attempt is at most twice this, and after later ones at most
-/// that.
+/// Base of the exponential backoff: the first retry is delayed by at most twice this value.
 const BACKOFF_MS: u32 = 50;
 const BACKOFF_MAX_MS: u32 = 500;
 
-/// The queue, as such programs see it.
+/// The queue service for JSON-lines clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Jobs;
 
-/// What they say and hear.
+/// A JSON-lines request or response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Message {
-    /// A new job.
+    /// Adds a job.
     Enqueue {
-        /// The job itself.
+        /// The job's payload.
         job: Value,
-        /// Lower is better.
+        /// The priority. Lower values are served first.
         #[serde(default)]
         priority: u32,
-        /// It is ready after this time.
+        /// Delay before the job becomes ready.
         #[serde(default)]
         delay_ms: u64,
-        /// After so many failed attempts it is a dead letter. 0: never.
+        /// Number of failed attempts after which the job becomes a dead letter, or 0 for no limit.
         #[serde(default)]
         attempts: u32,
-        /// Whoever enqueues a job with the same key means the same job.
+        /// Idempotency key: a retry with the same key refers to the same job.
         #[serde(default)]
         key: String,
-        /// It is refused if as many jobs wait. 0: no bound.
+        /// The job is refused if this many jobs are already waiting. 0 means no limit.
         #[serde(default)]
         limit: u64,
     },
-    /// It is in the queue.
+    /// The job was enqueued.
     EnqueueOk {
-        /// Its id.
+        /// The job's id.
         id: u64,
     },
-    /// A worker wants the best job.
+    /// Reserves the next ready job.
     Dequeue {
-        /// It has the job for so long.
+        /// Lease duration.
         lease_ms: u64,
     },
-    /// There it is.
+    /// A job was reserved.
     DequeueOk {
-        /// Its id.
+        /// The job's id.
         id: u64,
-        /// The job itself.
+        /// The job's payload.
         job: Value,
-        /// Higher than the tokens of all who had the job before.
+        /// The fencing token, which is higher than that of any earlier lease on this job.
         token: u64,
     },
-    /// A job is done.
+    /// Marks a job as completed.
     Complete {
-        /// Its id.
+        /// The job's id.
         id: u64,
-        /// The worker's token.
+        /// The token of the worker's lease.
         token: u64,
     },
-    /// It stays done.
+    /// The completion is committed.
     CompleteOk,
-    /// An attempt has failed.
+    /// Reports a failed attempt.
     Fail {
         /// The job's id.
         id: u64,
-        /// The worker's token.
+        /// The token of the worker's lease.
         token: u64,
     },
-    /// Another worker gets the job, unless that was its last attempt.
+    /// The failure was recorded. The job will be retried unless this was its last attempt.
     FailOk,
-    /// The worker is still busy: its lease begins anew.
+    /// Renews the lease of a worker that is still busy.
     Heartbeat {
         /// The job's id.
         id: u64,
-        /// The worker's token.
+        /// The token of the worker's lease.
         token: u64,
     },
-    /// It has the job for as long as at first.
+    /// The lease was renewed for its original duration.
     HeartbeatOk,
-    /// Which jobs have failed too often?
+    /// Lists the jobs that have used up their attempts.
     DeadLetters,
-    /// These.
+    /// The list of dead letters.
     DeadLettersOk {
-        /// The jobs themselves.
+        /// The jobs' payloads.
         jobs: Vec<Value>,
     },
 }
@@ -128,7 +127,7 @@ impl Wire for Message {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, self).expect("texts and numbers, into memory");
+        serde_json::to_writer(out, self).expect("strings and numbers always serialize to memory");
     }
 
     fn decode(name: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
@@ -176,7 +175,7 @@ impl Service for Jobs {
                     tubes: vec![TUBE.to_owned()],
                     kinds: Vec::new(),
                     lease_ms: *lease_ms,
-                    // The token alone says whose lease it is.
+                    // The token alone identifies the lease holder.
                     worker: Some(String::new()),
                 };
                 let topics = wanted.topics();
@@ -203,7 +202,7 @@ impl Service for Jobs {
             | Message::FailOk
             | Message::HeartbeatOk
             | Message::DeadLettersOk { .. } => {
-                let text = "an answer, but nothing was asked".to_owned();
+                let text = "expected a request, but received a response".to_owned();
                 Err(Refusal { code: code::NOT_SUPPORTED, text })
             }
         }
@@ -226,7 +225,7 @@ impl Service for Jobs {
                 let dead = jobs.iter().filter(|job| job.is_dead);
                 Message::DeadLettersOk { jobs: dead.map(|job| value(&job.body)).collect() }
             }
-            // Nothing that is asked here has any of the others as its answer.
+            // Of these responses, only `Done` can occur in this service.
             Answer::Done
             | Answer::DeadlineSoon
             | Answer::Kicked(_)

@@ -1,17 +1,17 @@
-//! A work queue on several machines that behaves as one.
+//! A replicated work queue that behaves like a single server.
 //!
-//! Producers put jobs into tubes, and workers reserve them. Whoever has a job has a *lease*: if it
-//! runs out, somebody else gets the job. So a job can run twice, and every lease has a *token* that
-//! is higher than all before it: who is late is refused.
+//! Producers put jobs into tubes, and workers reserve them. A worker holds a *lease* on its job; if
+//! the lease expires, the job goes to another worker. A job can therefore run twice, so every lease
+//! has a *fencing token* higher than all earlier ones, and requests with a stale token are refused.
 //!
-//! - A job that was accepted is on the disks of a majority, and is there until it is completed,
-//!   deleted or a dead letter.
-//! - It is handed to one worker at a time.
-//! - Of the ready jobs of a tube the lowest priority comes first, then the oldest.
-//! - Delays and leases can end late, as while there is no leader, and never early.
+//! - An accepted job is durable on a majority of members, and stays queued until it is completed,
+//!   deleted or dead-lettered.
+//! - A job is leased to one worker at a time.
+//! - Within a tube, ready jobs are served by lowest priority value, then oldest first.
+//! - Delays and leases may expire late, for example while there is no leader, but never early.
 //!
-//! [`Queue`] is the state, [`Command`] and [`Query`] are what can be asked of it. `squall-replica`
-//! makes it a node.
+//! [`Queue`] is the state machine, and [`Command`] and [`Query`] are its requests. `squall-replica`
+//! turns it into a node.
 
 mod command;
 mod reason;

@@ -1,24 +1,24 @@
-//! Why the queue refuses something.
+//! The reasons for which the queue refuses a request.
 
 use squall_node::{Refusal, code};
 
 const FULL: &str = "the queue is full: try again later";
 
-/// Why a command or a query was refused. Nothing has happened.
+/// The reason why a command or query was refused. A refused request has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// There is no such job or tube, or the job is not where it would have to be.
+    /// The job or tube does not exist, or the job is not in the required state.
     NotFound,
-    /// The lease is over: the job was given to somebody else, or is ready again.
+    /// The lease has expired: the job is ready again, or was given to another worker.
     Stale,
-    /// The idempotency key belongs to a job with another body.
+    /// The idempotency key belongs to a job with a different body.
     Conflict,
-    /// As many jobs wait as may.
+    /// The queue has reached its size limit.
     Full,
 }
 
 impl Reason {
-    /// What a refusal of the queue means; `None` if it is not one of its own.
+    /// Returns the reason for a refusal, or `None` if the refusal did not come from the queue.
     #[must_use]
     pub fn of(refusal: &Refusal) -> Option<Self> {
         match refusal.code {
@@ -37,8 +37,8 @@ impl From<Reason> for Refusal {
             Reason::NotFound => (code::KEY_DOES_NOT_EXIST, "there is no such job"),
             Reason::Stale => (code::PRECONDITION_FAILED, "the lease is over"),
             Reason::Conflict => (code::KEY_ALREADY_EXISTS, "the key belongs to another job"),
-            // Not "temporarily unavailable": that is what one member says, and another may have
-            // taken the job.
+            // Not "temporarily unavailable": that code describes a single member, and another
+            // member may have accepted the job.
             Reason::Full => (code::PRECONDITION_FAILED, FULL),
         };
         Self { code, text: text.to_owned() }

@@ -1,4 +1,4 @@
-//! A member on sockets and files, with its doors.
+//! Runs a queue member on real sockets and files, with its protocol adapters.
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
@@ -14,23 +14,23 @@ use crate::door::Doors;
 use crate::http::{Settings, routes};
 use crate::node::node;
 
-/// Where and how a member serves programs that speak HTTP.
+/// Configuration of a member's HTTP server.
 #[derive(Clone, Debug)]
 pub struct Http {
-    /// The address.
+    /// The address to listen on.
     pub address: SocketAddr,
-    /// What the owner has chosen.
+    /// The operator's settings.
     pub settings: Settings,
-    /// Who may enter.
+    /// Access control.
     pub entry: Entry,
 }
 
-/// Serves until `stop` is set: over HTTP and, if there are `limits` for it, at the beanstalk port,
-/// of which `options` have the address. `ready` gets the way to the member, once it has its files
-/// and addresses and before it hears anybody.
+/// Serves HTTP until `stop` is set. If `limits` is given, also serves the beanstalk protocol at the
+/// address in `options`. `ready` receives a handle to the member after its files and sockets are
+/// open, and before it accepts any input.
 ///
 /// # Errors
-/// [`ServeError`]: it could not start, or had to stop.
+/// Returns [`ServeError`] if the member fails to start or stops because of an error.
 pub fn serve_with(
     options: Options,
     limits: Option<beanstalk::Limits>,
@@ -46,8 +46,8 @@ pub fn serve_with(
     })
 }
 
-/// The same without type parameters, so that the member is compiled here and not once more by each
-/// program that starts it.
+/// Non-generic body of [`serve_with`], so that the member is compiled once here rather than in
+/// every program that starts it.
 fn serve(
     options: Options,
     limits: Option<beanstalk::Limits>,
@@ -65,7 +65,7 @@ fn serve(
     }
 }
 
-/// The system whose files these are.
+/// The system name recorded in the member's data files.
 const NAME: &str = "queue";
 
 fn run<D: Door<Message = <Replicated<Doors> as Node>::Message>>(

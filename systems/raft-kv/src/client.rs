@@ -1,5 +1,4 @@
-//! A connection to a member, for programs in Rust that want no more than that. Any Redis client
-//! does as well.
+//! A minimal Redis client for Rust programs. Any other Redis client also works.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -7,7 +6,7 @@ use std::time::Duration;
 
 use rustls::ClientConnection;
 
-/// One connection. Requests are answered in their order.
+/// A connection to one member. Responses arrive in request order.
 #[derive(Debug)]
 pub struct Client {
     reader: BufReader<Stream>,
@@ -36,26 +35,26 @@ impl Stream {
     }
 }
 
-/// An answer.
+/// A Redis reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// A short text.
+    /// A simple string.
     Text(String),
-    /// An error. One that begins with UNKNOWN leaves open whether something has happened.
+    /// An error. If it starts with `UNKNOWN`, the request may or may not have taken effect.
     Error(String),
-    /// A number.
+    /// An integer.
     Number(i64),
-    /// A value, or none.
+    /// A bulk string, or nil.
     Value(Option<Vec<u8>>),
-    /// Several answers.
+    /// An array of replies.
     List(Vec<Self>),
 }
 
 impl Client {
-    /// Connects. No answer may take longer than `patience`.
+    /// Connects to a member. `patience` is the timeout for connecting and for each reply.
     ///
     /// # Errors
-    /// If nobody is there.
+    /// Fails if the connection cannot be established.
     pub fn connect(address: SocketAddr, patience: Duration) -> io::Result<Self> {
         Self::connect_with(address, patience, None)
     }
@@ -72,7 +71,7 @@ impl Client {
         Ok(Self { reader: BufReader::new(Stream { socket, tls: tls.map(Box::new) }) })
     }
 
-    /// Whether the member has not closed the connection, as far as can be known.
+    /// Returns whether the connection still appears to be open.
     #[must_use]
     pub fn is_open(&self) -> bool {
         let stream = &self.reader.get_ref().socket;
@@ -81,20 +80,20 @@ impl Client {
         is_silent && stream.set_nonblocking(false).is_ok()
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the reply.
     ///
     /// # Errors
-    /// If the connection breaks or takes too long: nobody knows whether something has happened.
+    /// Fails if the connection breaks or times out, in which case the outcome is unknown.
     pub fn ask(&mut self, parts: &[&[u8]]) -> io::Result<Answer> {
         self.send(parts)?;
         self.answer()
     }
 
-    /// Asks several things, and waits for all answers. The requests must be so few that the member
-    /// takes all of them before anybody reads its answers.
+    /// Pipelines several requests and waits for all replies. The batch must be small enough for the
+    /// member to accept all of it before any reply is read.
     ///
     /// # Errors
-    /// As those of [`Client::ask`].
+    /// Fails in the same cases as [`Client::ask`].
     pub fn ask_all<'r>(
         &mut self,
         requests: impl Iterator<Item = &'r [&'r [u8]]>,
@@ -117,12 +116,12 @@ impl Client {
     fn answer(&mut self) -> io::Result<Answer> {
         let mut line = String::new();
         self.reader.read_line(&mut line)?;
-        // A connection that breaks inside a line must not yield a shorter number or text.
+        // A connection that breaks mid-line must not yield a truncated number or string.
         if !line.ends_with('\n') {
             return Err(ErrorKind::UnexpectedEof.into());
         }
         let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();
-        let number = || rest.parse::<i64>().map_err(|_| io::Error::other("no Redis answer"));
+        let number = || rest.parse::<i64>().map_err(|_| io::Error::other("invalid Redis reply"));
         Ok(match kind {
             "+" => Answer::Text(rest.to_owned()),
             "-" => Answer::Error(rest.to_owned()),
@@ -140,12 +139,12 @@ impl Client {
                 let count = number()?.max(0);
                 Answer::List((0..count).map(|_| self.answer()).collect::<Result<_, _>>()?)
             }
-            _ => return Err(io::Error::other("no Redis answer")),
+            _ => return Err(io::Error::other("invalid Redis reply")),
         })
     }
 }
 
-/// Writes a request as clients send it.
+/// Writes a request as a RESP array of bulk strings.
 pub(crate) fn write_request(out: &mut impl Write, parts: &[&[u8]]) -> io::Result<()> {
     write!(out, "*{}\r\n", parts.len())?;
     for part in parts {

@@ -1,13 +1,13 @@
-//! Keys and values over HTTP, for whoever has no client of Redis. Values are JSON.
+//! An HTTP API for the key-value store, for users without a Redis client. Values are JSON.
 //!
 //! ```text
 //! GET /key/{key}      PUT /key/{key}?ttl=SECONDS      DELETE /key/{key}      GET /status
 //! ```
 //!
-//! Each request about a key may name its level in a store that has some: `?consistency=r1w1`.
+//! If the store supports consistency levels, each key request can choose one: `?consistency=r1w1`.
 //!
-//! A value is kept as the text that was sent. One that a client of Redis has written may be no
-//! JSON, and is a text here.
+//! Values are stored verbatim. A value written by a Redis client that is not valid JSON is returned
+//! as a string.
 
 use std::fmt::Debug;
 use std::time::{Duration, SystemTime};
@@ -33,10 +33,10 @@ use crate::message::Word;
 use crate::redis::NO_LEVELS;
 use crate::words::{Change, Expiry};
 
-/// Words of clients are the same bytes at members with one group and with many.
+/// Client messages have the same encoding whether a member hosts one group or many.
 type Node = MemberHandle<Message<Word>>;
 
-/// The routes, for a member's web server.
+/// Returns the routes for a member's web server.
 pub fn routes(node: Node) -> Router {
     Router::new()
         .route("/key/{*key}", get(read).put(write).delete(remove))
@@ -44,7 +44,8 @@ pub fn routes(node: Node) -> Router {
         .with_state(node)
 }
 
-/// Asks the member. What another leader has made void was not done, and can be tried again.
+/// Sends a request to the member. A request aborted by a leader change had no effect and can be
+/// retried.
 async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Error> {
     let invalid = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
     let level = level.map(|name| name.parse::<Level>()).transpose().map_err(|why| invalid(&why))?;
@@ -63,7 +64,7 @@ async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Err
     }
 }
 
-/// What may stand behind the `?` of a read or a removal. Anything else is ignored.
+/// Query parameters of a read or delete. Unknown parameters are ignored.
 #[derive(Debug, Deserialize)]
 struct Consistency {
     consistency: Option<String>,
@@ -88,7 +89,7 @@ async fn read(
     }
 }
 
-/// The answer to a write.
+/// The response to a write.
 #[derive(Debug, Serialize)]
 struct Written {
     success: bool,
@@ -96,7 +97,7 @@ struct Written {
     pair: Pair,
 }
 
-/// The key of an address.
+/// The key, extracted from the URL path.
 struct Key(String);
 
 impl<S: Send + Sync> FromRequestParts<S> for Key {
@@ -111,11 +112,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
     }
 }
 
-/// What may stand behind the `?` of a write.
+/// Query parameters of a write.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Choices {
-    /// The key is gone after so many seconds.
+    /// Time to live, in seconds.
     ttl: Option<u64>,
     consistency: Option<String>,
 }
@@ -133,14 +134,16 @@ async fn write(
     if is_empty {
         return Err(invalid("Invalid JSON"));
     }
-    // Some JSON is valid and not read by others: half an emoji, or hundreds of lists in each other.
+    // Common parsers reject some valid JSON, such as lone surrogates or very deep nesting.
     if let Err(error) = serde_json::from_str::<Value>(value.get()) {
-        return Err(invalid(&format!("JSON that others cannot read: {error}")));
+        return Err(invalid(&format!("JSON that other clients cannot parse: {error}")));
     }
     let expiry = match ttl {
         None => Expiry::Never,
         Some(seconds @ 1..=SECONDS_MAX) => after(Duration::from_secs(seconds)),
-        Some(_) => return Err(invalid(&format!("ttl is from 1 to {SECONDS_MAX} seconds"))),
+        Some(_) => {
+            return Err(invalid(&format!("ttl must be between 1 and {SECONDS_MAX} seconds")));
+        }
     };
     let only_if = match (any(&headers, &IF_MATCH)?, any(&headers, &IF_NONE_MATCH)?) {
         (false, false) => None,
@@ -166,7 +169,10 @@ async fn remove(
     headers: HeaderMap,
 ) -> Result<Json<Value>, Error> {
     if headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH) {
-        return Err(Error::new(StatusCode::BAD_REQUEST, "DELETE has no conditions"));
+        return Err(Error::new(
+            StatusCode::BAD_REQUEST,
+            "DELETE does not support conditional headers",
+        ));
     }
     match ask(&node, Word::Del(vec![key.clone().into_bytes()]), consistency).await? {
         Word::Changed(0) => Err(not_found(&key)),
@@ -175,11 +181,11 @@ async fn remove(
     }
 }
 
-/// What the member that is asked knows of itself and the group.
+/// Returns this member's view of itself and the group.
 async fn status(State(node): State<Node>) -> Result<impl IntoResponse, Error> {
     let status = node.status().await.ok_or_else(|| Refusal {
         code: code::TEMPORARILY_UNAVAILABLE,
-        text: "the member has ended".to_owned(),
+        text: "the member has stopped".to_owned(),
     })?;
     let mut fields = String::new();
     status.node.write_json(&mut fields);
@@ -195,23 +201,24 @@ fn after(time: Duration) -> Expiry {
     Expiry::After { ms: ms(time), unix_ms: ms(now.saturating_add(time)) }
 }
 
-/// Whether this header asks for any version of a value. Versions have no names here.
+/// Returns whether the header is `*`, which matches any version. Values have no ETags, so anything
+/// else is an error.
 fn any(headers: &HeaderMap, name: &HeaderName) -> Result<bool, Error> {
     match headers.get(name) {
         None => Ok(false),
         Some(value) if value == "*" => Ok(true),
         Some(_) => {
-            let text = format!("{name} can only be *: values have no versions");
+            let text = format!("{name} must be *, because values have no ETags");
             Err(Error::new(StatusCode::BAD_REQUEST, &text))
         }
     }
 }
 
-/// A value as JSON.
+/// Converts a stored value to JSON.
 fn shown(value: &[u8]) -> Box<RawValue> {
     let read = serde_json::from_slice::<Value>(value).and_then(|_| serde_json::from_slice(value));
     read.unwrap_or_else(|_| {
-        to_raw_value(&String::from_utf8_lossy(value)).expect("a text can be written")
+        to_raw_value(&String::from_utf8_lossy(value)).expect("a string always serializes")
     })
 }
 
@@ -219,8 +226,9 @@ fn not_found(key: &str) -> Error {
     Error::new(StatusCode::NOT_FOUND, "Key not found").with("key", key)
 }
 
-/// An answer to something else: a mistake of ours, after which nobody knows what has happened.
+/// Builds the error for a response of the wrong type. This indicates a bug, so the outcome of the
+/// request is unknown.
 fn wrong(answer: &dyn Debug) -> Error {
-    let text = format!("an answer to something else: {answer:?}");
+    let text = format!("unexpected response: {answer:?}");
     Refusal { code: code::CRASH, text }.into()
 }

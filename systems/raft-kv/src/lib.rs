@@ -1,7 +1,8 @@
-//! Keys and values on several machines that behave as one, with a Redis port on every member.
+//! A replicated key-value store that behaves like a single server, with a Redis port on every
+//! member.
 //!
-//! The decisions are those of `squall-replica`: here are the words of clients, what they do to the
-//! state, and the addresses. The README has the promises.
+//! Replication is handled by `squall-replica`. This crate adds the client messages, the state
+//! machine and the network endpoints. The README lists the guarantees.
 
 pub mod message;
 pub mod words;

@@ -1,4 +1,4 @@
-//! The words of clients, which are the commands of the log, too.
+//! Client messages, which also serve as the commands in the log.
 
 use std::borrow::Cow;
 
@@ -10,82 +10,83 @@ use crate::words::{Change, Question, Reply, Results, Transaction, put_results, r
 #[cfg(feature = "doors")]
 pub use crate::redis::{Dialect, Guarded, Knows, Looks, Redis, keys_of};
 
-/// A word of a client, or an answer.
+/// A client request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Word {
-    /// The value of a key.
+    /// Reads the value of a key.
     Get(Vec<u8>),
-    /// Gives a key a value.
+    /// Sets the value of a key.
     Set {
         /// The key.
         key: Vec<u8>,
         /// The value.
         value: Vec<u8>,
-        /// Only if the key is there (`Some(true)`), or only if it is not.
+        /// Sets the key only if it exists (`Some(true)`) or only if it does not (`Some(false)`).
         only_if: Option<bool>,
     },
     /// Removes keys.
     Del(Vec<Vec<u8>>),
-    /// Gives a key a value if it has an expected one.
+    /// Sets a key if it has the expected value (compare-and-set).
     Cas {
         /// The key.
         key: Vec<u8>,
-        /// What it must have.
+        /// The expected current value.
         expected: Vec<u8>,
-        /// What it gets.
+        /// The new value.
         new: Vec<u8>,
     },
-    /// Removes a key if it has an expected value: how the holder of a lock releases it.
+    /// Removes a key if it has the expected value. A lock holder uses this to release its lock.
     DelIfEq {
         /// The key.
         key: Vec<u8>,
-        /// What it must have.
+        /// The expected current value.
         expected: Vec<u8>,
     },
-    /// As [`Word::Cas`], but a refusal says why nothing has changed.
+    /// Like [`Word::Cas`], but fails with an error that explains why nothing changed.
     Swap {
         /// The key.
         key: Vec<u8>,
-        /// What it must have.
+        /// The expected current value.
         expected: Vec<u8>,
-        /// What it gets.
+        /// The new value.
         new: Vec<u8>,
-        /// Whether a missing key gets it, too.
+        /// Whether to create the key if it does not exist.
         create: bool,
     },
-    /// Asks something about keys.
+    /// A read-only request.
     Ask(Question),
-    /// Changes keys.
+    /// A request that modifies keys.
     Change(Change),
-    /// Does several things together.
+    /// Executes several commands atomically.
     Exec(Transaction),
-    /// Stands in a transaction for a command that is refused for this reason.
+    /// A placeholder in a transaction for a refused command, holding the error message.
     Refuse(String),
-    /// Answers [`Word::Get`].
+    /// The response to [`Word::Get`].
     Value(Option<Vec<u8>>),
-    /// Answers [`Word::Set`]: whether it was done.
+    /// The response to [`Word::Set`]: whether the key was set.
     Done(bool),
-    /// Answers [`Word::Del`], [`Word::Cas`], [`Word::Swap`] and [`Word::DelIfEq`]: how many keys
-    /// have changed.
+    /// The response to [`Word::Del`], [`Word::Cas`], [`Word::Swap`] and [`Word::DelIfEq`]: the
+    /// number of keys changed.
     Changed(u64),
-    /// A number.
+    /// An integer response.
     Number(i64),
-    /// Values, or keys.
+    /// A list of values or keys.
     Values(Vec<Option<Vec<u8>>>),
-    /// Answers [`Question::Type`] of a text: whether there is such a key.
+    /// The response to [`Question::Type`] for a string or a missing key: whether the key exists.
     Type(bool),
-    /// Answers [`Question::Call`], [`Change::Call`], and [`Question::Type`] of what is no text.
+    /// The response to [`Question::Call`] and [`Change::Call`], and to [`Question::Type`] for a
+    /// collection.
     Reply(Reply),
-    /// Answers [`Question::Scan`].
+    /// The response to [`Question::Scan`].
     Page {
-        /// Where to go on; 0: that was all.
+        /// The next cursor, or 0 if the scan is complete.
         next: u64,
-        /// What was found.
+        /// The keys found.
         keys: Vec<Vec<u8>>,
     },
-    /// Answers [`Word::Exec`]. `None`: a key has changed that was watched, and nothing was done.
+    /// The response to [`Word::Exec`], or `None` if it was aborted because a watched key changed.
     Results(Option<Results>),
-    /// Answers [`Change::Watch`]: the entry from which on changes count.
+    /// The response to [`Change::Watch`]: the log index from which changes are tracked.
     Watched(u64),
 }
 

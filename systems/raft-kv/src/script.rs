@@ -1,46 +1,48 @@
-//! Scripts of clients. There is no Lua here, but libraries release their locks with a script, and
-//! extend them: they delete the key, or let it expire later, if it still has the holder's token.
-//! Such a script is known by what it does, in whatever words, since it is tried on every state that
-//! its key can be in.
+//! Recognition of lock scripts. The store has no Lua runtime, but client libraries use scripts to
+//! release and extend locks: they delete the key or extend its expiry if it still holds the owner's
+//! token. Such a script is recognized by its behavior rather than its text, by running it against
+//! every state that its key can be in.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use sha1::{Digest, Sha1};
 
-/// Scripts that are longer are not looked at.
+/// Maximum length of a script. Longer scripts are rejected.
 const SCRIPT_BYTES_MAX: usize = 4 << 10;
-/// Levels of parentheses and blocks in a script; deeper ones are not looked at.
+/// Maximum nesting depth of parentheses and blocks. Deeper scripts are rejected.
 const DEPTH_MAX: usize = 32;
-/// Scripts remembered by their hash; at the bound all are forgotten, and clients send them again.
+/// Maximum number of cached scripts. At this limit the cache is cleared, and clients resend their
+/// scripts.
 const LOADED_MAX: usize = 64;
 
-/// The scripts that clients have loaded, by their hashes.
+/// The scripts that clients have loaded, keyed by hash.
 static LOADED: Mutex<BTreeMap<String, Vec<u8>>> = Mutex::new(BTreeMap::new());
 
-/// What a script does to `KEYS[1]` if its value is `ARGV[1]`. It returns whether it did, as 1 or 0,
-/// and does nothing else.
+/// The action that a script performs on `KEYS[1]` if its value equals `ARGV[1]`. The script returns
+/// 1 if it acted and 0 otherwise, and has no other effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// Deletes it.
+    /// Deletes the key.
     Release,
-    /// Lets it expire after `ARGV[2]` milliseconds.
+    /// Sets the key to expire after `ARGV[2]` milliseconds.
     Extend {
-        /// They are added to what it has left.
+        /// Whether the time is added to the key's remaining time to live.
         adds: bool,
-        /// A key that never expires stays as it is.
+        /// Whether a key without an expiry is left unchanged.
         only_volatile: bool,
     },
 }
 
-/// What a script does when it gets this as `ARGV[3]`; `None`: nothing that is known here.
+/// Determines a script's action when `ARGV[3]` is `third`. Returns `None` if the script is not
+/// recognized.
 #[must_use]
 pub fn deed(script: &[u8], third: Option<&[u8]>) -> Option<Deed> {
     let script = std::str::from_utf8(script).ok().filter(|it| it.len() <= SCRIPT_BYTES_MAX)?;
     let third = third.map_or(Some(None), |third| std::str::from_utf8(third).ok().map(Some))?;
     let tokens = tokens(script)?;
     let tried = |stored, left| Run::of(&tokens, third, State { stored, left, expiry: None });
-    // A key that is not there, or has another token, stays as it is.
+    // A missing key, or one with a different token, must be left unchanged.
     for (stored, left) in [(None, -2), (Some(OTHER), -1), (Some(OTHER), LEFT)] {
         if tried(stored, left) != Some((Value::Number(0), State { stored, left, expiry: None })) {
             return None;
@@ -69,7 +71,7 @@ pub fn deed(script: &[u8], third: Option<&[u8]>) -> Option<Deed> {
     is_as_told.then_some(Deed::Extend { adds, only_volatile })
 }
 
-/// Remembers a script, and gives the hash by which clients call it.
+/// Caches a script, and returns the hash by which clients invoke it.
 #[must_use]
 pub fn load(script: &[u8]) -> String {
     let hash: String = Sha1::digest(script).iter().map(|byte| format!("{byte:02x}")).collect();
@@ -81,30 +83,30 @@ pub fn load(script: &[u8]) -> String {
     hash
 }
 
-/// The script with this hash.
+/// Returns the cached script with this hash.
 #[must_use]
 pub fn loaded(hash: &[u8]) -> Option<Vec<u8>> {
     let hash = String::from_utf8_lossy(hash).to_lowercase();
     LOADED.lock().unwrap_or_else(PoisonError::into_inner).get(&hash).cloned()
 }
 
-/// What a trial finds in `KEYS[1]`, `ARGV[1]` and `ARGV[2]`. No script has them in its text by
-/// accident.
+/// Placeholder values for `KEYS[1]`, `ARGV[1]` and `ARGV[2]` in a trial run. No script contains
+/// them by accident.
 const KEY: &str = "\u{1}key";
 const TOKEN: &str = "\u{1}token";
 const OTHER: &str = "\u{1}other";
 const TIME: &str = "\u{1}time";
-/// Milliseconds that the key has left, and these with the time.
+/// The key's time to live in a trial run, in milliseconds. `SUM` stands for this plus `ARGV[2]`.
 const LEFT: i64 = 7_770_001;
 const SUM: &str = "\u{1}sum";
 
-/// What a script finds and leaves.
+/// The state of the key before or after a script runs.
 #[derive(Clone, Debug, PartialEq)]
 struct State {
     stored: Option<&'static str>,
-    /// As `PTTL` tells it.
+    /// The remaining time to live, as `PTTL` reports it.
     left: i64,
-    /// When it lets the key expire.
+    /// The expiry that the script set, if any.
     expiry: Option<Value>,
 }
 
@@ -116,7 +118,7 @@ enum Token<'a> {
     Sign(&'a str),
 }
 
-/// The tokens of a script, without its comments; `None` if it has any that are not known here.
+/// Tokenizes a script, skipping comments. Returns `None` if it contains an unsupported token.
 fn tokens(script: &str) -> Option<Vec<Token<'_>>> {
     let (mut tokens, mut rest) = (Vec::new(), script.trim_start());
     while let Some(first) = rest.chars().next() {
@@ -165,7 +167,8 @@ impl Value {
         !matches!(self, Self::Nil | Self::Flag(false))
     }
 
-    /// What it is beside other numbers: the time that a client sends is greater than 0.
+    /// Returns the numeric value for comparisons. The client's time argument is assumed to be
+    /// positive.
     fn number(&self) -> Option<i64> {
         match self {
             Self::Number(number) => Some(*number),
@@ -174,8 +177,8 @@ impl Value {
         }
     }
 
-    /// Whether two values are equal; `None` if that depends on what clients store or send, which no
-    /// trial can cover. Only the stored value and the token may be compared with each other.
+    /// Returns whether two values are equal, or `None` if that depends on client data, which no
+    /// trial can cover. The stored value and the token may only be compared with each other.
     fn equals(&self, other: &Self) -> Option<bool> {
         let is_data =
             |value: &Self| matches!(value, Self::Text(it) if it.starts_with('\u{1}') && it != KEY);
@@ -186,24 +189,24 @@ impl Value {
     }
 }
 
-/// One run of a script. Without loops a single pass is enough: what is not to be done is read, and
-/// has no effect.
+/// One trial run of a script. There are no loops, so a single pass suffices: branches that are not
+/// taken are parsed without effect.
 struct Run<'a> {
     tokens: &'a [Token<'a>],
     at: usize,
     depth: usize,
-    /// Whether what is read is done, too.
+    /// Whether the code being parsed is also executed.
     is_live: bool,
     locals: Vec<(&'a str, Value)>,
-    /// `ARGV[3]`.
+    /// The value of `ARGV[3]`.
     third: Option<&'a str>,
     state: State,
     answer: Option<Value>,
 }
 
 impl<'a> Run<'a> {
-    /// What a script returns, and what its key has then; `None` if it does anything that is not
-    /// known here.
+    /// Runs a script, and returns its result and the key's final state. Returns `None` if it uses
+    /// an unsupported construct.
     fn of(tokens: &'a [Token<'a>], third: Option<&'a str>, state: State) -> Option<(Value, State)> {
         let mut run = Self {
             tokens,
@@ -239,7 +242,7 @@ impl<'a> Run<'a> {
         self.tokens.get(self.at - 1)
     }
 
-    /// Reads something that may hold others of its kind.
+    /// Parses a nested construct, enforcing the depth limit.
     fn inside<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         self.depth += 1;
         let read = if self.depth <= DEPTH_MAX { read(self) } else { None };
@@ -247,7 +250,7 @@ impl<'a> Run<'a> {
         read
     }
 
-    /// Reads something that is done only if `is_meant`.
+    /// Parses a construct, executing it only if `is_meant` is set.
     fn when<T>(&mut self, is_meant: bool, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let was_live = self.is_live;
         self.is_live &= is_meant;
@@ -256,7 +259,7 @@ impl<'a> Run<'a> {
         read
     }
 
-    /// Statements up to the end of their block.
+    /// Parses statements up to the end of the block.
     fn block(&mut self) -> Option<()> {
         let known = self.locals.len();
         let ends = |token: &Token<'_>| {
@@ -302,7 +305,7 @@ impl<'a> Run<'a> {
         self.expression().map(drop)
     }
 
-    /// What follows an `if`, up to its `end`.
+    /// Parses the rest of an `if` statement, up to its `end`.
     fn choice(&mut self) -> Option<()> {
         let mut is_chosen = false;
         loop {
@@ -371,7 +374,7 @@ impl<'a> Run<'a> {
         let is_time = |value: &Value| matches!(value, Value::Text(time) if time == TIME);
         let is_left = |value: &Value| matches!(value, Value::Number(_));
         let is_sum = is_time(&value) && is_left(&other) || is_left(&value) && is_time(&other);
-        // Nothing else has to be added to know when a lock is free.
+        // Lock scripts need no other addition.
         is_sum.then(|| Value::Text(SUM.to_owned()))
     }
 
@@ -406,7 +409,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// `[1]`, or another one of those that there are.
+    /// Parses an index such as `[1]`, and returns that element of `texts`.
     fn one_of(&mut self, texts: &[Option<&str>]) -> Option<Value> {
         self.sign("[")?;
         let Token::Number(place) = self.next()? else { return None };
@@ -415,7 +418,8 @@ impl<'a> Run<'a> {
         text.map(|text| Value::Text(text.to_owned()))
     }
 
-    /// `.call('get', KEYS[1])`, or the same with `del`, `pttl` or `pexpire`.
+    /// Parses a call such as `.call('get', KEYS[1])`. The commands `del`, `pttl` and `pexpire` are
+    /// also supported.
     fn call(&mut self) -> Option<Value> {
         self.sign(".")?;
         (self.word("call") || self.word("pcall")).then_some(())?;

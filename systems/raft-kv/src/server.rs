@@ -1,4 +1,4 @@
-//! A member on sockets and files.
+//! Runs a member on real sockets and files.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use crate::redis::{Guarded, Knows, Redis};
 /// Serves until `stop` is set.
 ///
 /// # Errors
-/// [`ServeError`]: it could not start, or had to stop.
+/// Returns [`ServeError`] if the member fails to start or stops because of an error.
 pub fn serve(options: Options, stop: &AtomicBool) -> Result<(), ServeError> {
     serve_with(options, stop, drop)
 }
 
-/// Does the same. `ready` gets the way to the member, once it has its files and addresses and
-/// before it hears anybody.
+/// Like [`serve`], but passes `ready` a handle to the member after its files and sockets are open,
+/// and before it accepts any input.
 ///
 /// # Errors
-/// As those of [`serve`].
+/// Fails in the same cases as [`serve`].
 pub fn serve_with(
     options: Options,
     stop: &AtomicBool,
@@ -30,11 +30,11 @@ pub fn serve_with(
     serve_guarded(options, None, stop, |handle, _| ready(handle))
 }
 
-/// Does the same for clients who say a password, if it `knows` any. `ready` gets also where they
-/// are served: the port may have been left open.
+/// Like [`serve_with`], but requires a password if `knows` is given. `ready` also receives the
+/// client address, since the OS may have chosen the port.
 ///
 /// # Errors
-/// As those of [`serve`].
+/// Fails in the same cases as [`serve`].
 pub fn serve_guarded(
     options: Options,
     knows: Option<Arc<Knows>>,
@@ -49,8 +49,8 @@ pub fn serve_guarded(
     })
 }
 
-/// The same without type parameters, so that the member is compiled here and not once more by each
-/// program that starts it.
+/// Non-generic body of [`serve_guarded`], so that the member is compiled once here rather than in
+/// every program that starts it.
 fn open(
     options: Options,
     knows: Option<Arc<Knows>>,
@@ -63,7 +63,7 @@ fn open(
     }
 }
 
-/// The system whose files these are.
+/// The system name recorded in the member's data files.
 const NAME: &str = "raft-kv";
 
 fn run<D: Door<Message = <Node as squall_node::Node>::Message>>(

@@ -1,8 +1,9 @@
-//! Keys to slots, as every client of a Redis cluster computes them.
+//! The mapping of keys to hash slots, as in Redis Cluster.
 
 use squall_replica::groups::SLOTS;
 
-/// The slot of a key. If it has a part in braces, only that counts: so keys come together.
+/// Returns the slot of a key. If the key has a hash tag in braces, only the tag is hashed, so that
+/// related keys can share a slot.
 #[must_use]
 pub fn slot(key: &[u8]) -> u16 {
     let tag = key.iter().position(|&b| b == b'{').and_then(|open| {
@@ -12,9 +13,9 @@ pub fn slot(key: &[u8]) -> u16 {
     crc16(tag.unwrap_or(key)) % SLOTS
 }
 
-/// CRC-16/XMODEM: polynomial 0x1021, from 0, not reflected.
+/// Computes CRC-16/XMODEM: polynomial 0x1021, initial value 0, not reflected.
 fn crc16(bytes: &[u8]) -> u16 {
-    // Eight steps of the division at once: the polynomial is x¹⁶ + x¹² + x⁵ + 1.
+    // Performs eight division steps at once, for the polynomial x¹⁶ + x¹² + x⁵ + 1.
     bytes.iter().fold(0, |crc, &byte| {
         let top = crc >> 8 ^ u16::from(byte);
         let top = top ^ top >> 4;

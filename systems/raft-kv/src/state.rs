@@ -1,4 +1,4 @@
-//! What is replicated: all keys, with their values.
+//! The replicated state: all keys and their values.
 
 use squall_node::{Refusal, WireError};
 use squall_replica::{Applied, Ask, Service, Source, State};
@@ -9,13 +9,14 @@ use crate::words::{Change, Question};
 
 pub use crate::store::{Store, VALUE_BYTES_MAX};
 
-/// The words of clients, over a [`Store`]. It is also a state of its own, for services that have
-/// other words and no time: its keys never expire by themselves.
+/// The service that runs client messages against a [`Store`]. It is also a state machine in its own
+/// right, for services with other messages and no clock; in that role, keys never expire by
+/// themselves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kv(Store);
 
 impl Kv {
-    /// Its keys and values.
+    /// Returns the underlying store.
     #[must_use]
     pub const fn store(&self) -> &Store {
         &self.0
@@ -88,7 +89,7 @@ impl State for Kv {
     type View = Self;
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
-        // Nobody waits for its keys, or listens.
+        // This state machine has no blocked clients or subscribers, so discard their notifications.
         self.0.touched.clear();
         self.0.announcement();
         self.0.apply(at, command)

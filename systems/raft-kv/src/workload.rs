@@ -1,5 +1,5 @@
-//! Clients that test a cluster. What they saw is a history, which `squall-check` judges as that of
-//! `lin-kv`.
+//! Test clients for a real cluster. They record a history, which `squall-check` checks as a
+//! `lin-kv` history.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,22 +12,22 @@ use squall_node::{Random, draw_key};
 
 use crate::client::{Answer, Client};
 
-/// Who asks what of whom.
+/// The configuration of a test workload.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// The members. A client that hears nothing good of one goes to the next.
+    /// The members' addresses. A client moves to the next member after an error.
     pub members: Vec<SocketAddr>,
-    /// How many clients ask at a time.
+    /// Number of concurrent clients.
     pub clients: u64,
-    /// How many keys they share.
+    /// Number of keys that the clients share.
     pub keys: u64,
-    /// What they ask depends on this; what they see does not.
+    /// Seed for the clients' requests. It does not determine the responses.
     pub seed: u64,
-    /// How long an answer may take until it counts as unknown.
+    /// Request timeout, after which the outcome is recorded as unknown.
     pub patience: Duration,
 }
 
-/// Clients at work.
+/// A running workload.
 #[derive(Debug)]
 pub struct Working {
     load: Load,
@@ -44,11 +44,11 @@ struct Shared {
 }
 
 const DOMAIN: u64 = 0x6c6f_6164;
-/// Who was refused rests for so long, or it would do nothing else.
+/// Delay after a failed request, so that a client does not spin.
 const REST: Duration = Duration::from_millis(10);
 
 impl Load {
-    /// Sets the clients to work.
+    /// Starts the clients.
     #[must_use]
     pub fn start(self) -> Working {
         let shared = Arc::new(Shared {
@@ -67,17 +67,17 @@ impl Load {
 }
 
 impl Working {
-    /// How many writes were acknowledged so far.
+    /// Returns the number of writes acknowledged so far.
     #[must_use]
     pub fn writes(&self) -> u64 {
         self.shared.writes.load(Ordering::Relaxed)
     }
 
-    /// Ends the clients. Then every key is read once at each member, and until somebody answers.
-    /// Gives what all have seen.
+    /// Stops the clients, reads every key at each member (retrying until a read succeeds), and
+    /// returns the history.
     ///
     /// # Panics
-    /// If a client has panicked.
+    /// Panics if a client thread has panicked.
     #[must_use]
     pub fn stop(self) -> History {
         self.shared.is_over.store(true, Ordering::Relaxed);
@@ -95,8 +95,8 @@ impl Working {
     }
 }
 
-/// One client after the other with the same number: who does not know what became of its request
-/// is not heard of again.
+/// A sequential worker. After a request with an unknown outcome, it continues under a new process
+/// id.
 struct User {
     load: Load,
     shared: Arc<Shared>,
@@ -117,7 +117,7 @@ impl User {
     fn work(mut self) {
         while !self.shared.is_over.load(Ordering::Relaxed) {
             let key = self.random.below(self.load.keys);
-            // Each value is written once, so that every read tells which write it has seen.
+            // Every written value is unique, so each read identifies the write that it observed.
             self.written += 1;
             let new = self.written * (self.load.clients + 1) + self.process % self.load.clients;
             match self.random.below(4) {
@@ -145,7 +145,7 @@ impl User {
         while self.ask("read", key, Value::Nil, &[b"GET", &text(key)]).is_none() {}
     }
 
-    /// Goes to the next member.
+    /// Switches to the next member.
     fn leave(&mut self) {
         self.connection = None;
         self.at += 1;
@@ -158,7 +158,8 @@ impl User {
         self.shared.history.lock().unwrap_or_else(PoisonError::into_inner).push(event);
     }
 
-    /// Asks, and notes both ends. Gives what was read or done, if that is known.
+    /// Sends a request, and records its invocation and completion. Returns the result if it
+    /// succeeded.
     fn ask(&mut self, f: &'static str, key: u64, value: Value, request: &[&[u8]]) -> Option<Value> {
         let address = self.load.members[self.at % self.load.members.len()];
         let open = self.connection.take();
@@ -202,7 +203,8 @@ fn text(number: u64) -> Vec<u8> {
     number.to_string().into_bytes()
 }
 
-/// What was written is a number; anything else is a value that nobody wrote.
+/// Parses a value that was read. Only numbers are written, so anything else is kept as a string for
+/// the checker to reject.
 fn number(bytes: &[u8]) -> Value {
     let text = String::from_utf8_lossy(bytes);
     text.parse::<u64>().map_or_else(|_| Value::str(text.into_owned()), Value::uint)

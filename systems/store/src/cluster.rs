@@ -1,26 +1,27 @@
-//! What clients ask about the cluster, and how they are told.
+//! Replies to the `CLUSTER` commands that describe the cluster.
 
 use squall_node::{Field, View, hash_text, mix};
 use squall_raft_kv::message::Looks;
 use squall_replica::groups::SLOTS;
 use squall_wire::resp::{Reply, write_reply};
 
-/// Ports of Redis members for each other are so far above those of clients. Nobody listens there.
+/// Offset of the Redis cluster bus port from the client port. It is only reported; nothing listens
+/// there.
 const BUS: u16 = 10_000;
 
-/// A member as clients know it.
+/// A member as reported to clients.
 struct Peer<'v> {
     name: &'v str,
-    /// As the member announces it: an IPv6 host is in brackets.
+    /// The address that the member advertises. An IPv6 host is in brackets.
     address: &'v str,
     is_reachable: bool,
     host: &'v str,
     port: u16,
-    /// First and last slot of each part that it leads.
+    /// The first and last slot of each range that the member leads.
     slots: Vec<(u16, u16)>,
 }
 
-/// A field of the node's view.
+/// Looks up a field of the node's view.
 fn field<'v>(node: &'v View, wanted: &str) -> Option<&'v Field> {
     node.fields.iter().find(|(name, _)| name == wanted).map(|(_, field)| field)
 }
@@ -33,12 +34,12 @@ fn count(node: &View, name: &str) -> u64 {
     if let Some(Field::Count(count)) = field(node, name) { *count } else { 0 }
 }
 
-/// The members that are known, from what the node shows.
+/// Returns the known members, parsed from the node's view.
 fn peers(node: &View) -> Vec<Peer<'_>> {
     text(node, "cluster").lines().filter_map(|line| peer(line, text(node, "unreachable"))).collect()
 }
 
-/// `n1 127.0.0.1:7101 0-1365 5462-6826`
+/// Parses a line such as `n1 127.0.0.1:7101 0-1365 5462-6826`.
 fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     let mut words = line.split(' ');
     let (name, address) = (words.next()?, words.next()?);
@@ -52,13 +53,13 @@ fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     Some(Peer { name, address, is_reachable, host, port, slots: slots.collect() })
 }
 
-/// What clients call a member: 40 digits that never change.
+/// Returns a member's Redis node id: 40 hex digits that never change.
 pub(crate) fn id(name: &str) -> String {
     let first = hash_text(name);
     format!("{first:016x}{:016x}{:08x}", mix(first), mix(first ^ 1) >> 32)
 }
 
-/// A member as `CLUSTER SHARDS` shows it.
+/// Writes a member's entry in the reply to `CLUSTER SHARDS`.
 fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
     say(Reply::Map(2));
     say(Reply::Bulk(b"slots"));
@@ -83,7 +84,7 @@ fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
     }
 }
 
-/// Answers a question about the cluster. `me`: the address of this member.
+/// Writes the reply to a `CLUSTER` query. `me` is the address of this member.
 pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_third: bool) {
     let peers = peers(node);
     let mut say = |reply: Reply<'_>| write_reply(out, reply, is_third);
@@ -139,7 +140,7 @@ pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_th
             );
             say(Reply::Bulk(text.as_bytes()));
         }
-        // These are no questions about the cluster.
+        // These commands are handled elsewhere.
         Looks::Info | Looks::Meet | Looks::Forget => {}
     }
 }

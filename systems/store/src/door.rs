@@ -1,5 +1,5 @@
-//! The Redis port of a member. Commands are those of `squall-raft-kv`; clients also learn here
-//! where the keys are.
+//! A member's Redis port. It supports the commands of `squall-raft-kv`, and also reports which
+//! members serve which slots.
 
 use squall_node::{Field, Refusal, View};
 use squall_raft_kv::message::{Dialect, Looks, Word};
@@ -9,11 +9,11 @@ use squall_tcp::{Door, Step, Takes};
 
 use crate::cluster;
 
-/// The port, over that of a member with one group.
+/// The cluster's protocol adapter, which wraps that of a single-group member.
 #[derive(Clone, Debug)]
 pub(crate) struct Spread<D> {
     pub(crate) door: D,
-    /// Where clients reach this member.
+    /// The address at which clients reach this member.
     pub(crate) address: String,
 }
 
@@ -67,7 +67,7 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
     ) -> Option<Message<Word>> {
         match self.door.answer(client, number, inner(answer), out)? {
             squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
-            _ => unreachable!("the Redis port repeats only reads"),
+            _ => unreachable!("the Redis port retries only reads"),
         }
     }
 
@@ -98,7 +98,7 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
     fn summary(&self, node: &View) -> Option<String> {
         node.fields.iter().find_map(|(name, field)| match field {
             Field::Text(led) if name == "leads" => {
-                Some(format!("this member leads {led} groups now"))
+                Some(format!("this member now leads {led} groups"))
             }
             _ => None,
         })
@@ -120,8 +120,8 @@ const fn is_on_all_keys(word: &Word) -> bool {
     )
 }
 
-/// Somebody who watches keys asks for the place from which on their changes count. Only its group
-/// knows that, so the keys go with the question.
+/// Attaches the watched keys to a `WATCH`, so that it is routed to their group. Only that group
+/// knows the log index at which the watch starts.
 fn with_keys(client: &Dialect, word: Word) -> Word {
     if word != Word::Change(Change::Watch) {
         return word;
@@ -130,7 +130,7 @@ fn with_keys(client: &Dialect, word: Word) -> Word {
     Word::Exec(Transaction { watched: Vec::new(), words: vec![word, keys] })
 }
 
-/// The answer as the port of one group knows it.
+/// Converts a response to the message type of the single-group adapter.
 fn inner(answer: Result<Message<Word>, Refusal>) -> Result<squall_replica::Message<Word>, Refusal> {
     answer.map(|message| match message {
         Message::Client(Word::Results(Some(results))) => match results.first() {

@@ -1,18 +1,18 @@
-//! Which keys a request is about.
+//! Extraction of the keys that a request accesses.
 
 use squall_raft_kv::message::{Word, keys_of};
 use squall_raft_kv::words::{Change, Question};
 
-/// What a request is about.
+/// The keys that a request accesses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum About<'w> {
-    /// These keys.
+    /// Specific keys.
     Keys(Vec<&'w [u8]>),
     /// All keys.
     All,
 }
 
-/// What a request is about.
+/// Returns the keys that a request accesses.
 pub(crate) fn about(word: &Word) -> About<'_> {
     match word {
         Word::Get(key)
@@ -34,7 +34,7 @@ pub(crate) fn about(word: &Word) -> About<'_> {
             }
             About::Keys(keys)
         }
-        // These have no key, or are answers.
+        // The remaining messages have no keys, or are responses.
         _ => About::Keys(Vec::new()),
     }
 }
@@ -73,9 +73,9 @@ fn of_change(change: &Change) -> About<'_> {
         }
         Change::Rename { key, to, .. } => About::Keys(vec![key, to]),
         Change::FlushAll | Change::Announce(Some(_)) => About::All,
-        // Any group knows it.
+        // Any group can report this setting.
         Change::Announce(None) => About::Keys(Vec::new()),
-        // Its keys come with it in a transaction.
+        // The watched keys are sent along with it in a transaction.
         Change::Watch => About::Keys(Vec::new()),
         Change::Call(words) => About::Keys(keys_of(words)),
     }

@@ -1,7 +1,7 @@
-//! Keys and values spread over groups of members, which clients use as a Redis cluster.
+//! A key-value store that is sharded over groups of members and served as a Redis cluster.
 //!
-//! The commands and the state are those of `squall-raft-kv`, and the groups those of
-//! `squall-replica`. Here is what keys have to do with slots, and what clients are told of both.
+//! The commands and state machine come from `squall-raft-kv`, and the groups from `squall-replica`.
+//! This crate maps keys to slots and reports that mapping to clients.
 
 mod keys;
 mod scan;

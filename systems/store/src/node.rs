@@ -1,4 +1,4 @@
-//! A member: some of the groups, and where the others are.
+//! A member, which hosts some of the groups and knows where the others are.
 
 use squall_node::{Refusal, code};
 use squall_raft_kv::message::Word;
@@ -12,16 +12,17 @@ use crate::cluster::id;
 use crate::keys::{About, about};
 use crate::scan;
 
-/// The node.
+/// The sharded key-value node.
 pub type Node = Groups<Spreading>;
 
-/// The words of clients, spread over groups by their keys.
+/// The service that routes client messages to groups by key.
 #[derive(Clone, Copy, Debug)]
 pub struct Spreading;
 
-/// What a client hears that names keys of several slots.
+/// The error for a request whose keys are in different slots.
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
-const NOT_TOGETHER: &str = "a transaction of a cluster has keys of one slot, and no command on all";
+const NOT_TOGETHER: &str =
+    "a transaction in a cluster must use a single slot, and cannot include commands on all keys";
 
 impl Service for Spreading {
     type Message = Word;
@@ -52,13 +53,13 @@ impl Spread for Spreading {
     fn slot(request: &Word) -> Result<Option<u16>, Refusal> {
         let refused =
             |text: &str| Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() };
-        // Nearly all requests, for which no list of keys is made.
+        // Fast path for the most common requests, which avoids building a key list.
         if let Word::Get(key) | Word::Set { key, .. } = request {
             return Ok(Some(slot(key)));
         }
         let keys = match about(request) {
             About::Keys(keys) => keys,
-            // It would be done in each group, and those have other keys.
+            // The transaction would run in every group, including those that do not own its keys.
             About::All if matches!(request, Word::Exec(_)) => return Err(refused(NOT_TOGETHER)),
             About::All => return Ok(None),
         };

@@ -1,6 +1,7 @@
-//! The cursor of `SCAN` in a cluster: a position among the hashes of keys, and a set of groups.
+//! The cluster's `SCAN` cursor, which combines a position among the key hashes with a set of
+//! groups.
 //!
-//! It has 53 bits, since some clients keep it in a float.
+//! It is limited to 53 bits, since some clients store cursors as floats.
 
 use squall_node::hash_bytes;
 use squall_raft_kv::message::Word;
@@ -9,10 +10,11 @@ use squall_raft_kv::words::Question;
 /// The low bits are the set of groups. A group's own cursor has position bits in their place.
 const GROUPS: u64 = (1 << 12) - 1;
 const CURSOR_BITS: u32 = 53;
-/// Minimum keys per page and group, so that the position advances although it is rounded down.
+/// Minimum number of keys per page and group, so that the position advances even though it is
+/// rounded down.
 const COUNT_MIN: u64 = 4;
 
-/// The groups that a cursor covers; `None` if the request is not a scan.
+/// Returns the groups that a cursor covers, or `None` if the request is not a scan.
 pub(crate) const fn groups(request: &Word) -> Option<u64> {
     match request {
         Word::Ask(Question::Scan { cursor, .. }) => Some(*cursor & GROUPS),
@@ -20,7 +22,7 @@ pub(crate) const fn groups(request: &Word) -> Option<u64> {
     }
 }
 
-/// The first page of a scan over these groups.
+/// Rewrites a scan request to start from the first page of these groups.
 pub(crate) const fn restart(mut request: Word, groups: u64) -> Word {
     if let Word::Ask(Question::Scan { cursor, .. }) = &mut request {
         *cursor = groups & GROUPS;

@@ -1,4 +1,4 @@
-//! A member on sockets and files.
+//! Runs a store member on real sockets and files.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,25 +13,25 @@ use squall_tcp::{Door, Handle, Member, Options, ServeError};
 use crate::door::Spread;
 use crate::node::Node;
 
-/// The system whose files these are.
+/// The system name recorded in the member's data files.
 const NAME: &str = "store";
 
-/// What a member is told of its cluster beside the [`Options`].
+/// Cluster settings that supplement a member's [`Options`].
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    /// So many members begin it, the first ones.
+    /// Number of founding members, which come first in the member list.
     pub founders: usize,
-    /// Where clients are told that they reach this member.
+    /// The address advertised to clients.
     pub address: String,
-    /// How requests are served that name no level.
+    /// The consistency levels for requests that do not specify one.
     pub levels: Levels,
 }
 
-/// Serves until `stop` is set. Clients say a password if it `knows` any. `ready` gets the way to
-/// the member before it hears anybody, and where clients are served.
+/// Serves until `stop` is set, requiring a password if `knows` is given. `ready` receives a handle
+/// to the member and its client address before the member accepts any input.
 ///
 /// # Errors
-/// [`ServeError`]: it could not start, or had to stop.
+/// Returns [`ServeError`] if the member fails to start or stops because of an error.
 pub fn serve(
     options: Options,
     cluster: Cluster,

@@ -1,5 +1,5 @@
-//! One client at its WebSocket: what it says is asked of the group, and what comes after its
-//! cursors is sent.
+//! One WebSocket client. Forwards its requests to the group, and sends it the messages after its
+//! cursors.
 
 mod due;
 
@@ -21,42 +21,43 @@ use super::tokens;
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Query, Say};
 
-/// Messages that somebody gets who enters a room, or asks for them.
+/// Number of recent messages fetched when a client joins a room.
 const NEWEST: u64 = 50;
 const HISTORY: u64 = 100;
-/// Messages that are written before others get their turn.
+/// Number of messages written in one batch before other tasks get a turn.
 const BATCH: usize = 256;
-/// Maximum messages of a client without an acknowledgement; beyond it, it is not read.
+/// Maximum number of unacknowledged messages per client. At this limit, reading from the client
+/// pauses.
 const SAYING_MAX: usize = 256;
 const ROOMS_MAX: usize = 50;
-/// A client that takes nothing for so long is sent away. It can go on where it was.
+/// Write timeout. A client that exceeds it is disconnected, and can resume from its cursor.
 const SLOW_MAX: Duration = Duration::from_secs(30);
-/// So often a client must be heard of, if only by an answer to a ping.
+/// Idle timeout. A response to a ping counts as activity.
 const SILENT_MAX: Duration = Duration::from_secs(30);
-/// A client that has said nothing for so long after it has come is asked who it is.
+/// How long a new client can stay silent before it is prompted for its name.
 const SHY_MAX: Duration = Duration::from_secs(1);
-/// Whoever does not say again that it is typing has stopped.
+/// How long a typing indicator lasts unless the client renews it.
 const TYPING_MAX: Duration = Duration::from_secs(10);
-/// Before a member that could not answer is asked again.
+/// Delay before retrying a failed request to the member.
 const REST: Duration = Duration::from_millis(200);
 
-/// The client has gone, or must go.
+/// The client has disconnected, or must be disconnected.
 struct Gone;
 
 type Done = Result<(), Gone>;
 
-/// A room in which the client is.
+/// A client's subscription to a room.
 struct Seat {
     feed: Arc<Feed>,
-    /// The last message that it has.
+    /// Sequence number of the last message sent to the client.
     cursor: u64,
-    /// Who was there when it was told last.
+    /// The presence list last sent to the client.
     people: Arc<People>,
-    /// Says that it has stopped typing, if it does not say so itself.
+    /// The task that clears the typing indicator if the client does not.
     typing: Option<AbortHandle>,
 }
 
-/// What became of a message.
+/// The outcome of posting a message.
 struct Said {
     room: String,
     id: String,
@@ -70,28 +71,30 @@ struct Client {
     due: Due,
     way: Way,
     seats: Vec<Seat>,
-    /// Rung when there may be news.
+    /// Notified when there may be updates to send.
     bell: Arc<Notify>,
-    /// How many messages have no answer, and where these come.
+    /// Number of messages awaiting a result. The results arrive through `says`.
     saying: usize,
-    /// In boxes: a channel has place for 32 at once, and most clients are silent.
+    /// Results are boxed because a channel preallocates 32 slots, and most clients are idle.
     says: mpsc::UnboundedSender<Box<Said>>,
 }
 
-/// What was wrong with the bytes of a client, unless it has just gone.
+/// Returns the close code and reason for a protocol error, or `None` if the client simply
+/// disconnected.
 fn why(error: axum::Error) -> Option<(u16, &'static str)> {
     match *error.into_inner().downcast().ok()? {
-        tungstenite::Error::Capacity(_) => Some((close_code::SIZE, "at most 64 KiB")),
-        tungstenite::Error::Utf8(_) => Some((close_code::INVALID, "this is no UTF-8")),
-        tungstenite::Error::Protocol(_) => Some((close_code::PROTOCOL, "this is no WebSocket")),
+        tungstenite::Error::Capacity(_) => Some((close_code::SIZE, "message exceeds 64 KiB")),
+        tungstenite::Error::Utf8(_) => Some((close_code::INVALID, "invalid UTF-8")),
+        tungstenite::Error::Protocol(_) => Some((close_code::PROTOCOL, "WebSocket protocol error")),
         _ => None,
     }
 }
 
-/// Serves a client until it leaves. What is done for it is in boxes: most clients are silent, and
-/// would each keep place for the longest of these.
+/// Serves a client until it disconnects. The handler futures are boxed; otherwise every client,
+/// although most are idle, would reserve space for the largest one.
 ///
-/// The client is made before the task, which would otherwise keep place for its socket twice.
+/// The client is constructed outside the task, which would otherwise reserve space for the socket
+/// twice.
 pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<Output = ()> {
     let (says, mut said) = mpsc::unbounded_channel();
     let mut client = Client {
@@ -112,7 +115,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
         let mut done = Box::pin(client.say(&greeting)).await;
         drop(greeting);
         let mut beat = interval_at(Instant::now() + SHY_MAX, SILENT_MAX);
-        // While a slow client is written to, it cannot answer.
+        // A slow client cannot answer pings while a write to it is in progress.
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut is_heard, mut is_new) = (false, true);
         while done.is_ok() {
@@ -127,7 +130,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
                 () = due.wait() => Box::pin(client.do_due()).await,
                 () = bell.notified() => Box::pin(client.send_news()).await,
                 _ = beat.tick() => {
-                    // A new client was not asked yet whether it is there.
+                    // A new client has not been pinged yet.
                     let was_heard = std::mem::replace(&mut is_heard, is_new);
                     Box::pin(client.beat(was_heard, std::mem::replace(&mut is_new, false))).await
                 }
@@ -155,9 +158,9 @@ impl Client {
         match message {
             Some(Ok(Message::Text(text))) => self.hear(&text).await,
             Some(Ok(Message::Binary(_))) => {
-                self.close(close_code::UNSUPPORTED, "say it as text").await
+                self.close(close_code::UNSUPPORTED, "only text frames are supported").await
             }
-            // The end comes once a goodbye is answered.
+            // The stream ends once the close handshake completes.
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Close(_))) => Ok(()),
             Some(Err(error)) => match why(error) {
                 Some((code, reason)) => self.close(code, reason).await,
@@ -167,7 +170,7 @@ impl Client {
         }
     }
 
-    /// Asks whether the client is there, and says that this member is.
+    /// Pings the client and sends it a heartbeat.
     async fn beat(&mut self, was_heard: bool, is_new: bool) -> Done {
         match (is_new, was_heard) {
             (true, true) => return Ok(()),
@@ -187,12 +190,12 @@ impl Client {
         Err(Gone)
     }
 
-    /// Says what is wrong. `code` is for programs.
+    /// Sends an error. `code` is machine-readable.
     async fn refuse(&mut self, text: &str, code: &str) -> Done {
         self.refuse_message(text, code, "").await
     }
 
-    /// Says what is wrong with the message that has this id.
+    /// Sends an error about the message with this id.
     async fn refuse_message(&mut self, text: &str, code: &str, id: &str) -> Done {
         let error = frames::error(text, code, id, self.way);
         self.say(&error).await
@@ -206,11 +209,11 @@ impl Client {
         let mut name: Option<String> = None;
         let is_alone = wishes.len() == 1;
         for wish in wishes {
-            // Who enters a room in the name that it has already wants no other secret.
+            // A client that joins a room under its current name does not need a new token.
             if !is_alone && matches!(&wish, Wish::Hello { user, .. } if **user == *self.user) {
                 continue;
             }
-            // Whoever does not get the name says nothing under another one.
+            // If the name was refused, do not post the message under a different name.
             let speaks = matches!(wish, Wish::Say { .. });
             if speaks && name.take().is_some_and(|name| *self.user != *name) {
                 return Ok(());
@@ -261,12 +264,12 @@ impl Client {
     }
 
     async fn speak(&mut self, room: String, content: String, id: String) -> Done {
-        // In another name, what it says again would be there twice.
+        // Complete any deferred name claim first: a retry under another name would be stored twice.
         self.do_due().await?;
         if self.due.is_empty() && !room.starts_with(PRIVATE) && self.seat(&room).is_none() {
             match self.way {
                 Way::First => self.join_unasked().await?,
-                // There, who speaks need not listen.
+                // This dialect allows publishing without subscribing.
                 Way::Second => {}
                 Way::Third => {
                     let text = "Not subscribed to room";
@@ -275,7 +278,7 @@ impl Client {
             }
         }
         if !self.due.is_empty() {
-            let text = "This member does not reach the others";
+            let text = "This member cannot reach the rest of the cluster";
             return self.refuse_message(text, "unavailable", &id).await;
         }
         self.publish(room, content, id);
@@ -305,9 +308,9 @@ impl Client {
         }
     }
 
-    /// Tells the others that this client begins to write something, or stops.
+    /// Notifies the room that this client started or stopped typing.
     async fn type_in(&mut self, room: String, begins: bool) {
-        // In a crowd nobody could read that.
+        // Typing indicators would be unreadable in a large room.
         let is_few = |at: &usize| self.seats[*at].feed.people().count <= PEOPLE_FEW;
         let Some(at) = self.seat(&room).filter(is_few) else { return };
         if let Some(before) = self.seats[at].typing.take() {
@@ -315,7 +318,7 @@ impl Client {
         }
         let user = self.user.to_string();
         let change = Command::Type { room: room.clone(), user: user.clone(), begins };
-        // What is lost of it is said again, or over soon.
+        // A lost update is harmless: the client repeats it, or the indicator soon expires.
         self.hub.change(change).await.ok();
         if begins {
             let hub = Arc::clone(&self.hub);
@@ -331,7 +334,7 @@ impl Client {
         match self.hub.part(&room, None, 0).await {
             Ok(part) if part.edition > 0 => {}
             Ok(_) => {
-                let text = "Not all members can do this yet";
+                let text = "Not all members support this yet";
                 return self.refuse(text, "unavailable").await;
             }
             Err(refusal) => return self.refuse(&refusal.text, "unavailable").await,
@@ -350,12 +353,12 @@ impl Client {
         self.seats.iter().position(|seat| *seat.feed.room == *room)
     }
 
-    /// Gives the client a name that nobody else can have, and the private messages after `last`.
+    /// Claims a name for the client and subscribes it to its private messages after `last`.
     async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
         if *self.user == *user && self.way != Way::Third {
             return Ok(());
         }
-        // Some names were chosen when there were other rules.
+        // Some existing names predate the current naming rules.
         let is_owned = self.way == Way::Third || !token.is_empty();
         let name = user.trim().to_owned();
         let unfit = frames::name(&name, is_owned).err();
@@ -412,7 +415,7 @@ impl Client {
         Ok(())
     }
 
-    /// Lets somebody speak who knows only one room, and has not entered it.
+    /// Joins the lobby on behalf of a single-room client that posts without having joined.
     async fn join_unasked(&mut self) -> Done {
         if self.user.starts_with(GUEST) {
             self.greet(ANONYMOUS.to_owned(), String::new(), None).await?;
@@ -445,7 +448,7 @@ impl Client {
         Ok(())
     }
 
-    /// Goes on in a room after a message, perhaps at another member than before.
+    /// Resumes a room after message `last`, possibly on a different member than before.
     async fn resume(&mut self, room: &str, last: u64) -> Done {
         let part = match self.hub.part(room, Some(last), 1).await {
             Ok(part) => part,
@@ -455,7 +458,7 @@ impl Client {
         };
         let mut cursor = last.min(part.last);
         if cursor + 1 < part.oldest {
-            let text = "Older messages are gone";
+            let text = "Older messages are no longer available";
             let mut error = frames::error(text, "history_truncated", "", self.way);
             error["data"]["room"] = room.into();
             error["data"]["from"] = (cursor + 1).into();
@@ -490,7 +493,7 @@ impl Client {
         }
     }
 
-    /// Asks the group to keep a message. The next one of this client is asked for after it.
+    /// Submits a message to the group. A client's messages are submitted in order.
     fn publish(&mut self, room: String, content: String, id: String) {
         self.saying += 1;
         let user = self.user.to_string();
@@ -498,7 +501,7 @@ impl Client {
         let (hub, says) = (Arc::clone(&self.hub), self.says.clone());
         tokio::spawn(async move {
             let outcome = hub.change(Command::Say(say)).await;
-            // The client may have left.
+            // The client may have disconnected.
             says.send(Box::new(Said { room, id, outcome })).ok();
         });
     }
@@ -516,7 +519,7 @@ impl Client {
                     code::KEY_DOES_NOT_EXIST => "no_such_user",
                     _ if refusal.is_of_the_state() => "refused",
                     _ if refusal.is_definite() => "unavailable",
-                    // Nobody knows whether it is there: with its id, it can be sent again.
+                    // The outcome is unknown. The client can safely retry with the same id.
                     _ => "unknown",
                 };
                 self.refuse_message(&refusal.text, code, &id).await
@@ -524,7 +527,7 @@ impl Client {
         }
     }
 
-    /// Sends what is after the cursors, and who has come or left.
+    /// Sends the messages after each cursor, and any presence changes.
     async fn send_news(&mut self) -> Done {
         for at in 0..self.seats.len() {
             self.send_messages(at).await?;
@@ -573,7 +576,8 @@ impl Client {
         }
     }
 
-    /// Sends messages that are no longer in memory. A client that was too slow is told so.
+    /// Sends messages that are no longer cached. Notifies the client if it lagged so far that some
+    /// were evicted.
     async fn catch_up(&mut self, at: usize) -> Done {
         let (room, cursor) = (Arc::clone(&self.seats[at].feed.room), self.seats[at].cursor);
         let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {

@@ -1,5 +1,6 @@
-//! What clients and servers say to each other, as JSON. There are three ways, from a first chat
-//! with one room to the whole one; a client is answered in its own.
+//! The JSON messages between clients and servers. There are three dialects, ranging from a
+//! single-room chat to the full protocol. The server responds to each client in that client's
+//! dialect.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,41 +11,41 @@ use unicode_normalization::UnicodeNormalization;
 pub(super) use crate::names::{GUEST, PRIVATE};
 use crate::{Message, PEOPLE_MAX, Part};
 
-/// How a client speaks.
+/// A client's protocol dialect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Way {
     /// One room; a message has `username` and `content`.
     First,
     /// `subscribe` and `publish`.
     Second,
-    /// Whatever a message is about is in `data`.
+    /// The full protocol, in which each message's payload is in `data`.
     #[default]
     Third,
 }
 
-/// The room of those who know only one.
+/// The room that single-room clients use.
 pub(super) const LOBBY: &str = "lobby";
-/// The name of those who know only one room, and speak before they have said who they are.
-/// Everybody may use it.
+/// The name given to single-room clients that post before identifying themselves. Anyone may use
+/// it.
 pub(super) const ANONYMOUS: &str = "Anonymous";
 const NAME_CHARS_MAX: usize = 32;
 const ROOM_BYTES_MAX: usize = 64;
-/// Maximum characters of a message.
+/// Maximum length of a message, in characters.
 const CONTENT_CHARS_MAX: usize = 4_000;
 const ID_BYTES_MAX: usize = 128;
-/// Maximum bytes of the messages in one frame. Many clients take at most 1 MiB.
+/// Maximum total size of the messages in one frame, in bytes. Many clients accept at most 1 MiB.
 const HISTORY_BYTES_MAX: usize = 512 << 10;
-/// Bytes of a message in a frame beside its texts; more than there ever are.
+/// Upper bound on the size of an encoded message, excluding its content and id.
 const FIELDS_BYTES: usize = 500;
 
-/// What a client wants.
+/// A client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Wish {
-    /// To speak in this name, which this secret belongs to.
+    /// Claims a name, with the token that proves ownership.
     Hello {
         user: String,
         token: String,
-        /// The last private message that it has.
+        /// The last private message that the client received.
         last: Option<u64>,
     },
     Join {
@@ -62,47 +63,47 @@ pub(super) enum Wish {
         room: String,
         begins: bool,
     },
-    /// The messages after this one.
+    /// Requests the messages after `since`.
     History {
         room: String,
         since: Option<u64>,
     },
-    /// To go on after this message.
+    /// Resumes a subscription after message `last`.
     Resume {
         room: String,
         last: u64,
     },
-    /// Who is there?
+    /// Requests the users present in a room.
     People {
         room: String,
     },
-    /// To forget what was said there.
+    /// Clears a room's history.
     Clear {
         room: String,
     },
-    /// A sign that the group can be reached from here.
+    /// Checks that this member can reach the group.
     Ping,
-    /// Nothing that needs an answer.
+    /// A message that needs no response.
     Nothing,
 }
 
-/// Reads what a client says.
+/// Parses a client message into requests.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns a description of the problem if the message is invalid.
 pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str> {
     let value: Value = serde_json::from_str(text).map_err(|_| "Invalid message format")?;
     let data = value.get("data").filter(|data| data.is_object()).unwrap_or(&value);
     let text = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
     let number = |name: &str| match &data[name] {
         Value::Null => Ok(None),
-        value => value.as_u64().map(Some).ok_or("since and last_seq are numbers, such as 17"),
+        value => value.as_u64().map(Some).ok_or("since and last_seq must be numbers, such as 17"),
     };
     let kind = value["type"].as_str().unwrap_or_default();
     if ["subscribe", "unsubscribe", "publish", "get_history"].contains(&kind) {
         *way = Way::Second;
     } else if value.get("username").is_some() || *way == Way::First {
-        // Whoever names a room knows that there are several.
+        // A client that names a room supports multiple rooms.
         *way = if text("room").is_empty() { Way::First } else { Way::Third };
     }
     let room = || match (*way, text("room")) {
@@ -118,14 +119,14 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
         let content = text("content");
         check_content(&content)?;
         if !(data["clientMsgId"].is_string() || data["clientMsgId"].is_null()) {
-            return Err("clientMsgId must be a text, such as \"17\"");
+            return Err("clientMsgId must be a string, such as \"17\"");
         }
         let id = text("clientMsgId");
         check_id(&id)?;
         Ok(Wish::Say { room, content, id })
     };
     Ok(match kind {
-        "hello" => vec![hello("user").ok_or("Say which name: user")?],
+        "hello" => vec![hello("user").ok_or("Missing required field: user")?],
         "join" | "subscribe" => {
             let hello = hello("username").or_else(|| hello("userId"));
             hello.into_iter().chain([Wish::Join { room: room()? }]).collect()
@@ -141,7 +142,7 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
             vec![Wish::History { room: room()?, since: number("since")? }]
         }
         "resume" => {
-            let last = last.ok_or("Say after which message: last_seq")?;
+            let last = last.ok_or("Missing required field: last_seq")?;
             vec![Wish::Resume { room: room()?, last }]
         }
         "clear_history" => vec![Wish::Clear { room: room()? }],
@@ -155,19 +156,19 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
     })
 }
 
-/// A name in the one form in which it is known: some systems write `é` as two characters.
+/// Normalizes a name to NFC, since some systems encode `é` as two characters.
 pub(super) fn composed(name: &str) -> String {
     name.trim().nfc().collect()
 }
 
-/// The id of a message that was wrong.
+/// Extracts the id from an invalid message.
 pub(super) fn id(text: &str) -> String {
     let value: Value = serde_json::from_str(text).unwrap_or_default();
     let id = value["data"]["clientMsgId"].as_str().or(value["clientMsgId"].as_str());
     id.unwrap_or_default().to_owned()
 }
 
-/// Checks the name of a room.
+/// Validates a room name.
 pub(super) fn check_room(name: &str) -> Result<(), &'static str> {
     let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"._-".contains(&b);
     let is_short = (1..=ROOM_BYTES_MAX).contains(&name.len());
@@ -175,39 +176,42 @@ pub(super) fn check_room(name: &str) -> Result<(), &'static str> {
     if is_room { Ok(()) } else { Err("Invalid room name") }
 }
 
-/// Checks the text of a message.
+/// Validates the content of a message.
 pub(super) fn check_content(content: &str) -> Result<(), &'static str> {
     let is_fit = !content.is_empty() && content.chars().count() <= CONTENT_CHARS_MAX;
-    if is_fit { Ok(()) } else { Err("A message has from 1 to 4,000 characters") }
+    if is_fit { Ok(()) } else { Err("A message must have 1 to 4,000 characters") }
 }
 
-/// Checks the id of a message.
+/// Validates a message id.
 pub(super) fn check_id(id: &str) -> Result<(), &'static str> {
-    if id.len() <= ID_BYTES_MAX { Ok(()) } else { Err("clientMsgId has at most 128 bytes") }
+    if id.len() <= ID_BYTES_MAX { Ok(()) } else { Err("clientMsgId must be at most 128 bytes") }
 }
 
-/// Checks a name that somebody wants, perhaps for themselves alone.
+/// Validates a requested name. `is_owned` is set if the client wants exclusive use of it.
 pub(super) fn name(name: &str, is_owned: bool) -> Result<&str, &'static str> {
     let name = name.trim();
     let is_blank = |c: char| c.is_control() || c.is_whitespace() || is_hidden(c);
     let is_fit = |c: char| c == ' ' || !is_blank(c) && c != PRIVATE;
     if receiver(name).is_err() || name.contains("  ") || !name.chars().all(is_fit) {
-        return Err("A name has from 1 to 32 visible characters, single spaces between, and no @");
+        return Err(
+            "A name must have 1 to 32 visible characters, with no @ and no repeated spaces",
+        );
     }
     let is_reserved =
         name.eq_ignore_ascii_case("system") || is_owned && name.eq_ignore_ascii_case(ANONYMOUS);
     if is_reserved { Err("This name is reserved") } else { Ok(name) }
 }
 
-/// Checks the name of a receiver. It may be older than the rules for names: the group knows.
+/// Validates a recipient's name. Only the length is checked, because the name may predate the
+/// naming rules.
 fn receiver(name: &str) -> Result<&str, &'static str> {
     let name = name.trim();
     let is_fit = (1..=NAME_CHARS_MAX).contains(&name.chars().count());
-    if is_fit { Ok(name) } else { Err("Say to whom: a name has from 1 to 32 characters") }
+    if is_fit { Ok(name) } else { Err("The recipient's name must have 1 to 32 characters") }
 }
 
-/// Whether a character shows nothing, or only moves others: with it, one name looks like another.
-/// Unicode calls most of them `Default_Ignorable_Code_Point`.
+/// Returns whether a character is invisible or only affects layout, so that it could make two names
+/// look alike. Unicode classifies most of these as `Default_Ignorable_Code_Point`.
 const fn is_hidden(c: char) -> bool {
     matches!(c,
         '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}'..='\u{1160}' | '\u{17b4}'..='\u{17b5}'
@@ -217,7 +221,7 @@ const fn is_hidden(c: char) -> bool {
         | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// A message, written once for each way.
+/// A message, encoded at most once per dialect.
 pub(super) struct Frame {
     room: Arc<str>,
     pub(super) message: Arc<Message>,
@@ -270,7 +274,8 @@ fn message(room: &str, message: &Message, way: Way) -> Value {
     }
 }
 
-/// Those of the messages that fit into a frame: the last ones, or the first.
+/// Returns the longest prefix of `messages` that fits in a frame, or the longest suffix if
+/// `are_last` is set.
 pub(super) fn fitting(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Message>] {
     let written = |text: &str| {
         let byte = |byte| match byte {
@@ -296,7 +301,7 @@ pub(super) fn fitting(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Messag
     }
 }
 
-/// Messages in one frame, for somebody who has asked for them.
+/// Builds the response to a history request.
 pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Way) -> Value {
     let messages = messages.iter().map(|it| {
         let said = message(room, it, way);
@@ -309,13 +314,13 @@ pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Way) -> Value 
     }
 }
 
-/// People in a room who are all named to clients without being asked for.
+/// Maximum number of users in a room for which unsolicited presence updates list every name.
 const UNASKED_MAX: usize = 50;
-/// Names that stand for a greater crowd. A connection keeps as much memory as its longest message
-/// has taken.
+/// Number of names listed for a larger room. It is small because a connection retains a buffer as
+/// large as its longest message.
 const CROWD_NAMES: usize = 10;
 
-/// `seen_ms`: what [`Part`] has beside the names.
+/// Builds a presence frame. `seen_ms` holds the last-seen time of each name, as in [`Part`].
 fn presence(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8Bytes {
     let user = |(user, seen_ms): (&Arc<str>, &u64)| {
         let mut shown = json!({ "user": user, "status": "online" });
@@ -329,7 +334,7 @@ fn presence(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8
     json!({ "type": "presence", "data": data }).to_string().into()
 }
 
-/// What somebody hears who has asked.
+/// Builds the response to an explicit presence request.
 pub(super) fn everybody(room: &str, part: &Part) -> Utf8Bytes {
     presence(room, &part.people, &part.seen_ms, part.people_count)
 }
@@ -340,7 +345,8 @@ fn notice(room: &str, user: &str, is_there: bool, now_ms: u64) -> Utf8Bytes {
     json!({ "type": "notice", "data": data }).to_string().into()
 }
 
-/// Names that have come or gone, with whether they are there now. Both lists are in order.
+/// Returns the names that were added or removed, each with whether it is now present. Both lists
+/// must be sorted.
 fn changed<'a>(
     before: &'a [Arc<str>],
     now: &'a [Arc<str>],
@@ -354,16 +360,16 @@ fn without<'a>(names: &'a [Arc<str>], others: &[Arc<str>]) -> impl Iterator<Item
     names.iter().filter(|name| others.binary_search(name).is_err())
 }
 
-/// Who is in a room, as far as clients were told.
+/// The users in a room, as reported to clients.
 #[derive(Clone, Default)]
 pub(super) struct People {
-    /// At most [`PEOPLE_MAX`] of them.
+    /// At most [`PEOPLE_MAX`] names.
     pub(super) names: Arc<[Arc<str>]>,
     pub(super) count: u64,
     typing: Arc<[Arc<str>]>,
-    /// How often that has changed.
+    /// Presence version, incremented on every change.
     pub(super) changes: u64,
-    /// For clients of the third way.
+    /// The encoded presence frame for clients of the third dialect.
     text: Utf8Bytes,
 }
 
@@ -375,7 +381,7 @@ impl People {
         Self { names: names.into(), count, typing: typing.into(), changes, text }
     }
 
-    /// What somebody should hear who knows only who was there `before`.
+    /// Returns the frames that bring a client up to date from the presence list `before`.
     pub(super) fn news(&self, room: &str, before: &Self, now_ms: u64, way: Way) -> Vec<Utf8Bytes> {
         if way == Way::Third {
             let is_same =
@@ -385,8 +391,8 @@ impl People {
                 let data = json!({ "room": room, "user": user, "isTyping": is_typing });
                 json!({ "type": "typing", "data": data }).to_string().into()
             });
-            // Who has just come knows from the list who is there. To compare the names of a crowd
-            // takes longer than to send them.
+            // A client that has just joined needs only the list. In a large room, comparing the
+            // names takes longer than sending them.
             let is_few = self.count.max(before.count) <= UNASKED_MAX as u64;
             let moves = (is_few && before.changes > 0).then(|| changed(&before.names, &self.names));
             let notices = moves.into_iter().flatten();
@@ -394,7 +400,7 @@ impl People {
             return presence.into_iter().chain(notices).chain(typing).collect();
         }
         if self.count.max(before.count) > PEOPLE_MAX as u64 {
-            // Not all names are here, and nobody reads who comes and goes in such a crowd.
+            // The list is incomplete, and no one reads join and leave notices in a room this large.
             return Vec::new();
         }
         let say = |(user, is_there): (&Arc<str>, bool)| {
@@ -413,13 +419,13 @@ impl People {
     }
 }
 
-/// What the server itself says to those who know only messages.
+/// Builds a system notice for clients that understand only chat messages.
 pub(super) fn system(text: &str, now_ms: u64) -> Value {
     json!({ "type": "message", "username": "System", "content": text, "timestamp": now_ms })
 }
 
-/// Asks who somebody is who has said nothing yet. Whoever knows only one room waits for that; it
-/// has `data` for all others.
+/// Builds the prompt that asks a silent new client for its name. Single-room clients wait for this
+/// prompt; `data` is included for the other dialects.
 pub(super) fn question(now_ms: u64) -> Value {
     let text = r#"Who are you? Say {"type":"join","username":"…"}"#;
     let mut asked = system(text, now_ms);
@@ -429,8 +435,8 @@ pub(super) fn question(now_ms: u64) -> Value {
     asked
 }
 
-/// What was wrong. `id`: with this message, if it has one. `error` beside `data` is for those who
-/// have not shown yet how they speak.
+/// Builds an error frame. `id` identifies the offending message, if it has an id. The top-level
+/// `error` field is for clients whose dialect is not yet known.
 pub(super) fn error(text: &str, code: &str, id: &str, way: Way) -> Value {
     if way != Way::Third {
         return json!({ "error": text });
@@ -463,7 +469,7 @@ mod tests {
     fn a_room_that_is_named_is_meant() {
         let room = |text: &str, way: &mut Way| match read(text, way).unwrap().pop() {
             Some(Wish::Say { room, .. }) => room,
-            other => panic!("a message: {other:?}"),
+            other => panic!("expected a message, got {other:?}"),
         };
         let simple = r#"{"type":"message","username":"ada","content":"hi"}"#;
         let named = r#"{"type":"message","username":"ada","room":"dev","content":"hi"}"#;

@@ -1,7 +1,7 @@
-//! What the connections of a member share: the newest messages of each room that somebody follows.
+//! State shared by a member's connections: the newest messages of each room that has subscribers.
 //!
-//! A task for each room asks the member what is new, writes each message once, and wakes those who
-//! are there. They send what comes after their cursors.
+//! One task per room polls the member for updates, encodes each message once, and wakes the
+//! subscribers. Each subscriber then sends the messages after its cursor.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,42 +15,44 @@ use super::frames::{Frame, PRIVATE, People};
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Part, Query};
 
-/// Maximum messages of a room in memory here; who is further behind gets them from the member.
+/// Maximum number of cached messages per room. Clients that are further behind read from the
+/// member.
 const TAIL_MAX: usize = 2_000;
-/// The same in bytes of their texts, but for the newest.
+/// Maximum total size of a room's cached messages, in bytes. The newest message is always kept.
 const TAIL_BYTES_MAX: usize = 1 << 20;
-/// How long a question for news waits.
+/// Long-poll timeout.
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// People in a room of which everybody hears at once when one comes or leaves. In a crowd of `n`
-/// all hear it together, after `n / PEOPLE_A_SECOND` seconds.
+/// Maximum number of users in a room for which presence changes are sent immediately. In a larger
+/// room of `n` users, they are batched every `n / PEOPLE_A_SECOND` seconds.
 pub(super) const PEOPLE_FEW: u64 = 50;
 const PEOPLE_A_SECOND: u64 = 500;
-/// Members that begin together know each other after so long.
+/// Maximum time that members started together need to discover each other.
 const MEETING_MAX: Duration = Duration::from_secs(5);
-/// Before a member that could not answer is asked again.
+/// Delay before retrying a failed request to the member.
 const REST: Duration = Duration::from_millis(100);
-/// Tries to tell the group that somebody has come or left, and the pause between them.
+/// Maximum number of attempts to report a join or leave to the group.
 const MOVES_MAX: u32 = 5;
 const MOVES_REST: Duration = Duration::from_millis(200);
 
 pub(super) struct Hub {
-    /// This member.
+    /// The name of this member.
     pub(super) name: String,
     node: MemberHandle<Word>,
-    /// How many members there are, and when this one began.
+    /// Number of members in the group.
     pub(super) members_count: usize,
     begun: Instant,
-    /// Where all members serve clients.
+    /// The client-facing addresses of all live members.
     servers: Mutex<Vec<String>>,
-    /// The same with those that are gone for now: pages must find them when they are back.
+    /// Every client-facing address seen so far, including those of members that are down: pages
+    /// must be able to reach them once they restart.
     known: Mutex<BTreeSet<String>>,
     feeds: Mutex<HashMap<Arc<str>, Arc<Feed>>>,
-    /// Who has entered a room or left it while the group could not be reached. It hears of them
-    /// with the next sign of life of this member.
+    /// Joins and leaves that occurred while the group was unreachable. They are reported after this
+    /// member's next heartbeat.
     untold: Mutex<BTreeSet<(Arc<str>, Arc<str>)>>,
 }
 
-/// The news of a room.
+/// The stream of updates for one room.
 pub(super) struct Feed {
     pub(super) room: Arc<str>,
     tail: Mutex<Tail>,
@@ -58,26 +60,26 @@ pub(super) struct Feed {
 
 #[derive(Default)]
 struct Tail {
-    /// Their numbers have no gap.
+    /// Cached messages, with consecutive sequence numbers.
     frames: VecDeque<Arc<Frame>>,
-    /// The bytes of their texts.
+    /// Total size of the cached messages' content, in bytes.
     bytes: usize,
-    /// Who is there, as clients are told, and since when.
+    /// The presence list published to clients. `told` is the time it was published.
     people: Arc<People>,
     told: Option<Instant>,
-    /// The same as it is now.
+    /// The current presence list, if it has not been published yet.
     newest: Option<People>,
-    /// Who is to be woken, and in which name it is there.
+    /// Each subscriber's wakeup handle and user name.
     listeners: Vec<(Arc<Notify>, Arc<str>)>,
 }
 
-/// What somebody should send.
+/// The messages that are pending for a subscriber.
 pub(super) enum News {
-    /// Nothing.
+    /// The subscriber is up to date.
     None,
-    /// These messages.
+    /// The next messages to send.
     Frames(Vec<Arc<Frame>>),
-    /// More than is here: the member has it.
+    /// The next messages are not cached and must be read from the member.
     Older,
 }
 
@@ -99,7 +101,7 @@ impl Hub {
         }
     }
 
-    /// Learns where members are, for as long as somebody waits for this.
+    /// Tracks the members' addresses until the future is dropped.
     pub(super) async fn follow_servers(&self) {
         loop {
             let query = Query::Servers { known: self.servers() };
@@ -118,8 +120,8 @@ impl Hub {
         lock(&self.servers).clone()
     }
 
-    /// Where members are or were, for the policy of a page, which cannot learn of others later. A
-    /// member that has just begun waits for the others a little.
+    /// Returns all current and former member addresses, for a page's content security policy, which
+    /// cannot be extended later. A member that has just started waits briefly for the others.
     pub(super) async fn known(&self) -> Vec<String> {
         while lock(&self.known).len() < self.members_count && self.begun.elapsed() < MEETING_MAX {
             tokio::time::sleep(REST).await;
@@ -127,11 +129,11 @@ impl Hub {
         lock(&self.known).iter().cloned().collect()
     }
 
-    /// Whether a member serves pages at this origin: `http://127.0.0.1:8082`.
+    /// Returns whether a member serves pages at this origin, such as `http://127.0.0.1:8082`.
     pub(super) fn is_server(&self, origin: &str) -> bool {
         let (scheme, address) = origin.split_once("://").unwrap_or(("http", origin));
         let mut address = address.replace("localhost", "127.0.0.1");
-        // Browsers leave the usual port away.
+        // Browsers omit the default port.
         if !address.trim_end_matches(|c: char| c.is_ascii_digit()).ends_with(':') {
             address.push_str(if scheme == "https" { ":443" } else { ":80" });
         }
@@ -142,18 +144,19 @@ impl Hub {
         self.ask(Word::Command(command)).await
     }
 
-    /// The messages of a room after this one; `None`: the newest.
+    /// Returns the messages of a room after sequence number `after`, or the newest ones if it is
+    /// `None`.
     pub(super) async fn part(
         &self,
         room: &str,
         after: Option<u64>,
         most: u64,
     ) -> Result<Part, Refusal> {
-        // Whatever is true is news.
+        // With `u64::MAX`, the query returns a result even if nothing has changed.
         self.since(Query::Since { room: room.to_owned(), after, changes: u64::MAX, most }).await
     }
 
-    /// Who is in a room, and no messages.
+    /// Returns the users in a room, without any messages.
     pub(super) async fn people(&self, room: &str) -> Result<Part, Refusal> {
         self.since(Query::Since { room: room.to_owned(), after: None, changes: 0, most: 0 }).await
     }
@@ -172,7 +175,8 @@ impl Hub {
         }
     }
 
-    /// Somebody is in a room from now on. Says whether others should hear of that.
+    /// Subscribes a client to a room. Also returns whether the user is new to the room on this
+    /// member.
     pub(super) fn enter(
         self: &Arc<Self>,
         room: &str,
@@ -192,7 +196,8 @@ impl Hub {
         (Arc::clone(feed), is_new)
     }
 
-    /// Somebody is there no more. Says whether others should hear of that.
+    /// Unsubscribes a client. Returns whether this was the user's last subscription to the room on
+    /// this member.
     pub(super) fn leave(&self, feed: &Feed, who: &Arc<Notify>) -> bool {
         let mut tail = lock(&feed.tail);
         let Some(at) = tail.listeners.iter().position(|(other, _)| Arc::ptr_eq(other, who)) else {
@@ -202,7 +207,8 @@ impl Hub {
         !tail.listeners.iter().any(|(_, other)| *other == user)
     }
 
-    /// Tells the group whether somebody is in a room, until it has heard what is true by then.
+    /// Reports a user's presence in a room to the group, retrying until the group has the current
+    /// state.
     pub(super) async fn tell_move(&self, room: &str, user: &str) {
         if room.starts_with(PRIVATE) {
             return;
@@ -229,12 +235,13 @@ impl Hub {
         feeds.get(room).is_some_and(has_user)
     }
 
-    /// Tells the group, which has just answered, what it could not hear before.
+    /// Reports the joins and leaves that were missed while the group was unreachable.
     pub(super) fn tell_untold(self: &Arc<Self>) {
         self.tell_moves(std::mem::take(&mut *lock(&self.untold)));
     }
 
-    /// Tells the group who is here. It takes the clients of a member that was silent for gone.
+    /// Reports all local subscribers to the group, which drops the clients of a member that has
+    /// timed out.
     pub(super) fn tell_all(self: &Arc<Self>) {
         let feeds: Vec<_> = lock(&self.feeds).values().cloned().collect();
         let people = |feed: Arc<Feed>| {
@@ -252,7 +259,7 @@ impl Hub {
         }
     }
 
-    /// Ends a feed that nobody listens to.
+    /// Removes the feed if it has no subscribers, and returns whether it was removed.
     fn retire(&self, feed: &Feed) -> bool {
         let mut feeds = lock(&self.feeds);
         let is_idle = lock(&feed.tail).listeners.is_empty();
@@ -263,17 +270,17 @@ impl Hub {
     }
 }
 
-/// Milliseconds since 1970.
+/// Returns the time in milliseconds since the Unix epoch.
 pub(super) fn now_ms() -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
 fn wrong(answer: &impl std::fmt::Debug) -> Refusal {
-    Refusal { code: code::CRASH, text: format!("an answer to something else: {answer:?}") }
+    Refusal { code: code::CRASH, text: format!("unexpected response: {answer:?}") }
 }
 
-/// Brings the news of a room, until nobody is there.
+/// Polls a room for updates until it has no subscribers.
 async fn follow(hub: Arc<Hub>, feed: Arc<Feed>) {
     let (mut after, mut known, mut wait) = (None, 0, WAIT_MAX);
     while !hub.retire(&feed) {
@@ -294,14 +301,14 @@ async fn follow(hub: Arc<Hub>, feed: Arc<Feed>) {
 }
 
 impl Feed {
-    /// Takes what is new. Returns how long the next question may wait.
+    /// Adds new messages and presence to the cache. Returns the timeout for the next poll.
     fn take(&self, mut part: Part) -> Duration {
         let mut tail = lock(&self.tail);
         let has_messages = !part.messages.is_empty();
         let next = tail.frames.back().map(|frame| frame.message.sequence + 1);
         if part.messages.first().is_some_and(|first| next != Some(first.sequence)) {
-            // This member has stood still until messages were gone. Clients learn from the group
-            // what they have missed.
+            // This member stalled for so long that messages were evicted. Clients find out from the
+            // group what they missed.
             (tail.frames, tail.bytes) = (VecDeque::new(), 0);
         }
         for message in std::mem::take(&mut part.messages) {
@@ -319,8 +326,8 @@ impl Feed {
         self.tell(has_messages)
     }
 
-    /// Wakes clients if there are messages, or if it is time to say who is there. Returns how long
-    /// the next question may wait.
+    /// Wakes the subscribers if there are new messages or a presence update is due. Returns the
+    /// timeout for the next poll.
     fn tell(&self, has_messages: bool) -> Duration {
         let mut tail = lock(&self.tail);
         let count = tail.newest.as_ref().map_or(0, |people| people.count);
@@ -340,7 +347,7 @@ impl Feed {
         if tail.newest.is_some() { left.min(WAIT_MAX) } else { WAIT_MAX }
     }
 
-    /// What comes after this message.
+    /// Returns up to `most` messages after `cursor`.
     pub(super) fn after(&self, cursor: u64, most: usize) -> News {
         let tail = lock(&self.tail);
         let last = tail.frames.back().map_or(0, |frame| frame.message.sequence);
@@ -353,7 +360,7 @@ impl Feed {
         News::Frames(tail.frames.iter().skip(at).take(most).cloned().collect())
     }
 
-    /// Who is there, as clients are told.
+    /// Returns the presence list published to clients.
     pub(super) fn people(&self) -> Arc<People> {
         Arc::clone(&lock(&self.tail).people)
     }

@@ -1,4 +1,5 @@
-//! A member on sockets and files, with the WebSockets, routes and page of its clients.
+//! Runs a chat member on real sockets and files, and serves WebSockets, HTTP routes and the web
+//! page.
 
 mod hub;
 
@@ -26,27 +27,28 @@ use crate::door::Doors;
 use crate::state::GROUP_SIZE_SHIFT;
 use crate::{Answer, Command, EDITION};
 
-/// The system whose files these are.
+/// The system name recorded in the member's data files.
 const NAME: &str = "chat";
-/// So often a member says that it is there.
+/// Interval between a member's heartbeats.
 const ANNOUNCED_EVERY: Duration = Duration::from_secs(4);
-/// Before it says so again if nobody has heard it.
+/// Delay before retrying a failed heartbeat.
 const REST: Duration = Duration::from_millis(200);
 
-/// Where a member is.
+/// A member's client-facing addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// Where it listens to clients.
+    /// The address on which the member listens for clients.
     pub address: SocketAddr,
-    /// What clients are told, as `HOST:PORT`: in a container, they reach it by another address.
+    /// The `HOST:PORT` address advertised to clients. In a container, it differs from the listening
+    /// address.
     pub announced: String,
 }
 
-/// Serves until `stop` is set. `address` is where clients reach this member. `ready` gets the way
-/// to it, once it has its files and addresses and before it hears anybody.
+/// Serves clients on `address` until `stop` is set. `ready` receives a handle to the member after
+/// its files and sockets are open, and before it accepts any input.
 ///
 /// # Errors
-/// [`ServeError`]: it could not start, or had to stop.
+/// Returns [`ServeError`] if the member fails to start or stops because of an error.
 pub fn serve(
     options: Options,
     address: SocketAddr,
@@ -57,10 +59,10 @@ pub fn serve(
     serve_at(options, Place { address, announced: address.to_string() }, entry, stop, ready)
 }
 
-/// As [`serve`], for a member that its clients reach by another address than its own.
+/// Like [`serve`], but advertises an address other than the one the member listens on.
 ///
 /// # Errors
-/// As those of [`serve`].
+/// Fails in the same cases as [`serve`].
 pub fn serve_at(
     options: Options,
     place: Place,
@@ -76,7 +78,7 @@ pub fn serve_at(
     })
 }
 
-/// The same without type parameters, so that the member is compiled here and not once more by each
+/// Non-generic body of [`serve_at`], so that the member is compiled once here rather than in every
 /// program that starts it.
 fn run(
     options: Options,
@@ -90,7 +92,7 @@ fn run(
     let member = Member::open_as(NAME, options, node, Closed::default())?;
     let hub = Arc::new(Hub::new(name, member.requests(), count));
     let known = Arc::clone(&hub);
-    // A page goes on at another member when its own has died.
+    // A page fails over to another member when its own member dies.
     let own = entry.pages.take();
     let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
     entry.pages = Some(Arc::new(move |origin| known.is_server(origin) || is_own(origin)));
@@ -98,7 +100,8 @@ fn run(
     serve_web(member, place.address, routes::routes(hub), entry, stop, ready)
 }
 
-/// Tells the group that this member serves clients, and learns who else does.
+/// Periodically announces this member's address to the group, and tracks the other members'
+/// addresses.
 fn announce(hub: Arc<Hub>, address: String) {
     thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
@@ -118,7 +121,7 @@ fn announce(hub: Arc<Hub>, address: String) {
                         hub.tell_untold();
                         tokio::time::timeout(ANNOUNCED_EVERY, hub.follow_servers()).await.ok();
                     }
-                    // The member has ended.
+                    // The member has stopped.
                     Err(refusal) if refusal.code == code::CRASH => return,
                     Err(_) => tokio::time::sleep(REST).await,
                 }

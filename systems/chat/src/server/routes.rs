@@ -1,4 +1,4 @@
-//! The routes of a member: WebSockets, the history for programs, and the page.
+//! A member's HTTP routes: the WebSocket endpoint, the history API and the web page.
 
 use std::sync::Arc;
 
@@ -23,11 +23,11 @@ use super::hub::{Hub, now_ms};
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Query as Question, Say};
 
-/// Maximum bytes of what a client says at once.
+/// Maximum size of a client message, in bytes.
 const FRAME_BYTES_MAX: usize = 64 << 10;
-/// What a connection has in memory to read into.
+/// Size of each connection's read buffer.
 const READ_BYTES: usize = 1 << 9;
-/// What every answer to a browser may do.
+/// The base content security policy for all responses to browsers.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; \
                       base-uri 'none'; form-action 'none'";
 
@@ -61,7 +61,8 @@ fn allowed(kind: &'static str, text: &'static str, policy: String) -> Response {
     (headers, text).into_response()
 }
 
-/// The addresses of all members in the form of a policy, which also stands for those with TLS.
+/// Returns the addresses of all members as content security policy sources. Each also matches its
+/// TLS variant.
 async fn members(hub: &Hub, scheme: &str) -> String {
     let known = hub.known().await;
     let ports = known.iter().filter_map(|address| address.strip_prefix("127.0.0.1:"));
@@ -70,8 +71,8 @@ async fn members(hub: &Hub, scheme: &str) -> String {
     all.map(|address| format!(" {scheme}://{address}")).collect()
 }
 
-/// The chat for programs that speak WebSocket, and its page for all others. The page asks members
-/// of this group, and nobody else.
+/// Upgrades WebSocket requests, and serves the page for all other requests. The page may connect
+/// only to members of this group.
 async fn home(
     State(hub): State<Arc<Hub>>,
     headers: HeaderMap,
@@ -80,7 +81,8 @@ async fn home(
     let wants_socket =
         headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
     let Ok(id) = super::tokens::random::<8>() else {
-        return Error::new(StatusCode::SERVICE_UNAVAILABLE, "No random source").into_response();
+        return Error::new(StatusCode::SERVICE_UNAVAILABLE, "Random number generator unavailable")
+            .into_response();
     };
     match upgrade {
         Ok(upgrade) => upgrade
@@ -107,8 +109,8 @@ async fn home(
     }
 }
 
-/// What the pages of other members open in a frame, to learn what proves a name that was chosen
-/// here. Browsers show it to nobody else.
+/// Serves the document that other members' pages load in a frame to obtain the tokens of names
+/// claimed here. Browsers let no other site embed it.
 async fn proof(State(hub): State<Arc<Hub>>) -> Response {
     let policy = format!("{POLICY}; frame-ancestors 'self'{}", members(&hub, "http").await);
     let text = "<!DOCTYPE html><title>names</title><script type=module src=/proof.js></script>";
@@ -126,7 +128,7 @@ async fn rooms(State(hub): State<Arc<Hub>>) -> Result<Json<Value>, Error> {
     }
 }
 
-/// Which part of a room somebody wants.
+/// Query parameters that select a range of a room's messages.
 #[derive(Debug, Deserialize)]
 struct Wanted {
     since: Option<u64>,
@@ -149,12 +151,12 @@ async fn messages(
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
     let part = hub.part(&room, wanted.since, wanted.limit).await?;
     let mut data = frames::history(&room, &part.messages, Way::Third)["data"].take();
-    // Whoever has this message has all of them.
+    // A client that has this message is up to date.
     data["last"] = part.last.into();
     Ok(Json(data))
 }
 
-/// A message of a program that only writes.
+/// The request body for posting a message over HTTP.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Written {
@@ -163,7 +165,7 @@ struct Written {
     client_msg_id: String,
 }
 
-/// Says something in a name that has no owner: the rules are those of `publish`.
+/// Posts a message under a name that has no owner, following the same rules as `publish`.
 async fn say(
     State(hub): State<Arc<Hub>>,
     Path(room): Path<String>,
@@ -177,7 +179,7 @@ async fn say(
     speak_as(&hub, &user).await?;
     let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
     let Answer::Said { sequence } = hub.change(Command::Say(say)).await? else {
-        let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "an answer to something else");
+        let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "unexpected response");
         return Err(error.with("outcome", "unknown"));
     };
     let mut said = json!({ "room": room, "sequence": sequence });
@@ -187,9 +189,9 @@ async fn say(
     Ok(Json(said))
 }
 
-/// Asks the group whether everybody may use this name. Whatever goes wrong, nothing was said yet.
+/// Checks with the group that anyone may use this name. On failure, no message has been posted.
 async fn speak_as(hub: &Hub, name: &str) -> Result<(), Error> {
-    // Some names were chosen when there were other rules.
+    // Some existing names predate the current naming rules.
     let unfit = frames::name(name, false).err();
     let is_return = unfit.is_some() || name.starts_with(frames::GUEST);
     let claim = Command::Claim { user: name.to_owned(), secret: 0, is_return };

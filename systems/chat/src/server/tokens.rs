@@ -1,4 +1,4 @@
-//! The tokens that prove who owns a name.
+//! Tokens that prove ownership of a name.
 
 use std::fmt::Write;
 
@@ -9,7 +9,7 @@ use super::hub::Hub;
 use crate::names::{DIGEST, DIGEST_EDITION};
 use crate::{Answer, Command};
 
-/// A random text with `N` bytes of entropy.
+/// Returns a random string with `N` bytes of entropy.
 pub(super) fn random<const N: usize>() -> Result<String, getrandom::Error> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map(|()| hex(&bytes))

@@ -1,13 +1,13 @@
-//! The beanstalk port: the text protocol of beanstalkd 1.12, for the clients that exist.
+//! The beanstalk port, which implements the text protocol of beanstalkd 1.12 for existing clients.
 //!
-//! Its jobs are those of the queue, so a job that was put here can be done by a worker that speaks
-//! HTTP. In addition to the peer, a job is on the disks of a majority before `INSERTED` is said.
+//! All ports share the same jobs, so a job put here can be processed by an HTTP worker. Unlike in
+//! beanstalkd, a job is durable on a majority of members before `INSERTED` is sent.
 //!
-//! | differs from the peer | |
+//! | case | difference from beanstalkd |
 //! |---|---|
-//! | nobody knows whether a request took effect | the connection closes without an answer |
-//! | no member leads | `INTERNAL_ERROR`: nothing has happened |
-//! | `stats` | requests and connections are those of this member, jobs those of the group |
+//! | the outcome of a request is unknown | the connection closes without a response |
+//! | there is no leader | `INTERNAL_ERROR`; the request had no effect |
+//! | `stats` | counts this member's requests and connections, but the whole group's jobs |
 
 mod replies;
 mod request;
@@ -27,14 +27,14 @@ use self::session::{Expected, Passing};
 use crate::door::Word;
 use crate::{Command, Put, Retry};
 
-/// What the owner of a queue has chosen.
+/// Size limits configured by the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Maximum bytes of a job; longer ones are refused.
+    /// Maximum size of a job, in bytes. Larger jobs are refused.
     pub job_bytes: u32,
-    /// Maximum jobs that wait in one tube; beyond it, new ones are refused. 0: no bound.
+    /// Maximum number of waiting jobs per tube, or 0 for no limit. Further jobs are refused.
     pub waiting: u64,
-    /// Maximum bytes of all jobs; beyond it, new ones are refused. 0: no bound.
+    /// Maximum total size of all jobs in bytes, or 0 for no limit. Further jobs are refused.
     pub bytes: u64,
 }
 
@@ -44,7 +44,7 @@ impl Default for Limits {
     }
 }
 
-/// The port.
+/// The protocol adapter for beanstalk clients.
 #[derive(Clone, Debug)]
 pub struct Beanstalk {
     limits: Limits,
@@ -53,9 +53,9 @@ pub struct Beanstalk {
 }
 
 impl Beanstalk {
-    /// The port of one member.
+    /// Creates the adapter for one member.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "a port says how long it has been open")]
+    #[allow(clippy::disallowed_methods, reason = "the port reports its uptime")]
     pub fn new(limits: Limits) -> Self {
         Self { limits, began: Instant::now(), shared: Shared::new() }
     }
@@ -84,7 +84,7 @@ impl Door for Beanstalk {
             return Step::Say { used: LINE_MAX - 1, bytes: Vec::new() };
         };
         let (line, rest) = (&bytes[..end], &bytes[end + 2..]);
-        // The beginning of HTTP: a web page makes somebody's browser speak.
+        // This looks like HTTP, which may be a cross-protocol request from a web page.
         if [&b"POST "[..], b"GET ", b"Host:"].iter().any(|word| line.starts_with(word)) {
             return Step::Close { bytes: Vec::new() };
         }
@@ -111,7 +111,7 @@ impl Door for Beanstalk {
     }
 
     fn encode(&self, _: &Session, _: Result<Message<Word>, Refusal>, _: &mut Vec<u8>) {
-        unreachable!("the port answers by the number of the request");
+        unreachable!("responses are matched by request number in `answer`");
     }
 
     fn asked(&self, client: &mut Session, number: u64) {
@@ -128,7 +128,7 @@ impl Door for Beanstalk {
         let answer = match answer {
             Ok(Message::Client(Word::Answer(answer))) => Ok(answer),
             Ok(_) => {
-                let text = "the node has answered with something else".to_owned();
+                let text = "unexpected response from the node".to_owned();
                 Err(Refusal { code: code::CRASH, text })
             }
             Err(refusal) => Err(refusal),
@@ -154,7 +154,7 @@ impl Door for Beanstalk {
 
     fn half_close(&self, client: &mut Session) -> bool {
         client.is_half_closed = true;
-        // A departure could overtake a forwarded request, which would then be refused.
+        // A disconnect could overtake a forwarded request, which would then be refused.
         true
     }
 
@@ -165,7 +165,7 @@ impl Door for Beanstalk {
     fn show(&self, _: &Session, _: &View, _: &mut Vec<u8>) {}
 }
 
-/// Passes over what belongs to a request that was refused before its end.
+/// Skips the remaining bytes of a request that was refused before it was fully read.
 fn pass<M>(client: &mut Session, bytes: &[u8]) -> Option<Step<M>> {
     let nothing = |used| match used {
         0 => Step::More,
@@ -190,7 +190,8 @@ fn pass<M>(client: &mut Session, bytes: &[u8]) -> Option<Step<M>> {
 }
 
 impl Beanstalk {
-    /// Does what a line asks for, or asks the node. `rest` begins with the body of a job.
+    /// Handles a request locally or forwards it to the node. For `put`, `rest` starts with the job
+    /// body.
     fn serve(
         &self,
         client: &mut Session,
@@ -225,7 +226,7 @@ impl Beanstalk {
 
     fn put(&self, client: &mut Session, request: Request<'_>, body: &[u8]) -> Word {
         let Request::Put { priority, delay, lease, .. } = request else {
-            unreachable!("only a job is put");
+            unreachable!("only called for put requests");
         };
         client.is_producer();
         Word::Command(Command::Put(Box::new(Put {

@@ -1,4 +1,4 @@
-//! The words of the port, and the documents that tools read.
+//! Beanstalk responses, including the YAML documents for statistics and lists.
 
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
@@ -13,10 +13,10 @@ use crate::door::Word;
 use crate::fingerprint;
 use crate::{Answer, Job, LISTED_MAX, Query, Reason, Status, Tube};
 
-/// The release of the peer whose protocol this is.
+/// The beanstalkd version whose protocol is implemented.
 const VERSION: &str = "1.12";
 
-/// Says an answer, or what must still be asked for.
+/// Writes the response to `out`, or returns a follow-up request if more data is needed.
 pub(super) fn say(
     expected: Expected,
     answer: Answer,
@@ -28,7 +28,7 @@ pub(super) fn say(
         (Expected::Reserved { .. }, Answer::Job(job)) => put_job(out, "RESERVED", &job),
         (Expected::Reserved { .. }, Answer::DeadlineSoon) => line(out, "DEADLINE_SOON"),
         (Expected::Kicked, Answer::Kicked(count)) => line(out, format_args!("KICKED {count}")),
-        // What is done is no job for this protocol.
+        // The beanstalk protocol has no completed jobs.
         (Expected::Found | Expected::OfJob, Answer::Job(job))
             if job.status == Status::Completed =>
         {
@@ -64,7 +64,7 @@ pub(super) fn say(
     None
 }
 
-/// Says why something was not done. A tube that somebody uses is there, although it has no job.
+/// Writes the response to a refused request. A tube that is in use exists even if it has no jobs.
 pub(super) fn refuse(expected: &Expected, refusal: &Refusal, port: &Beanstalk, out: &mut Vec<u8>) {
     if let Expected::OfTube(name) = expected
         && Reason::of(refusal) == Some(Reason::NotFound)
@@ -75,7 +75,7 @@ pub(super) fn refuse(expected: &Expected, refusal: &Refusal, port: &Beanstalk, o
     line(out, word(refusal));
 }
 
-/// The word for what was refused.
+/// Returns the beanstalk error code for a refusal.
 fn word(refusal: &Refusal) -> &'static str {
     match Reason::of(refusal) {
         Some(Reason::NotFound | Reason::Stale) => "NOT_FOUND",
@@ -86,19 +86,20 @@ fn word(refusal: &Refusal) -> &'static str {
     }
 }
 
-/// Asks for the tubes behind this name.
+/// Returns a query for the tubes whose names sort after `name`.
 pub(super) fn tubes_after(name: &str) -> Word {
     Word::Query(Query::Tubes { after: name.to_owned(), most: LISTED_MAX })
 }
 
-/// Adds the tubes that have jobs, and asks for the next ones if there may be some.
+/// Collects the names of tubes that have jobs. Returns the query for the next page if there may be
+/// one.
 fn gather(names: &mut Vec<String>, tubes: &[Tube]) -> Option<Word> {
     names.extend(tubes.iter().filter(|tube| tube.jobs() > 0).map(|tube| tube.name.clone()));
     let is_full = tubes.len() as u64 >= LISTED_MAX;
     tubes.last().filter(|_| is_full).map(|last| tubes_after(&last.name))
 }
 
-/// The tubes that have jobs, or that somebody uses here.
+/// Returns the tubes that have jobs or are in use on this member.
 fn existing(names: Vec<String>, port: &Beanstalk) -> BTreeSet<String> {
     names.into_iter().chain(port.shared.lock().tubes.keys().cloned()).collect()
 }
@@ -118,7 +119,7 @@ fn document(out: &mut Vec<u8>, text: &str) {
     line(out, format_args!("OK {}\r\n{text}", text.len()));
 }
 
-/// A document with these names.
+/// Encodes `names` as a YAML list response.
 pub(super) fn list(names: &[String]) -> Vec<u8> {
     let mut text = "---\n".to_owned();
     names.iter().for_each(|name| put(&mut text, "-", name));
@@ -228,13 +229,13 @@ fn of_all(total: &Tube, tubes: usize, port: &Beanstalk) -> String {
         put(&mut text, key, format_args!("{seconds}.{micros:06}"));
     }
     put(&mut text, "uptime:", port.began.elapsed().as_secs());
-    // The Raft log takes the place of the binlog, so these read as when that is switched off.
+    // The Raft log replaces the binlog, so report the values for a disabled binlog.
     for name in ["oldest-index", "current-index", "records-migrated", "records-written", "max-size"]
     {
         put(&mut text, &format!("binlog-{name}:"), 0);
     }
     put(&mut text, "draining:", false);
-    // A new process of a member has another id.
+    // The id changes whenever the member restarts.
     let id = squall_node::hash_text(&format!("{} {:?}", std::process::id(), port.began));
     put(&mut text, "id:", format_args!("{id:016x}"));
     let host = nix::unistd::gethostname().unwrap_or_default();

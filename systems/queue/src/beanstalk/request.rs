@@ -1,15 +1,15 @@
-//! The lines of clients. What beanstalkd 1.12 takes is taken, and what it refuses is refused.
+//! The request parser. It accepts and rejects the same lines as beanstalkd 1.12.
 
 use crate::Status;
 
-/// Maximum bytes of a line, with its end.
+/// Maximum length of a line in bytes, including the line terminator.
 pub(super) const LINE_MAX: usize = 224;
 const NAME_MAX: usize = 200;
 
-/// What a line asks for. Times are in seconds.
+/// A parsed request. Times are in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Request<'l> {
-    /// The body follows the line. `ends`: whether the line ends where it should.
+    /// The job body follows the line. `ends` is false if the line has trailing characters.
     Put {
         priority: u32,
         delay: u32,
@@ -17,7 +17,7 @@ pub(super) enum Request<'l> {
         size: u32,
         ends: bool,
     },
-    /// `None`: for ever.
+    /// A `wait` of `None` blocks indefinitely.
     Reserve {
         wait: Option<u32>,
         is_timed: bool,
@@ -54,7 +54,7 @@ pub(super) enum Request<'l> {
     Quit,
 }
 
-/// Why a line is no request.
+/// The reason why a line is not a valid request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wrong {
     Unknown,
@@ -63,7 +63,7 @@ pub(super) enum Wrong {
 
 type Read = for<'l> fn(&'l [u8]) -> Option<Request<'l>>;
 
-/// How requests begin, and how the rest of the line is read. The first that fits counts.
+/// The prefix of each request, with the parser for the rest of the line. The first match wins.
 const REQUESTS: &[(&[u8], Read)] = &[
     (b"put ", put),
     (b"reserve-with-timeout ", reserve_for),
@@ -77,7 +77,7 @@ const REQUESTS: &[(&[u8], Read)] = &[
     (b"peek-delayed", |rest| alone(rest, Request::PeekFirst(Status::Delayed))),
     (b"peek-buried", |rest| alone(rest, Request::PeekFirst(Status::Buried))),
     (b"peek ", |rest| whole(rest).map(Request::Peek)),
-    // Whatever follows the number is passed over.
+    // Anything after the number is ignored.
     (b"kick ", |mut rest| short(&mut rest).map(Request::Kick)),
     (b"kick-job ", |rest| whole(rest).map(Request::KickJob)),
     (b"pause-tube ", pause),
@@ -93,7 +93,7 @@ const REQUESTS: &[(&[u8], Read)] = &[
     (b"quit", |_| Some(Request::Quit)),
 ];
 
-/// Reads a line, without its end.
+/// Parses a line without its terminator.
 pub(super) fn read(line: &[u8]) -> Result<Request<'_>, Wrong> {
     if line.contains(&0) {
         return Err(Wrong::Format);
@@ -125,8 +125,8 @@ fn pause(rest: &[u8]) -> Option<Request<'_>> {
     Some(Request::Pause { tube: name(&rest[..end])?, delay: last(&rest[end..])? })
 }
 
-/// The peer reads this number in another way than all others: what is none is 0, and less than 0 is
-/// for ever.
+/// beanstalkd parses this timeout differently from other numbers: non-numeric input means 0, and a
+/// negative value means no timeout.
 fn reserve_for(rest: &[u8]) -> Option<Request<'_>> {
     let rest = rest.trim_ascii_start();
     let (is_negative, rest) = match rest {
@@ -146,7 +146,7 @@ fn alone<'l>(rest: &[u8], request: Request<'l>) -> Option<Request<'l>> {
     rest.is_empty().then_some(request)
 }
 
-/// The next number, after any blanks.
+/// Parses the next number, skipping leading spaces.
 fn number(rest: &mut &[u8]) -> Option<u64> {
     let blanks = rest.iter().take_while(|&&byte| byte == b' ').count();
     let text = &rest[blanks..];
@@ -160,7 +160,7 @@ fn short(rest: &mut &[u8]) -> Option<u32> {
     u32::try_from(number(rest)?).ok()
 }
 
-/// A number, and nothing behind it.
+/// Parses a number that must end the line.
 fn whole(mut rest: &[u8]) -> Option<u64> {
     number(&mut rest).filter(|_| rest.is_empty())
 }
@@ -169,7 +169,7 @@ fn last(rest: &[u8]) -> Option<u32> {
     u32::try_from(whole(rest)?).ok()
 }
 
-/// The name of a tube.
+/// Parses a tube name.
 fn name(text: &[u8]) -> Option<&str> {
     let is_fit = |byte: &u8| byte.is_ascii_alphanumeric() || b"-+/;.$_()".contains(byte);
     let is_name = (1..=NAME_MAX).contains(&text.len()) && text.iter().all(is_fit);

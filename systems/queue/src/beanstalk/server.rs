@@ -1,5 +1,5 @@
-//! What a member knows of all its beanstalk clients together: which tubes they use, and what they
-//! have asked for. Tubes exist while somebody uses or watches them, as in the peer.
+//! State shared by a member's beanstalk clients: the tubes in use and the request counters. As in
+//! beanstalkd, a tube exists while a client uses or watches it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::request::Request;
 use crate::Status;
 
-/// The requests that are counted, in the order in which `stats` names them.
+/// The requests that are counted, in the order in which `stats` lists them.
 pub(super) const COUNTED: [&str; 22] = [
     "put",
     "peek",
@@ -36,7 +36,7 @@ pub(super) const COUNTED: [&str; 22] = [
 /// The tube that exists even when it is empty and unused.
 const DEFAULT_TUBE: &str = "default";
 
-/// What all connections of a member share.
+/// State shared by all connections of a member.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shared(Arc<Mutex<Server>>);
 
@@ -51,7 +51,7 @@ pub(super) struct Server {
     pub(super) waiting: u64,
 }
 
-/// How many clients have something to do with a tube.
+/// The number of clients that are using, watching or waiting on a tube.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Users {
     pub(super) using: u64,
@@ -72,7 +72,7 @@ impl Shared {
 }
 
 impl Server {
-    /// Counts something of the users of a tube.
+    /// Updates the client counts of a tube, and removes the tube if it is no longer in use.
     pub(super) fn change(&mut self, tube: &str, change: impl FnOnce(&mut Users)) {
         let mut users = self.tubes.remove(tube).unwrap_or_default();
         change(&mut users);
@@ -105,7 +105,7 @@ impl Server {
             Request::ListTubes => "list-tubes",
             Request::ListUsed => "list-tube-used",
             Request::ListWatched => "list-tubes-watched",
-            // The peer does not count these.
+            // beanstalkd does not count these requests.
             Request::ReserveJob(_) | Request::KickJob(_) | Request::Quit => return,
         };
         *self.counts.entry(name).or_default() += 1;

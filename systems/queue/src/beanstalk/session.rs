@@ -1,4 +1,4 @@
-//! One connection: which tubes it uses, which jobs it has, and which answers it waits for.
+//! Per-connection state: tubes in use, reserved jobs and outstanding requests.
 
 use std::collections::VecDeque;
 
@@ -11,15 +11,15 @@ use super::{Beanstalk, ms, replies};
 use crate::door::Word;
 use crate::{Answer, By, Command, Query, Reserve, Tube};
 
-/// Where jobs go, and come from, unless a client says something else.
+/// The tube that a new connection uses and watches.
 const USUAL: &str = "default";
-/// Maximum jobs of a connection of which it hears that their time is nearly over. With more, these
-/// are the latest ones.
+/// Maximum number of jobs per connection that can trigger `DEADLINE_SOON`. If it holds more, only
+/// the most recently reserved ones do.
 const HEARD_MAX: usize = 500;
-/// As long as a request can wait; then it is asked again.
+/// Maximum time that a request can block before it is reissued.
 const LONG_MS: u64 = 3_600_000;
 
-/// What is known of a connection.
+/// The state of one connection.
 #[derive(Debug, Default)]
 pub struct Session {
     shared: Option<Shared>,
@@ -27,52 +27,53 @@ pub struct Session {
     watched: Vec<String>,
     held: Vec<u64>,
     pub(super) passing: Passing,
-    /// What the answer to the request is that was read last, until that has a number.
+    /// The response expected for the most recent request, until that request is assigned a number.
     next: Option<Expected>,
     open: VecDeque<(u64, Expected)>,
     is_waiting: bool,
     is_over: bool,
-    /// A `reserve` of such a client times out at once.
+    /// Whether the client has closed its sending side. If so, a `reserve` times out immediately.
     pub(super) is_half_closed: bool,
     is_producer: bool,
     is_worker: bool,
 }
 
-/// Bytes that belong to a request that was refused.
+/// The remaining bytes of a refused request, which must be skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Passing {
     #[default]
     Nothing,
-    /// Those up to the end of a line.
+    /// Everything up to the end of the line.
     Line,
-    /// So many.
+    /// A fixed number of bytes.
     Body(u64),
 }
 
-/// How the answer to a request is said.
+/// The kind of response that a request expects.
 #[derive(Debug)]
 pub(super) enum Expected {
     Put,
-    /// `is_patient`: whoever asks waits for ever.
+    /// `is_patient` is set if the client waits without a timeout.
     Reserved {
         is_patient: bool,
     },
-    /// The client does not have this job any more.
+    /// On success, the client no longer holds this job.
     Ended(u64, &'static str),
     Done(&'static str),
     Kicked,
     Found,
     OfJob,
-    /// The tube of this name.
+    /// Statistics for the named tube.
     OfTube(String),
-    /// First the figures of all tubes, then their names, to count them.
+    /// Server statistics: first the totals over all tubes, then the tube names in order to count
+    /// them.
     Figures,
     Count(Box<Tube>, Vec<String>),
     Tubes(Vec<String>),
 }
 
 impl Session {
-    /// The first words of a connection.
+    /// Initializes the session when the connection first sends data.
     pub(super) fn enter(&mut self, shared: &Shared) {
         if self.shared.is_some() {
             return;
@@ -110,12 +111,12 @@ impl Session {
         }
     }
 
-    /// What the next request is answered with.
+    /// Sets the response expected for the next request.
     pub(super) fn expect(&mut self, expected: Expected) {
         self.next = Some(expected);
     }
 
-    /// The number of that request.
+    /// Records the number assigned to the most recent request.
     pub(super) fn asked(&mut self, number: u64) {
         self.open.extend(self.next.take().map(|expected| (number, expected)));
     }
@@ -128,11 +129,12 @@ impl Session {
         }
     }
 
-    /// What the node is asked, and how its answer is said; or the answer to what needs no node.
+    /// Returns the expected response and the request for the node, or, as `Err`, the response to a
+    /// request that can be handled locally.
     pub(super) fn ask(&mut self, request: Request<'_>) -> Result<(Expected, Word), Vec<u8>> {
         let by = By::Connection;
         let query = |query| (Expected::Found, Word::Query(query));
-        // Ages and remaining times are those of this moment.
+        // Go through the log so that ages and remaining times are current.
         let look = |query| Word::Command(Command::Look(query));
         Ok(match request {
             Request::Reserve { wait, .. } => {
@@ -179,7 +181,7 @@ impl Session {
         })
     }
 
-    /// Which tubes it uses and watches.
+    /// Handles the requests that change or list the used and watched tubes.
     fn choose(&mut self, request: Request<'_>) -> Vec<u8> {
         let Some(shared) = &self.shared else { return Vec::new() };
         let mut server = shared.lock();
@@ -200,7 +202,7 @@ impl Session {
                         return b"NOT_IGNORED\r\n".to_vec();
                     }
                     server.change(name, |users| users.watching -= 1);
-                    // The last one takes its place, as in the peer.
+                    // As in beanstalkd, the last tube moves into the vacated position.
                     self.watched.swap_remove(place);
                 }
             }
@@ -213,14 +215,14 @@ impl Session {
         }
     }
 
-    /// Any job of the tubes that it watches.
+    /// Builds a request to reserve a job from any watched tube.
     fn wanted(&self, wait_ms: u64) -> Word {
         let wanted = Reserve { tubes: self.watched.clone(), ..Reserve::default() };
         let held = &self.held[self.held.len().saturating_sub(HEARD_MAX)..];
         Word::Wait { wanted, wait_ms, held: held.to_vec() }
     }
 
-    /// Begins or ends to wait for a job. Nothing else is done meanwhile.
+    /// Starts or stops waiting for a job. No other request is processed during the wait.
     fn wait(&mut self, begins: bool) {
         if let Some(shared) = &self.shared
             && std::mem::replace(&mut self.is_waiting, begins) != begins
@@ -235,7 +237,7 @@ impl Session {
         }
     }
 
-    /// Says the answer to a request, or asks for what is still missing.
+    /// Writes the response to a request, or returns a follow-up request if more data is needed.
     pub(super) fn answer(
         &mut self,
         number: u64,
@@ -275,7 +277,8 @@ impl Session {
                 replies::refuse(&expected, &refusal, port, out);
                 None
             }
-            // There is no word for this: clients take it that nobody knows, and connect again.
+            // The protocol cannot express an unknown outcome, so close the connection. Clients
+            // treat that as indeterminate and reconnect.
             Err(_) => {
                 self.is_over = true;
                 None

@@ -10,7 +10,11 @@ use serde_json::Value;
 pub(super) struct Whole(pub(super) u64);
 
 impl Whole {
-    #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
+    #[allow(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "the cast saturates"
+    )]
     pub(super) fn of(value: &Value) -> Option<Self> {
         let fraction = || value.as_f64().filter(|it| *it >= 0.0).map(|it| it.ceil() as u64);
         value.as_u64().or_else(fraction).or_else(|| value.as_str()?.trim().parse().ok()).map(Self)
@@ -20,7 +24,7 @@ impl Whole {
 impl<'de> Deserialize<'de> for Whole {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let number = Self::of(&Value::deserialize(from)?);
-        number.ok_or_else(|| D::Error::custom("expected a number, 0 or greater"))
+        number.ok_or_else(|| D::Error::custom("expected a non-negative number"))
     }
 }
 

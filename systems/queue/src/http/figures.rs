@@ -1,4 +1,4 @@
-//! Figures, for people and for programs that watch.
+//! Statistics and metrics, for operators and monitoring tools.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ use squall_web::{Error, Json};
 use super::{Shop, refused, wrong};
 use crate::{Answer, Query};
 
-/// How many tasks are where; null, if this is no such answer.
+/// Returns the number of tasks in each state, or null if `answer` does not hold statistics.
 pub(super) fn figures(answer: &Answer) -> Value {
     let Answer::Tube(tube) = answer else { return Value::Null };
     json!({
@@ -30,10 +30,10 @@ pub(super) async fn stats(State(shop): State<Shop>) -> Result<Json<Value>, Error
     Ok(Json(figures(&answer)))
 }
 
-/// What the member that is asked knows of itself and the group.
+/// Returns this member's view of itself and the group.
 pub(super) async fn status(State(shop): State<Shop>) -> Result<impl IntoResponse, Error> {
     let status = shop.node.status().await.ok_or_else(|| {
-        let text = "the member has ended".to_owned();
+        let text = "the member has stopped".to_owned();
         Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }
     })?;
     let mut node = String::new();
@@ -41,7 +41,7 @@ pub(super) async fn status(State(shop): State<Shop>) -> Result<impl IntoResponse
     Ok(([(CONTENT_TYPE, "application/json")], format!("{{{node}}}")))
 }
 
-/// The text format of Prometheus.
+/// Returns metrics in the Prometheus text format.
 pub(super) async fn metrics(State(shop): State<Shop>) -> Result<String, Error> {
     let answer = shop.query(Query::Total).await.map_err(refused)?;
     let Answer::Tube(tube) = answer else { return Err(wrong(&answer).into()) };
@@ -55,7 +55,8 @@ pub(super) async fn metrics(State(shop): State<Shop>) -> Result<String, Error> {
         ("squall_queue_completed_total", "counter", tube.completed),
         ("squall_queue_expired_leases_total", "counter", tube.timeouts),
     ] {
-        writeln!(text, "# TYPE {name} {kind}\n{name} {value}").expect("a string takes everything");
+        writeln!(text, "# TYPE {name} {kind}\n{name} {value}")
+            .expect("writing to a string cannot fail");
     }
     Ok(text)
 }

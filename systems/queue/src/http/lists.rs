@@ -1,4 +1,4 @@
-//! Lists of tasks: those that workers have, and dead letters, which have failed too often.
+//! Lists of running tasks and of dead letters (tasks that have failed too often).
 
 use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
@@ -10,12 +10,12 @@ use super::task::{self, Task};
 use super::{Shop, TUBE, job, now_ms, number, refused, wrong};
 use crate::{Answer, By, Command, Job, LISTED_MAX, Query as Question, Reason, Status};
 
-/// Which part of the list somebody wants.
+/// Pagination parameters.
 #[derive(Debug, Deserialize)]
 pub(super) struct Part {
     #[serde(default = "listed_max")]
     limit: u64,
-    /// The `next` of the part before.
+    /// The `next` value of the previous page.
     #[serde(default)]
     after: u64,
 }
@@ -24,7 +24,8 @@ const fn listed_max() -> u64 {
     LISTED_MAX
 }
 
-/// `GET /running`. Whoever looks often costs the log nothing: times are those of the last change.
+/// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the
+/// last change.
 pub(super) async fn running(
     State(shop): State<Shop>,
     Query(Part { limit: most, after }): Query<Part>,
@@ -33,7 +34,7 @@ pub(super) async fn running(
     listed(shop.query(question).await, |job| job.id)
 }
 
-/// `GET /dlq`.
+/// Handles `GET /dlq`.
 pub(super) async fn dead(
     State(shop): State<Shop>,
     Query(Part { limit: most, after }): Query<Part>,
@@ -42,16 +43,16 @@ pub(super) async fn dead(
     listed(shop.look(question).await, |job| job.buried)
 }
 
-/// A part of a list. Tasks are written as they are: their payloads are not read again.
+/// One page of a list. Task payloads are written verbatim, without being parsed again.
 #[derive(Debug, Serialize)]
 pub(super) struct List {
     total: u64,
     tasks: Vec<Task>,
-    /// Where the next part begins.
+    /// The cursor for the next page.
     next: Option<u64>,
 }
 
-/// `place`: where a job is in its list.
+/// Builds a page from a response. `place` returns a job's position in the list.
 fn listed(answer: Result<Answer, Refusal>, place: fn(&Job) -> u64) -> Result<Json<List>, Error> {
     match answer.map_err(refused)? {
         Answer::Jobs { total, jobs } => {
@@ -63,7 +64,8 @@ fn listed(answer: Result<Answer, Refusal>, place: fn(&Job) -> u64) -> Result<Jso
     }
 }
 
-/// `DELETE /dlq/{id}`. Dead letters take place in the queue until somebody deletes them.
+/// Handles `DELETE /dlq/{id}`. Dead letters count toward the queue's size limit until they are
+/// deleted.
 pub(super) async fn delete(
     State(shop): State<Shop>,
     Path(id): Path<String>,

@@ -1,4 +1,4 @@
-//! The queue over HTTP: producers add tasks, workers take them. Bodies are JSON.
+//! The queue's HTTP API, through which producers add tasks and workers take them. Bodies are JSON.
 //!
 //! ```text
 //! POST /task              GET  /task/{id}         GET /stats       GET /status
@@ -7,8 +7,9 @@
 //! DELETE /task/{id}       DELETE /dlq/{id}
 //! ```
 //!
-//! A task is a [`Job`] of the tube `default`, so workers of other protocols can take it, too.
-//! Times are milliseconds since 1970 by the clock of the member that is asked.
+//! A task is a [`Job`] in the `default` tube, so workers that use other protocols can also take it.
+//! Times are in milliseconds since the Unix epoch, by the clock of the member that handles the
+//! request.
 
 mod settings;
 
@@ -38,10 +39,10 @@ use crate::{Answer, Command, Job, Query, Reason};
 
 pub use self::settings::Settings;
 
-/// Where tasks wait.
+/// The tube that holds HTTP tasks.
 const TUBE: &str = "default";
 
-/// What a route needs.
+/// State shared by all route handlers.
 #[derive(Clone, Debug)]
 struct Shop {
     node: MemberHandle<Word>,
@@ -50,7 +51,7 @@ struct Shop {
     kept_reports: Arc<Semaphore>,
 }
 
-/// The routes, for a member's web server.
+/// Returns the routes for a member's web server.
 pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
     Router::new()
         .route("/task", post(produce::add))
@@ -78,7 +79,7 @@ impl Shop {
         self.ask(Word::Command(command)).await
     }
 
-    /// Asks through the log, so that ages and remaining times are those of this moment.
+    /// Runs a query through the log, so that ages and remaining times are current.
     async fn look(&self, query: Query) -> Result<Answer, Refusal> {
         self.change(Command::Look(query)).await
     }
@@ -95,12 +96,13 @@ impl Shop {
     }
 }
 
-/// An answer to something else: a mistake of ours, after which nobody knows what has happened.
+/// Builds the error for a response of the wrong type. This indicates a bug, so the outcome of the
+/// request is unknown.
 fn wrong(answer: &impl std::fmt::Debug) -> Refusal {
-    Refusal { code: code::CRASH, text: format!("an answer to something else: {answer:?}") }
+    Refusal { code: code::CRASH, text: format!("unexpected response: {answer:?}") }
 }
 
-/// What a refusal of the queue is called here.
+/// Converts a refusal from the queue into an HTTP error.
 fn refused(refusal: Refusal) -> Error {
     use axum::http::StatusCode;
     match Reason::of(&refusal) {
@@ -114,7 +116,7 @@ fn refused(refusal: Refusal) -> Error {
     }
 }
 
-/// The number of a task, from its id.
+/// Parses the job number from a task id.
 fn number(id: &str) -> Result<u64, Error> {
     let number = id.strip_prefix(task::ID).and_then(|number| number.parse().ok());
     number.ok_or_else(|| refused(Reason::NotFound.into()))
@@ -127,7 +129,7 @@ fn job(answer: Answer) -> Result<Box<Job>, Error> {
     }
 }
 
-/// Milliseconds since 1970.
+/// Returns the time in milliseconds since the Unix epoch.
 fn now_ms() -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX))

@@ -1,4 +1,4 @@
-//! Producers: they add tasks, and look what became of them.
+//! Routes for producers: adding, inspecting and canceling tasks.
 
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -14,15 +14,16 @@ use super::task::{self, Task};
 use super::{Shop, TUBE, job, now_ms, number, refused, wrong};
 use crate::{Answer, By, Command, Put, Query, Reason, Retry, Status, fingerprint};
 
-/// Attempts of a task that asks for no other number.
+/// Default number of attempts per task.
 const ATTEMPTS: u32 = 3;
-/// Maximum bytes of a type or an idempotency key.
+/// Maximum length of a task type or idempotency key, in bytes.
 const NAME_BYTES_MAX: usize = 200;
 
-/// Values of `executeAt` that are recent dates in seconds, and dates of 1970 in milliseconds.
+/// Values of `executeAt` that were probably meant as seconds: read as milliseconds, they fall in
+/// 1970.
 const LIKE_SECONDS: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
 
-/// A task that somebody wants to be done.
+/// The request body of `POST /task`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Wanted {
@@ -46,12 +47,12 @@ pub(super) async fn add(
 ) -> Result<(StatusCode, Json<Value>), Error> {
     let execute_at = wanted.execute_at.map(|Whole(at)| at);
     if execute_at.is_some_and(|at| LIKE_SECONDS.contains(&at)) {
-        warnings.add("executeAt is in milliseconds, and this value is in 1970".to_owned());
+        warnings.add("executeAt is in milliseconds, so this value is a date in 1970".to_owned());
     }
     let put = wanted.put(&headers, &shop)?;
     let answer = submit(&shop, put, execute_at).await.map_err(refused)?;
     let Answer::Put { id, is_repeated } = answer else { return Err(wrong(&answer).into()) };
-    // The task is there, whether or not anybody can say how many others are.
+    // The task is enqueued, so report success even if the statistics are unavailable.
     let stats = shop.query(Query::Total).await.map_or(Value::Null, |answer| figures(&answer));
     let mut said = json!({ "taskId": task::id(id), "message": "Task enqueued", "stats": stats });
     if is_repeated {
@@ -60,7 +61,7 @@ pub(super) async fn add(
     Ok((StatusCode::ACCEPTED, Json(said)))
 }
 
-/// Enqueues a task. With an idempotency key, only an identical task counts as a repetition.
+/// Enqueues a task. With an idempotency key, only an identical task counts as a duplicate.
 async fn submit(shop: &Shop, put: Put, execute_at: Option<u64>) -> Result<Answer, Refusal> {
     if !put.key.is_empty() {
         let options =
@@ -96,7 +97,9 @@ impl Wanted {
         let attempts_max =
             self.max_retries.map_or(ATTEMPTS, |Whole(n)| u32::try_from(n).unwrap_or(u32::MAX));
         if attempts_max == 0 {
-            return Err(wrong("maxRetries must be 1 or more: it counts all attempts"));
+            return Err(wrong(
+                "maxRetries must be 1 or more, because it includes the first attempt",
+            ));
         }
         let settings = shop.settings;
         Ok(Put {
@@ -133,7 +136,7 @@ pub(super) async fn cancel(
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
     let number = number(&id)?;
-    // No connection holds an HTTP task, so this leaves a running one alone.
+    // No connection holds an HTTP task, so this never deletes a running one.
     match shop.change(Command::Delete { id: number, by: By::Connection }).await {
         Ok(_) => Ok(Json(json!({ "taskId": id, "status": "deleted" }))),
         Err(refusal) if Reason::of(&refusal) == Some(Reason::NotFound) => {

@@ -1,7 +1,7 @@
 //! Results that workers report while the disks are full.
 //!
-//! The clock of the queue stands still then, so the lease stays valid. The member keeps the report
-//! and submits it once there is space, whether or not the worker tries again.
+//! The queue's clock is paused during that time, so the lease stays valid. The member buffers the
+//! report and submits it once there is space, whether or not the worker retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use squall_web::Error;
 use super::{Shop, refused};
 use crate::{Answer, By, Command};
 
-/// Maximum memory of the kept reports; beyond it, workers must repeat theirs.
+/// Maximum memory for buffered reports. Beyond it, workers must retry their reports themselves.
 pub(super) const KEPT_BYTES_MAX: usize = 64 << 20;
-/// The memory of one report apart from its result.
+/// Memory overhead of one report, excluding its result.
 const REPORT_BYTES: usize = 4 << 10;
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 
 impl Shop {
-    /// Completes a task, now or once there is space.
+    /// Completes a task, either immediately or once there is disk space.
     pub(super) async fn complete(
         &self,
         id: u64,

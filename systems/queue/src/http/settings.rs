@@ -1,20 +1,22 @@
-//! What the owner of a queue can choose.
+//! Operator settings for the HTTP API.
 
-/// The settings of the routes. Each has a variable of the environment.
+/// Settings of the HTTP API. Each corresponds to an environment variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// `LEASE_MS`: how long a worker has a task, unless it asks for something else.
+    /// `LEASE_MS`: lease duration, unless the worker requests a different one.
     pub lease_ms: u64,
-    /// `REQUIRE_LEASE`: whether a worker must show its lease to complete or fail a task. Without
-    /// it, one that is late can end the work of another one.
+    /// `REQUIRE_LEASE`: whether a worker must present its lease to complete or fail a task. Without
+    /// this, a worker whose lease has expired can end another worker's attempt.
     pub requires_lease: bool,
-    /// `MAX_PENDING`: the queue takes no more tasks while so many wait.
+    /// `MAX_PENDING`: number of waiting tasks at which new tasks are refused.
     pub waiting_max: u64,
-    /// `MAX_BYTES`: nor while all tasks together have so many bytes. They are in memory.
+    /// `MAX_BYTES`: total size of all tasks at which new tasks are refused. Tasks are held in
+    /// memory.
     pub bytes_max: u64,
-    /// `BACKOFF_BASE_MS`: the pause after the first failed attempt is drawn below twice this.
+    /// `BACKOFF_BASE_MS`: the delay after the first failed attempt is random, up to twice this
+    /// value.
     pub backoff_ms: u32,
-    /// `BACKOFF_MAX_MS`: no pause is longer.
+    /// `BACKOFF_MAX_MS`: maximum delay between attempts.
     pub backoff_max_ms: u32,
 }
 
@@ -32,17 +34,17 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Reads those variables that `value` knows.
+    /// Reads the settings through `value`, using the default for any variable that is not set.
     ///
     /// # Errors
-    /// Which one is no number, or too high.
+    /// Returns a message naming the variable that is not a number or is too large.
     pub fn read(value: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
         let mut settings = Self::default();
         let number = |name: &str, most: u64, usual: u64| match value(name) {
             None => Ok(usual),
             Some(text) => match text.parse() {
                 Ok(number) if number <= most => Ok(number),
-                _ => Err(format!("{name}={text}: this must be a number up to {most}")),
+                _ => Err(format!("{name}={text}: expected a number up to {most}")),
             },
         };
         let short = |name: &str, usual: u32| {

@@ -1,4 +1,4 @@
-//! A job as clients see it: a task.
+//! Tasks: the HTTP representation of jobs.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -6,18 +6,18 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::{Job, Status};
 
-/// What ids begin with.
+/// Prefix of task ids.
 pub(super) const ID: &str = "task-";
 
-/// Priorities with names. Among those of other protocols, lower numbers are better.
+/// Named priorities and their numeric values in other protocols. Lower values are served first.
 const PRIORITIES: [(&str, u32); 3] = [("high", 512), ("normal", 1_024), ("low", 2_048)];
 
-/// The number of a priority; `None`: there is none of this name.
+/// Returns the numeric value of a named priority, or `None` if the name is unknown.
 pub(super) fn priority(name: &str) -> Option<u32> {
     PRIORITIES.iter().find(|(known, _)| *known == name).map(|(_, number)| *number)
 }
 
-/// The nearest name that is not better than this number.
+/// Returns the closest named priority that is no more urgent than `number`.
 fn priority_name(number: u32) -> &'static str {
     let known = PRIORITIES.iter().find(|(_, known)| number <= *known);
     known.map_or("low", |(name, _)| name)
@@ -50,7 +50,7 @@ pub(super) struct Task {
     error: String,
 }
 
-/// Who works on a task. Later leases of the same task have higher tokens.
+/// A worker's lease on a task. Later leases on the same task have higher tokens.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Lease {
@@ -60,28 +60,28 @@ struct Lease {
     expires_at: u64,
 }
 
-/// The id of a job.
+/// Returns the task id for a job number.
 pub(super) fn id(number: u64) -> String {
     format!("{ID}{number}")
 }
 
-/// Bytes as JSON: those of other protocols may be anything, and are a text then. So is what is
-/// valid, but not read by others: half an emoji, or hundreds of lists in each other.
+/// Converts bytes to JSON. Bodies from other protocols may be arbitrary and become strings, as does
+/// valid JSON that common parsers reject, such as lone surrogates or very deep nesting.
 fn json(bytes: &[u8]) -> Box<RawValue> {
     readable(bytes).and_then(|()| serde_json::from_slice(bytes)).unwrap_or_else(|_| {
-        to_raw_value(&String::from_utf8_lossy(bytes)).expect("a text can be written")
+        to_raw_value(&String::from_utf8_lossy(bytes)).expect("a string always serializes")
     })
 }
 
-/// Whether usual programs can read this JSON.
+/// Checks that typical JSON parsers can read these bytes.
 ///
 /// # Errors
-/// What keeps them from it.
+/// Returns the parse error if they cannot.
 pub(super) fn readable(bytes: &[u8]) -> Result<(), serde_json::Error> {
     serde_json::from_slice::<Value>(bytes).map(drop)
 }
 
-/// Where a job is, in one word.
+/// Returns the name of a status in the HTTP API.
 pub(super) const fn status(status: Status) -> &'static str {
     match status {
         Status::Ready | Status::Delayed => "pending",
@@ -92,7 +92,7 @@ pub(super) const fn status(status: Status) -> &'static str {
 }
 
 impl Task {
-    /// A job at this moment.
+    /// Converts a job to a task, computing timestamps relative to `now_ms`.
     pub(super) fn new(job: Job, now_ms: u64) -> Self {
         let failures = job.counts.failures;
         let later = (job.status == Status::Delayed).then(|| now_ms.saturating_add(job.left_ms));

@@ -1,4 +1,4 @@
-//! Workers: they take tasks, and say how these ended.
+//! Routes for workers: taking tasks and reporting their outcomes.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ use super::{Settings, Shop, TUBE, job, now_ms, number, refused, wrong};
 use crate::door::Word;
 use crate::{Answer, By, Command, Query, Reserve, Retry, Status};
 
-/// No lease is longer: a day.
+/// Maximum lease duration (one day).
 pub(super) const LEASE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
-/// Nobody waits longer for a task in one request.
+/// Maximum time that one request waits for a task.
 const WAIT_MS_MAX: u64 = 60_000;
-/// Maximum types that a worker can choose.
+/// Maximum number of task types that a worker can request.
 const TYPES_MAX: usize = 100;
-/// Maximum characters of an error that are kept.
+/// Maximum number of characters stored of an error message.
 const ERROR_CHARS_MAX: usize = 1_000;
 
-/// What a worker wants.
+/// The request body of `POST /dequeue`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Wanted {
@@ -72,7 +72,7 @@ pub(super) async fn take_next(
     take(state, Json(wanted)).await
 }
 
-/// `HEAD /dequeue` would take a task and discard it.
+/// Rejects `HEAD /dequeue`, which would otherwise take a task and discard it.
 pub(super) async fn refuse_head() -> impl IntoResponse {
     (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, POST")])
 }
@@ -100,15 +100,15 @@ pub(super) async fn take(
     }
 }
 
-/// How an attempt ended, or that it goes on.
+/// A worker's report: a completion, failure or heartbeat.
 #[derive(Debug, Deserialize)]
 pub(super) struct Report {
-    /// The token of the lease, or the lease as it was given.
+    /// The lease token, or the whole lease object as the worker received it.
     #[serde(default)]
     lease: Value,
     #[serde(default, alias = "leaseToken", alias = "lease_token")]
     token: Value,
-    /// Workers often repeat their name. The lease identifies them.
+    /// Accepted because workers often send it, but ignored: the lease identifies them.
     #[serde(default, rename = "workerId", alias = "worker_id")]
     _worker_id: Value,
     result: Option<Box<RawValue>>,
@@ -170,8 +170,8 @@ pub(super) async fn fail(
     let error = error.chars().take(ERROR_CHARS_MAX).collect();
     let job = job(shop.query(Query::Job { id }).await.map_err(refused)?)?;
     let command = if job.retry == Retry::default() {
-        // Clients of beanstalkd say how long a job pauses only when they give it back. Without a
-        // pause it would come before all others again, at once and without end.
+        // A beanstalk job has no retry policy; its clients specify a delay on release. Without a
+        // delay, the job would go straight back to the front of the queue and be retried endlessly.
         let Settings { backoff_ms, backoff_max_ms, .. } = shop.settings;
         let usual = Retry { attempts_max: 0, backoff_ms, backoff_max_ms };
         let delay_ms = usual.pause_max_ms(job.counts.failures);

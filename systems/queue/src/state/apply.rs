@@ -1,4 +1,4 @@
-//! What each command does.
+//! Execution of commands.
 
 use std::sync::Arc;
 
@@ -10,11 +10,11 @@ use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::{Answer, Command, Put};
 
-/// Maximum jobs that one [`Command::Kick`] makes ready.
+/// Maximum number of jobs that one [`Command::Kick`] makes ready.
 pub const KICKED_MAX: u64 = 10_000;
 
 impl Queue {
-    /// Takes a command.
+    /// Executes a command.
     pub(super) fn take(
         &mut self,
         at: Applied,
@@ -82,7 +82,7 @@ impl Queue {
         Ok(Answer::Put { id, is_repeated: false })
     }
 
-    /// Looks whether one more job may wait.
+    /// Checks that the queue has room for one more job.
     fn make_room(&mut self, put: &Put) -> Result<(), Reason> {
         let tube = self.names.get(&put.tube[..]);
         let pipe = tube.and_then(|&tube| Some((tube, self.tubes.get(&tube)?)));
@@ -102,7 +102,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Where a job is that is to wait for so long.
+    /// Returns the state of a job that becomes ready after `delay_ms`.
     pub(super) const fn after(&self, delay_ms: u64) -> Place {
         match delay_ms {
             0 => Place::Ready,
@@ -110,7 +110,7 @@ impl Queue {
         }
     }
 
-    /// Makes jobs ready that were put aside.
+    /// Makes buried jobs ready, or delayed jobs if none are buried.
     fn kick(&mut self, tube: &str, most: u64) -> Answer {
         let most = usize::try_from(most.min(KICKED_MAX)).unwrap_or(usize::MAX);
         let Some(&tube) = self.names.get(tube) else { return Answer::Kicked(0) };
@@ -135,7 +135,7 @@ impl Queue {
         }
     }
 
-    /// A job that was kicked begins anew.
+    /// Makes a kicked job ready and resets its failure count.
     fn make_ready(&mut self, id: u64) {
         self.unlist(id);
         if let Some(job) = self.jobs.get_mut(&id) {

@@ -1,4 +1,4 @@
-//! How the work on a job ends: it is done, it has failed, or its time is up.
+//! The ways in which an attempt ends: completion, failure or lease expiry.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use super::{Queue, Rule, job_topic};
 use crate::Reason;
 use crate::command::{Answer, By, Retry, Status};
 
-/// Maximum deadlines that one entry of the log passes; the next one goes on.
+/// Maximum number of deadlines processed per log entry. The next entry processes the rest.
 pub const TICKED_MAX: usize = 1_000;
 
-/// What the pause before the next attempt is drawn from.
+/// Key of the random draws for backoff delays.
 const BACKOFF: u64 = 0x6261_636b_6f66_6600;
 
 impl Queue {
@@ -107,14 +107,14 @@ impl Queue {
         Ok(Answer::Done)
     }
 
-    /// A connection has closed: others get its jobs.
+    /// Releases all jobs held by a connection that has closed.
     pub(super) fn give_back_all(&mut self, at: Applied, who: &Owner) {
         for id in self.held_by(who) {
             self.end_attempt(at, id, "the worker has left", Some(0));
         }
     }
 
-    /// Does what is due.
+    /// Processes the pauses, delays and leases that have expired.
     pub(super) fn pass_deadlines(&mut self, at: Applied) {
         while let Some((&(until, tube), ())) = self.pauses.first()
             && until <= self.now_ms
@@ -129,7 +129,7 @@ impl Queue {
             self.due.remove(&(due, id));
             match self.leases.get_mut(&id) {
                 None => self.shift(id, Place::Ready),
-                // Its connection hears of it, and may still ask for more time.
+                // Warn the connection, which can still renew the lease.
                 Some(lease) if lease.due_ms < lease.until_ms => {
                     lease.due_ms = lease.until_ms;
                     self.due.insert((lease.until_ms, id), ());
@@ -149,8 +149,8 @@ impl Queue {
         self.end_attempt(at, id, "the lease ran out", None);
     }
 
-    /// An attempt is over, and the job is not done. `delay_ms`: until the next one; `None`: as long
-    /// as the job says.
+    /// Ends an unsuccessful attempt. `delay_ms` is the delay before the next one, or `None` to use
+    /// the job's retry policy.
     fn end_attempt(&mut self, at: Applied, id: u64, error: &str, delay_ms: Option<u64>) -> Answer {
         let last = u32::from(!self.holds(Rule::Attempts));
         let Some(job) = self.jobs.get_mut(&id) else { return Answer::Done };
@@ -179,8 +179,8 @@ impl Queue {
     }
 }
 
-/// The pause before the next attempt: drawn from the whole range, so that jobs that have failed
-/// together are not tried together again. Every member draws the same.
+/// Returns the delay before the next attempt. Full jitter keeps jobs that failed together from
+/// being retried together. Every member draws the same value.
 fn backoff(at: Applied, id: u64, retry: Retry, failures: u32) -> u64 {
     let most = retry.pause_max_ms(failures);
     Random::new(draw_key(BACKOFF, at.index.0, id, 0)).below(most + 1)

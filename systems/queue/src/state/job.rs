@@ -1,47 +1,47 @@
-//! What the state keeps of a job, of a lease and of a tube.
+//! The stored representation of jobs, leases and tubes.
 
 use std::sync::Arc;
 
 use crate::code::{choice, record};
 use crate::command::{Counts, Retry, Tube};
 
-/// A job. A million of them wait: what few have is in [`More`].
+/// A stored job. A million may be queued, so rarely used fields are in [`More`].
 #[derive(Clone, Debug)]
 pub(super) struct Kept {
     pub(super) body: Arc<[u8]>,
     pub(super) tube: u32,
     pub(super) priority: u32,
-    /// On the group's clock.
+    /// When the job was put, on the group's clock.
     pub(super) put_ms: u64,
     pub(super) lease_ms: u64,
     pub(super) place: Place,
     pub(super) more: Option<Arc<More>>,
 }
 
-/// Where a job is. Each of these is an index of its own.
+/// The state of a job. Each state has its own index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     Ready,
-    /// Until then.
+    /// Delayed until the given time.
     Delayed(u64),
-    /// Its lease is in [`Queue::leases`](super::Queue).
+    /// The job's lease is in [`Queue::leases`](super::Queue).
     Reserved,
-    /// So many were buried before.
+    /// Buried, with a sequence number that orders the buried jobs.
     Buried(u64),
-    /// So many were completed before.
+    /// Completed, with a sequence number that orders the completed jobs.
     Completed(u64),
 }
 
-/// What only some jobs have.
+/// Fields that only some jobs need.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct More {
     pub(super) kind: String,
     pub(super) key: String,
     pub(super) retry: Retry,
-    /// The last delay.
+    /// The most recent delay.
     pub(super) delay_ms: u64,
     pub(super) counts: Counts,
-    /// That of the last lease.
+    /// The token of the most recent lease.
     pub(super) token: u64,
     pub(super) worker: String,
     pub(super) is_dead: bool,
@@ -49,21 +49,21 @@ pub(super) struct More {
     pub(super) result: Arc<[u8]>,
 }
 
-/// Somebody works on a job.
+/// A worker's lease on a job.
 #[derive(Clone, Debug)]
 pub(super) struct Lease {
-    /// The place of the entry that gave it away: no other one does, and later ones are higher.
+    /// The index of the log entry that granted the lease, so tokens are unique and increasing.
     pub(super) token: u64,
     pub(super) lease_ms: u64,
-    /// When it runs out.
+    /// When the lease expires.
     pub(super) until_ms: u64,
-    /// When something happens to it: it runs out, or its connection is warned.
+    /// Time of the next event: either the lease expires or its connection is warned.
     pub(super) due_ms: u64,
-    /// The connection that has it; `None`: it belongs to whoever knows the token.
+    /// The connection that holds the lease, or `None` if the token alone identifies the holder.
     pub(super) owner: Option<Connection>,
 }
 
-/// A connection of a client, as [`Owner`](squall_replica::Owner) has it.
+/// A client connection, identified as in [`Owner`](squall_replica::Owner).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Connection {
     pub(super) client: Arc<str>,
@@ -74,19 +74,19 @@ pub(super) struct Connection {
 #[derive(Clone, Debug)]
 pub(super) struct Keyed {
     pub(super) id: u64,
-    /// Of tube, kind and body.
+    /// Hash of the job's tube, kind and body.
     pub(super) digest: u64,
-    /// Its place among all that were put with a key.
+    /// Sequence number that orders the keys by age.
     pub(super) place: u64,
     pub(super) put_ms: u64,
 }
 
-/// A tube, with its figures.
+/// A tube and its statistics.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipe {
     pub(super) figures: Tube,
     pub(super) paused_until_ms: u64,
-    /// Since when it has no job, as a number that grows; 0 if it has one.
+    /// Sequence number assigned when the tube became empty, or 0 if it has jobs.
     pub(super) idle: u64,
 }
 
@@ -99,7 +99,7 @@ record!(Keyed { id, digest, place, put_ms });
 record!(Pipe { figures, paused_until_ms, idle });
 
 impl Kept {
-    /// What only some jobs have, to be changed.
+    /// Returns the optional fields for modification, allocating them if necessary.
     pub(super) fn more_mut(&mut self) -> &mut More {
         Arc::make_mut(self.more.get_or_insert_default())
     }
@@ -116,7 +116,7 @@ impl Kept {
         self.more.as_ref().is_some_and(|more| more.is_dead)
     }
 
-    /// Bytes that belong to nobody else.
+    /// Returns the size of the job's body and result, in bytes.
     pub(super) fn size(&self) -> u64 {
         self.body.len() as u64 + self.more.as_ref().map_or(0, |more| more.result.len() as u64)
     }

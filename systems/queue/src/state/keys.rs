@@ -1,4 +1,4 @@
-//! Idempotency keys: who puts a job again with its key gets the same job.
+//! Idempotency keys: putting a job again with the same key returns the original job.
 
 use std::sync::Arc;
 
@@ -9,20 +9,20 @@ use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::Put;
 
-/// How long a key is remembered: a day.
+/// How long a key is retained (one day).
 pub const KEYS_MS: u64 = 24 * 60 * 60 * 1_000;
-/// Maximum keys that are remembered; beyond it, the oldest are forgotten.
+/// Maximum number of keys retained. Beyond it, the oldest are evicted.
 pub const KEYS_MAX: usize = 1_000_000;
 
 impl Queue {
-    /// The job that was put with this key.
+    /// Returns the id of the job that was previously put with the same key, if any.
     pub(super) fn job_of_key(&self, put: &Put) -> Result<Option<u64>, Reason> {
         let keyed = self.keys.get(&put.key[..]).filter(|it| !self.is_old(it));
         let Some(keyed) = keyed.filter(|_| self.holds(Rule::Keys)) else { return Ok(None) };
         if keyed.digest == digest(put) { Ok(Some(keyed.id)) } else { Err(Reason::Conflict) }
     }
 
-    /// Remembers the key of a new job, if it has one.
+    /// Records the idempotency key of a new job, if it has one.
     pub(super) fn remember_key(&mut self, put: &Put, id: u64) {
         if put.key.is_empty() {
             return;
@@ -49,7 +49,7 @@ impl Queue {
     }
 }
 
-/// Tells jobs apart. Whoever finds two that look alike has tricked only its own job away.
+/// Hashes a job to detect key reuse. A client that crafts a collision loses only its own job.
 fn digest(put: &Put) -> u64 {
     let names = mix(hash_bytes(put.tube.as_bytes())) ^ hash_bytes(put.kind.as_bytes());
     mix(hash_bytes(&put.body) ^ mix(names))

@@ -1,4 +1,4 @@
-//! Leases: who has which job, and until when.
+//! Granting, checking and renewing leases.
 
 use squall_node::Refusal;
 use squall_replica::{Applied, Owner, not_yet};
@@ -8,9 +8,9 @@ use super::{Queue, Rule, tube_topic};
 use crate::Reason;
 use crate::command::{Answer, By, Reserve};
 
-/// A connection is told when a job is taken from it in less than this.
+/// How long before a lease expires its connection is warned.
 pub const SOON_MS: u64 = 1_000;
-/// Maximum ready jobs of a tube among which one of the right kind is looked for.
+/// Maximum number of ready jobs per tube that are searched for a matching kind.
 pub const SEARCHED_MAX: usize = 1_000;
 
 impl Queue {
@@ -25,7 +25,8 @@ impl Queue {
             return if is_soon { Ok(Answer::DeadlineSoon) } else { Err(not_yet()) };
         };
         self.hand_out(at, who, id, wanted);
-        // Who was woken in vain, or whose client has left, must not keep the next one waiting.
+        // Wake the next waiter, in case an earlier wakeup was spurious or its client has
+        // disconnected.
         if let Some(job) = self.jobs.get(&id)
             && self.first_ready(job.tube, &[]).is_some()
             && let Some(pipe) = self.tubes.get(&job.tube)
@@ -35,12 +36,12 @@ impl Queue {
         self.job(id).map_err(Refusal::from)
     }
 
-    /// Whether [`Command::Reserve`] would have to wait.
+    /// Returns whether [`Command::Reserve`] would have to wait.
     pub(super) fn has_nothing_for(&self, who: &Owner, wanted: &Reserve) -> bool {
         self.pick(wanted).is_none() && !(wanted.worker.is_none() && self.is_soon(who))
     }
 
-    /// The best job for somebody.
+    /// Returns the best job that matches the request.
     fn pick(&self, wanted: &Reserve) -> Option<u64> {
         let tubes = wanted.tubes.iter().filter_map(|name| self.names.get(&name[..]));
         let is_open = |tube: &&u32| self.tubes.get(*tube).is_some_and(|it| it.paused_until_ms == 0);
@@ -55,7 +56,8 @@ impl Queue {
         best.or_else(|| self.leases.first().map(|(id, _)| *id))
     }
 
-    /// The next job of a tube, if there are any, of one of these kinds.
+    /// Returns the next ready job in a tube that has one of `kinds`, or any kind if `kinds` is
+    /// empty.
     pub(super) fn first_ready(&self, tube: u32, kinds: &[String]) -> Option<u64> {
         let ready = self.ready.from(&(tube, 0, 0)).map(|(it, ())| it);
         let mut ready = ready.take_while(|(of, ..)| *of == tube).map(|(.., rank)| self.rank(*rank));
@@ -93,7 +95,7 @@ impl Queue {
         }
     }
 
-    /// Gives a job to somebody.
+    /// Leases a job to the requester.
     fn hand_out(&mut self, at: Applied, who: &Owner, id: u64, wanted: &Reserve) {
         self.unlist(id);
         let Some(job) = self.jobs.get_mut(&id) else { return };
@@ -112,13 +114,13 @@ impl Queue {
         self.list(id);
     }
 
-    /// When something happens to a lease that begins: a connection hears of its end before.
+    /// Returns the first deadline of a new lease. A connection is warned before its lease expires.
     fn due(&self, lease: &Lease) -> u64 {
         let is_warned = lease.owner.is_some() && lease.lease_ms > SOON_MS;
         if is_warned { lease.until_ms - SOON_MS } else { lease.until_ms }
     }
 
-    /// Looks whether somebody has a job.
+    /// Checks that the requester holds the lease on a job.
     pub(super) fn check(&self, who: &Owner, id: u64, by: By) -> Result<(), Reason> {
         let lease = self.leases.get(&id);
         let is_anyone = lease.is_some() && !self.holds(Rule::Tokens);
@@ -132,7 +134,7 @@ impl Queue {
         }
     }
 
-    /// Begins a lease anew.
+    /// Renews a lease.
     pub(super) fn touch(&mut self, who: &Owner, id: u64, by: By) -> Result<Answer, Reason> {
         self.check(who, id, by)?;
         let Some(mut lease) = self.leases.get(&id).cloned() else { return Err(Reason::Stale) };
@@ -156,7 +158,7 @@ impl From<&Owner> for Connection {
 }
 
 impl Lease {
-    /// Whether this connection has it.
+    /// Returns whether the connection `who` holds this lease.
     fn is_of(&self, who: &Owner) -> bool {
         let is_of = |it: &Connection| it.first == who.first && *it.client == *who.client;
         self.owner.as_ref().is_some_and(is_of)

@@ -1,17 +1,17 @@
-//! Where jobs are: every change of place goes through here.
+//! The indexes of jobs by state. Every state transition goes through this module.
 
 use squall_node::hash_text;
 
 use super::job::{Kept, Place};
 use super::{Queue, Rule, job_topic, kind_topic};
 
-/// Maximum completed jobs that can still be looked up; beyond it, the first ones are forgotten.
+/// Maximum number of completed jobs retained for lookup. Beyond it, the oldest are evicted.
 pub const COMPLETED_MAX: usize = 100_000;
-/// Maximum bytes of these, with their results.
+/// Maximum total size of the retained completed jobs and their results, in bytes.
 pub const COMPLETED_BYTES_MAX: u64 = 64 << 20;
 
 impl Queue {
-    /// Moves a job. A lease has to be there already.
+    /// Moves a job to another state. If that state is reserved, the lease must already exist.
     pub(super) fn shift(&mut self, id: u64, to: Place) {
         self.unlist(id);
         if let Some(job) = self.jobs.get_mut(&id) {
@@ -20,7 +20,7 @@ impl Queue {
         self.list(id);
     }
 
-    /// Enters a job where its place says.
+    /// Adds a job to the index for its state, and updates its tube's counters.
     pub(super) fn list(&mut self, id: u64) {
         self.enter(id);
         self.count_job(id, 1);
@@ -30,7 +30,7 @@ impl Queue {
         }
     }
 
-    /// The same, for a job that is counted already.
+    /// Adds a job to the index for its state without updating any counters.
     pub(super) fn enter(&mut self, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
         let (tube, place) = (job.tube, job.place);
@@ -62,7 +62,7 @@ impl Queue {
         }
     }
 
-    /// Takes a job out of where it is. What becomes of it comes next.
+    /// Removes a job from its current index. The caller must then reindex or delete it.
     pub(super) fn unlist(&mut self, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
         let (tube, place) = (job.tube, job.place);
@@ -92,7 +92,7 @@ impl Queue {
         self.count_job(id, -1);
     }
 
-    /// Removes a job for good.
+    /// Deletes a job permanently.
     pub(super) fn remove(&mut self, id: u64) {
         self.unlist(id);
         if let Some(job) = self.jobs.remove(&id) {
@@ -104,7 +104,7 @@ impl Queue {
         }
     }
 
-    /// Forgets completed jobs beyond the bounds.
+    /// Evicts the oldest completed jobs until the rest are within the limits.
     pub(super) fn forget_completed(&mut self) {
         while self.completed.len() > COMPLETED_MAX || self.completed_bytes > COMPLETED_BYTES_MAX {
             let Some((_, &id)) = self.completed.first() else { return };
@@ -116,12 +116,12 @@ impl Queue {
         if self.holds(Rule::Priorities) { job.priority } else { 0 }
     }
 
-    /// The place of a job among those of its priority, and the job of such a place.
+    /// Maps a job id to its rank among jobs of the same priority. The mapping is its own inverse.
     pub(super) fn rank(&self, id: u64) -> u64 {
         if self.holds(Rule::Age) { id } else { !id }
     }
 
-    /// One more job is ready: one of those who wait for it can have it.
+    /// Wakes a waiter for a job that has become ready.
     fn touch_ready(&mut self, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
         let Some(pipe) = self.tubes.get(&job.tube) else { return };

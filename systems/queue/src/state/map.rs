@@ -1,22 +1,23 @@
-//! An ordered map whose copies share what they have in common.
+//! A copy-on-write ordered map whose clones share their nodes.
 //!
-//! A copy costs one pointer. While it lives, a change copies the nodes on its way down, and nothing
-//! else; without one, changes happen in place. So a snapshot can be written beside the work.
+//! Cloning copies one pointer. While a clone exists, an update copies only the nodes on its path
+//! from the root; otherwise it happens in place. This lets a snapshot be written while the queue
+//! keeps serving requests.
 
 use std::borrow::Borrow;
 use std::sync::Arc;
 
-/// Maximum entries of a node, and maximum children.
+/// Maximum number of entries or children per node.
 const WIDTH: usize = 64;
-/// A node with fewer is joined with a neighbour if both fit into one.
+/// A node with fewer items than this is merged with a neighbor if both fit into one node.
 const NARROW: usize = WIDTH / 4;
 
-/// A map in the order of its keys: a B+ tree.
+/// An ordered map, implemented as a B+ tree.
 ///
 /// - Every node but the root has at least one entry or child, and at most [`WIDTH`].
-/// - All leaves are equally deep.
-/// - The key beside a child is not above any key in it, and above all keys of the child before.
-///   That of the first child is not looked at.
+/// - All leaves are at the same depth.
+/// - A child's separator key is at most its smallest key, and greater than every key in the
+///   previous child. The first child's separator is ignored.
 #[derive(Debug)]
 pub(crate) struct Map<K, V> {
     root: Arc<Node<K, V>>,
@@ -29,7 +30,7 @@ enum Node<K, V> {
     Branch(Vec<Child<K, V>>),
 }
 
-/// A node with the key beside it.
+/// A child node and its separator key.
 type Child<K, V> = (K, Arc<Node<K, V>>);
 
 impl<K, V> Clone for Map<K, V> {
@@ -84,7 +85,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    /// Gives a key a value, and returns the one that it had.
+    /// Inserts a value, and returns the key's previous value.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let (before, split) = Arc::make_mut(&mut self.root).insert(key, value);
         if let Some((key, right)) = split {
@@ -113,7 +114,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         Iter { above: Vec::new(), leaf: [].iter() }.down::<K>(&self.root, None)
     }
 
-    /// The entries from this key on.
+    /// Returns an iterator over the entries, starting at `key`.
     pub(crate) fn from<Q: Ord + ?Sized>(&self, key: &Q) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
@@ -121,18 +122,19 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         Iter { above: Vec::new(), leaf: [].iter() }.down(&self.root, Some(key))
     }
 
-    /// The entry with the lowest key.
+    /// Returns the entry with the smallest key.
     pub(crate) fn first(&self) -> Option<(&K, &V)> {
         self.iter().next()
     }
 }
 
-/// Which child has a key, if any.
+/// Returns the index of the child that would contain `key`.
 fn child<K: Borrow<Q>, Q: Ord + ?Sized, C>(children: &[(K, C)], key: &Q) -> usize {
     children.partition_point(|(lowest, _)| lowest.borrow() <= key).saturating_sub(1)
 }
 
-/// What an insertion gives: the value that was there, and a new right neighbour with its key.
+/// The result of an insertion: the previous value and, if the node was split, its new right
+/// sibling.
 type Inserted<K, V> = (Option<V>, Option<Child<K, V>>);
 
 impl<K: Ord + Clone, V: Clone> Node<K, V> {
@@ -185,8 +187,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     }
 }
 
-/// Inserts into a node. If that is full, returns what belongs into a new one to the right of it.
-/// Keys that only grow fill every node.
+/// Inserts an item into a node. If the node is full, splits it and returns the items of the new
+/// right sibling. Inserting keys in ascending order leaves every node full.
 fn insert_at<T>(items: &mut Vec<T>, at: usize, item: T) -> Option<Vec<T>> {
     if items.len() < WIDTH {
         items.insert(at, item);
@@ -204,7 +206,7 @@ fn insert_at<T>(items: &mut Vec<T>, at: usize, item: T) -> Option<Vec<T>> {
     Some(right)
 }
 
-/// Joins a child with the one beside it, if both fit into one.
+/// Merges a child with its neighbor if both fit into one node.
 fn join<K: Ord + Clone, V: Clone>(children: &mut Vec<Child<K, V>>, at: usize) {
     let left = at.saturating_sub(1);
     if left + 1 >= children.len() || children[left].1.len() + children[left + 1].1.len() > WIDTH {
@@ -214,15 +216,15 @@ fn join<K: Ord + Clone, V: Clone>(children: &mut Vec<Child<K, V>>, at: usize) {
     match (Arc::make_mut(&mut children[left].1), Arc::unwrap_or_clone(right)) {
         (Node::Leaf(into), Node::Leaf(right)) => into.extend(right),
         (Node::Branch(into), Node::Branch(mut right)) => {
-            // It was a first child, whose key nobody has looked at.
+            // As a first child, its separator was unused and may be stale.
             right[0].0 = lowest;
             into.extend(right);
         }
-        _ => unreachable!("all leaves are equally deep"),
+        _ => unreachable!("all leaves are at the same depth"),
     }
 }
 
-/// Entries in the order of their keys.
+/// An iterator over the entries in key order.
 #[derive(Clone, Debug)]
 pub(crate) struct Iter<'m, K, V> {
     above: Vec<std::slice::Iter<'m, Child<K, V>>>,
@@ -230,7 +232,7 @@ pub(crate) struct Iter<'m, K, V> {
 }
 
 impl<'m, K: Ord, V> Iter<'m, K, V> {
-    /// Goes down to the leaf that has `from`, or to the first one.
+    /// Descends to the leaf that would contain `from`, or to the first leaf if `from` is `None`.
     fn down<Q: Ord + ?Sized>(mut self, mut node: &'m Node<K, V>, from: Option<&Q>) -> Self
     where
         K: Borrow<Q>,

@@ -1,4 +1,4 @@
-//! What is replicated: jobs, who has them, and what is to happen when.
+//! The replicated state: jobs, leases and deadlines.
 
 mod apply;
 mod keys;
@@ -33,74 +33,74 @@ pub use self::rules::{Known, RULES, Rule};
 pub use self::tubes::IDLE_TUBES_MAX;
 use crate::command::{Answer, Command, Query, Tube};
 
-/// The work queue of a group. A copy is cheap, and shares what later changes leave alone.
+/// The work queue of a group. Clones are cheap, because they share data until it is modified.
 ///
-/// - Every job is in `jobs` and in exactly one of `ready`, `delayed`, `leases`, `buried` and
-///   `completed`, as its `place` says.
-/// - `due` has every delayed job, and every lease that runs out.
-/// - `held` has every lease that belongs to a connection.
-/// - `figures` of a tube count its jobs, but for completed ones.
+/// - Every job is in `jobs` and, according to its `place`, in exactly one of `ready`, `delayed`,
+///   `leases`, `buried` and `completed`.
+/// - `due` contains every delayed job and every lease that can expire.
+/// - `held` contains every lease that belongs to a connection.
+/// - A tube's `figures` count all its jobs except completed ones.
 #[derive(Clone, Debug, Default)]
 pub struct Queue {
     jobs: Map<u64, Kept>,
-    /// Tube, priority, job: the first one of a tube is the next to be handed out.
+    /// Ready jobs, ordered by (tube, priority, job). A tube's first entry is reserved next.
     ready: Map<(u32, u32, u64), ()>,
-    /// Tube, when it is ready, job.
+    /// Delayed jobs, ordered by (tube, ready time, job).
     delayed: Map<(u32, u64, u64), ()>,
     leases: Map<u64, Lease>,
-    /// Tube and place among all buried jobs, with the job.
+    /// Maps (tube, burial order) to the id of each buried job.
     buried: Map<(u32, u64), u64>,
     completed: Map<u64, u64>,
-    /// When something happens to a job.
+    /// Job deadlines, ordered by (time, job).
     due: Map<(u64, u64), ()>,
     held: Map<(Connection, u64), ()>,
     tubes: Map<u32, Pipe>,
     names: Map<Arc<str>, u32>,
-    /// Tubes without a job, the oldest first.
+    /// Empty tubes, in the order in which they became empty.
     idle: Map<u64, u32>,
-    /// When a tube goes on.
+    /// Paused tubes, ordered by the time at which they resume.
     pauses: Map<(u64, u32), ()>,
     keys: Map<Arc<str>, Keyed>,
-    /// Keys by their place.
+    /// Idempotency keys, oldest first.
     key_ages: Map<u64, Arc<str>>,
-    /// The figures of tubes that were forgotten.
+    /// The accumulated statistics of evicted tubes.
     forgotten: Tube,
-    /// The last number of everything that is numbered: jobs have their own.
+    /// The last sequence number issued. Job ids have a separate counter.
     count: u64,
     last_id: u64,
     last_tube: u32,
-    /// Bytes of all jobs, and of the completed ones among them.
+    /// Total size of all jobs in bytes, including the completed ones.
     bytes: u64,
     completed_bytes: u64,
-    /// The group's clock at the last entry.
+    /// The group's clock as of the last applied entry.
     now_ms: u64,
-    /// What has changed since [`State::touched`] was asked.
+    /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
-    /// A rule that is left out; see [`Rule`].
+    /// The disabled rule, if any; see [`Rule`].
     without: Option<Rule>,
 }
 
-/// What somebody waits for who wants any job of a tube: see [`Ask::Wait`](squall_replica::Ask).
+/// Returns the topic to wait on for any job in a tube; see [`Ask::Wait`](squall_replica::Ask).
 #[must_use]
 pub const fn tube_topic(tube: &str) -> u64 {
     hash_text(tube)
 }
 
-/// What somebody waits for who wants a job of this kind.
+/// Returns the topic to wait on for a job of this kind.
 #[must_use]
 pub const fn kind_topic(tube: &str, kind: &str) -> u64 {
     mix(hash_text(tube) ^ mix(hash_text(kind)))
 }
 
-/// What changes when a job does. The connection that has it waits for this, too, to hear of
-/// [`Answer::DeadlineSoon`].
+/// Returns the topic that signals changes to a job. The connection that holds the job also waits on
+/// it, in order to receive [`Answer::DeadlineSoon`].
 #[must_use]
 pub const fn job_topic(id: u64) -> u64 {
     mix(id)
 }
 
 impl Queue {
-    /// An empty queue that leaves out a rule.
+    /// Creates an empty queue with one rule disabled.
     fn without(rule: Rule) -> Self {
         Self { without: Some(rule), ..Self::default() }
     }

@@ -1,4 +1,4 @@
-//! Answers to questions.
+//! Execution of read-only queries.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use super::job::{Kept, Pipe, Place};
 use crate::Reason;
 use crate::command::{Answer, Job, Query, Status, Tube};
 
-/// Maximum jobs or tubes of one answer.
+/// Maximum number of jobs or tubes in one response.
 pub const LISTED_MAX: u64 = 1_000;
 
 impl Queue {
@@ -35,7 +35,7 @@ impl Queue {
         }
     }
 
-    /// All that is known of a job.
+    /// Returns a job with all its metadata.
     pub(super) fn job(&self, id: u64) -> Result<Answer, Reason> {
         let job = self.jobs.get(&id).ok_or(Reason::NotFound)?;
         Ok(Answer::Job(Box::new(self.describe(id, job))))

@@ -1,52 +1,52 @@
-//! The rules of the queue, each of which can be left out to see what it is for.
+//! The queue's rules, each of which can be disabled to show why it is needed.
 //!
-//! A queue begins with all of them, unless a test says otherwise.
+//! All rules are enabled unless a test disables one.
 
 squall_replica::state_rules! {
     super::Queue;
     1 TakeAway "take-away"
-        "A job that somebody has is ready for nobody else.",
-        without "a job is handed out although somebody works on it";
+        "A reserved job is not available to other workers.",
+        without "a job is handed out while another worker still holds it";
     2 Tokens "tokens"
-        "Only the last lease counts.",
-        without "a worker whose lease has passed to another may still complete the job";
+        "Only the latest lease is valid.",
+        without "a worker can complete a job that has since been leased to another worker";
     3 RunOut "run-out"
-        "A lease runs out.",
-        without "the job of a worker that died stays with it";
+        "Leases expire.",
+        without "a job stays reserved forever after its worker dies";
     4 Priorities "priorities"
-        "The lowest priority comes first.",
-        without "the oldest job comes first, whatever its priority";
+        "The job with the lowest priority value is served first.",
+        without "the oldest job is served first, regardless of priority";
     5 Delays "delays"
-        "A delayed job waits.",
-        without "a delayed job is handed out at once";
+        "A delayed job is not handed out until its delay has passed.",
+        without "a delayed job is handed out immediately";
     6 Attempts "attempts"
-        "After its last attempt a job is a dead letter.",
-        without "a job is tried once too often";
+        "A job becomes a dead letter after its last attempt.",
+        without "a job is attempted one time too many";
     7 DeadLetters "dead-letters"
         "Dead letters are kept.",
-        without "a job that has failed too often is gone";
+        without "a job is discarded after its last attempt";
     8 Keys "keys"
-        "The same key gives the same job.",
-        without "a job that is put again with its key is a second job";
+        "The same idempotency key refers to the same job.",
+        without "putting a job again with the same key creates a duplicate";
     9 Refuse "refuse"
         "A full queue refuses jobs.",
         without "a full queue drops its oldest job to make room";
     10 GiveBack "give-back"
-        "A job whose attempt has failed is tried again.",
-        without "a job is gone once an attempt has failed";
+        "A job is retried after a failed attempt.",
+        without "a job is discarded after its first failed attempt";
     11 Heartbeats "heartbeats"
-        "Whoever still works keeps its lease.",
-        without "a heartbeat is acknowledged, and the lease runs out all the same";
+        "A heartbeat renews the lease.",
+        without "a heartbeat is acknowledged, but the lease still expires";
     12 KeepReserved "keep-reserved"
-        "A snapshot has the jobs that somebody works on.",
-        without "a snapshot lacks them: after a restart they are gone";
+        "A snapshot includes reserved jobs.",
+        without "snapshots omit reserved jobs, so they are lost after a restart";
     13 Age "age"
-        "Of equal priorities the oldest job comes first.",
-        without "the newest one comes first";
+        "Among jobs of equal priority, the oldest is served first.",
+        without "among jobs of equal priority, the newest is served first";
 }
 
 impl Rule {
-    /// Whether it holds where `without` is left out.
+    /// Returns whether this rule is enabled, given the disabled rule `without`.
     #[inline]
     #[must_use]
     pub(super) fn holds(self, without: Option<Self>) -> bool {

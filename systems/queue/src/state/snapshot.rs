@@ -1,7 +1,8 @@
-//! The bytes of a snapshot: every tube, key, lease and job. What follows from these is left out.
+//! The snapshot format: every tube, key, lease and job. Indexes that can be derived from these are
+//! omitted.
 //!
-//! It is written and read some rows at a time. A cursor has the section in its upper bits; below it
-//! stands the row to write next, or how many are still to be read.
+//! A snapshot is written and read in batches of rows. A cursor's upper bits hold the section. Its
+//! lower bits hold the next row when writing, and the number of remaining rows when reading.
 
 use std::sync::Arc;
 
@@ -14,19 +15,19 @@ use super::{Queue, RULES, Rule};
 use crate::code::{Code, record, whole};
 use crate::command::Tube;
 
-/// The form of a snapshot. Later releases read this one, too.
+/// The snapshot format version. Later releases must also be able to read this version.
 const VERSION: u64 = 1;
-/// Rows that are written or read at once.
+/// Number of rows written or read per batch.
 const ROWS: usize = 64;
 
-/// Bits of a cursor below its section.
+/// Number of cursor bits below the section number.
 const SECTION: u32 = 60;
 const TUBES: u64 = 1;
 const KEYS: u64 = 2;
 const LEASES: u64 = 3;
 const JOBS: u64 = 4;
 
-/// What there is one of.
+/// The snapshot header, which holds the queue's scalar fields.
 struct Head {
     count: u64,
     last_id: u64,
@@ -43,8 +44,8 @@ const fn cursor(section: u64, row: u64) -> u64 {
 }
 
 impl Queue {
-    /// Writes some rows, and says where to go on. Everything that has a number begins with 1, so a
-    /// section begins with row 0.
+    /// Writes a batch of rows and returns the next cursor. All ids start at 1, so row 0 marks the
+    /// start of a section.
     pub(super) fn write_from(&mut self, at: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
         let mut out = Vec::new();
         if at == 0 {
@@ -96,7 +97,7 @@ impl Queue {
         }
     }
 
-    /// Reads some rows, and says where to go on.
+    /// Reads a batch of rows and returns the next cursor.
     pub(super) fn read_from(
         &mut self,
         at: u64,
@@ -124,7 +125,7 @@ impl Queue {
     fn read_head(from: &mut Source<'_>) -> Result<Self, WireError> {
         let version = from.u64()?;
         if version != VERSION {
-            let text = format!("a snapshot of form {version}: only a later release can read it");
+            let text = format!("snapshot format version {version} requires a newer release");
             return Err(WireError::Malformed(text));
         }
         let head: Head = whole(&from.bytes()?)?;
@@ -140,7 +141,7 @@ impl Queue {
         })
     }
 
-    /// Takes in a row, with all that follows from it and from those before.
+    /// Restores one row, and rebuilds the indexes derived from it and from earlier rows.
     fn read_row(&mut self, section: u64, bytes: &[u8]) -> Result<(), WireError> {
         let mut from = Reader::new(bytes);
         match section {
@@ -184,7 +185,7 @@ fn put_row(out: &mut Vec<u8>, value: &impl Code) {
     put_bytes(out, &bytes);
 }
 
-/// Writes so many rows, and says which one is the next.
+/// Writes up to [`ROWS`] rows, and returns the number of the next row, if any.
 fn put_rows<'m, K: Code + 'm, V: Code + 'm>(
     out: &mut Vec<u8>,
     rows: impl Iterator<Item = (&'m K, &'m V)>,

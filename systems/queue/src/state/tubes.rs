@@ -1,4 +1,4 @@
-//! Tubes: where jobs wait, and what is counted of them.
+//! Tubes (named queues of jobs) and their statistics.
 
 use std::sync::Arc;
 
@@ -6,15 +6,15 @@ use super::job::{Pipe, Place};
 use super::{Queue, tube_topic};
 use crate::command::Tube;
 
-/// Maximum tubes without a job whose figures are kept; beyond it, the ones that have been empty
-/// longest are forgotten.
+/// Maximum number of empty tubes whose statistics are retained. Beyond it, the tubes that have been
+/// empty longest are evicted.
 pub const IDLE_TUBES_MAX: usize = 1_000;
 
-/// Jobs of a lower priority than this are urgent.
+/// Jobs with a priority value below this count as urgent.
 const URGENT: u32 = 1_024;
 
 impl Queue {
-    /// The number of a tube, which begins with its first job.
+    /// Returns the id of a tube, creating the tube if necessary.
     pub(super) fn tube(&mut self, name: &str) -> u32 {
         if let Some(&tube) = self.names.get(name) {
             return tube;
@@ -26,14 +26,14 @@ impl Queue {
         self.last_tube
     }
 
-    /// Changes the figures of a tube, unless it is forgotten.
+    /// Updates the statistics of a tube, unless it has been evicted.
     pub(super) fn note(&mut self, tube: u32, change: impl FnOnce(&mut Tube)) {
         if let Some(pipe) = self.tubes.get_mut(&tube) {
             change(&mut pipe.figures);
         }
     }
 
-    /// Counts a job where it is (1), or no longer (-1).
+    /// Adds `by` (1 or -1) to the counters for the job's current state.
     pub(super) fn count_job(&mut self, id: u64, by: i64) {
         let Some(job) = self.jobs.get(&id) else { return };
         let (place, is_urgent, is_dead) = (job.place, job.priority < URGENT, job.is_dead());
@@ -57,7 +57,7 @@ impl Queue {
         });
     }
 
-    /// Looks whether a tube is empty, after something has changed there.
+    /// Updates a tube's idle status after a change, and evicts excess idle tubes.
     pub(super) fn settle(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get(&tube) else { return };
         let (since, is_idle) = (pipe.idle, pipe.figures.jobs() == 0 && pipe.paused_until_ms == 0);
@@ -82,13 +82,13 @@ impl Queue {
         }
     }
 
-    /// The next of the numbers by which things are kept in their order.
+    /// Returns the next sequence number, used to order jobs, keys and tubes.
     pub(super) const fn next(&mut self) -> u64 {
         self.count += 1;
         self.count
     }
 
-    /// Hands out nothing of a tube for a while.
+    /// Stops handing out a tube's jobs for `pause_ms`.
     pub(super) fn pause(&mut self, tube: u32, pause_ms: u64) {
         self.go_on(tube);
         let until = self.now_ms.saturating_add(pause_ms.max(1));
@@ -101,14 +101,14 @@ impl Queue {
         self.settle(tube);
     }
 
-    /// Ends the pause of a tube, if there is one.
+    /// Resumes a tube if it is paused.
     pub(super) fn go_on(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get_mut(&tube) else { return };
         let until = core::mem::take(&mut pipe.paused_until_ms);
         pipe.figures.pause_ms = 0;
         if until != 0 {
             self.pauses.remove(&(until, tube));
-            // Whoever gets a job wakes the next one.
+            // Each waiter that gets a job wakes the next one.
             self.topics.push(tube_topic(&pipe.figures.name));
         }
         self.settle(tube);
@@ -116,7 +116,7 @@ impl Queue {
 }
 
 impl Tube {
-    /// Adds the figures of another one.
+    /// Adds another tube's statistics to these.
     pub(super) const fn add(&mut self, other: &Self) {
         self.ready += other.ready;
         self.urgent += other.urgent;

@@ -11,9 +11,10 @@ use squall_wire::resp::{Partial, read_request};
 
 use crate::client::write_request;
 
-/// How the argument of the last command begins.
+/// Prefix of the argument of the final `ECHO` command.
 const END: &str = "squall: the end of a backup, keys:";
-/// Maximum elements and bytes of one command, unless a single element is larger.
+/// Maximum number of elements in one command. `COMMAND_BYTES` limits its size, unless a single
+/// element is larger.
 const ELEMENTS_MAX: usize = 512;
 const COMMAND_BYTES: usize = 1 << 20;
 const READ_BYTES: u64 = 1 << 20;
@@ -22,7 +23,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// A command with its arguments.
 pub(super) type Command = Vec<Vec<u8>>;
 
-/// A set of keys, which takes the same memory for long and short ones.
+/// A set of keys, stored as digests so that memory use does not depend on key length.
 #[derive(Debug, Default)]
 pub(super) struct KeySet(BTreeSet<[u8; 20]>);
 
@@ -80,7 +81,7 @@ pub(super) struct Reader<'f> {
     used: usize,
     /// The offset in the file of `buffer[used]`.
     offset: u64,
-    /// A command that was read, and belongs to the next key.
+    /// A lookahead command that belongs to the next key.
     ahead: Option<Command>,
     keys: KeySet,
 }
@@ -90,12 +91,12 @@ impl<'f> Reader<'f> {
         Self { file, buffer: Vec::new(), used: 0, offset: 0, ahead: None, keys: KeySet::default() }
     }
 
-    /// The number of distinct keys so far.
+    /// Returns the number of distinct keys read so far.
     pub(super) fn keys_count(&self) -> u64 {
         self.keys.len()
     }
 
-    /// The commands of the next key; `None` after a valid end.
+    /// Returns the commands of the next key, or `None` after a valid end marker.
     pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<Command>>> {
         let first = self.command()?;
         let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
@@ -160,7 +161,7 @@ impl<'f> Reader<'f> {
                 return Err(incomplete());
             };
             let parts: Vec<&[u8]> = request.parts.into_iter().map(|part| &rest[part]).collect();
-            // The protocol's parser is lenient: it would cut a value that is longer than declared.
+            // The RESP parser is lenient, and would truncate a value that is longer than declared.
             let mut exact = Vec::with_capacity(request.used);
             write_request(&mut exact, &parts)?;
             if exact != rest[..request.used] || parts.is_empty() {
@@ -172,7 +173,7 @@ impl<'f> Reader<'f> {
         }
     }
 
-    /// Skips what editors add between commands. Returns whether anything else follows.
+    /// Skips whitespace and byte order marks added by editors. Returns whether any data follows.
     fn skip_blanks(&mut self) -> io::Result<bool> {
         loop {
             let rest = &self.buffer[self.used..];
@@ -195,7 +196,7 @@ impl<'f> Reader<'f> {
         self.offset += bytes as u64;
     }
 
-    /// Returns whether the file had more.
+    /// Reads more of the file into the buffer. Returns `false` at the end of the file.
     fn fill(&mut self) -> io::Result<bool> {
         self.buffer.drain(..std::mem::take(&mut self.used));
         Ok(self.file.take(READ_BYTES).read_to_end(&mut self.buffer)? > 0)
@@ -216,7 +217,7 @@ impl<'f> Reader<'f> {
     }
 }
 
-/// Whether a command adds to the collection at `key`, which `verb` has filled so far.
+/// Returns whether a command continues the collection at `key`, which `verb` has filled so far.
 fn continues(command: &Command, key: &[u8], verb: Option<&[u8]>) -> bool {
     let [name, other, args @ ..] = &command[..] else { return false };
     let is_score = |text: &[u8]| {

@@ -1,8 +1,8 @@
-//! Copies all keys of a running store to a file, and back.
+//! Backs up all keys of a running store to a file, and restores them.
 //!
 //! The file contains the Redis commands that recreate the keys, so any Redis server can load it.
-//! Each key is saved as it was at one moment; different keys may be from different moments. Both
-//! directions retry while leaders change.
+//! Each key is saved atomically, but different keys may be saved at different times. Both backup
+//! and restore retry across leader changes.
 
 mod file;
 mod restore;
@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 
 pub use self::target::Target;
 
-/// Writes all keys of the store at this address, and returns their number.
+/// Backs up all keys of the store at this address, and returns the number of keys.
 ///
 /// # Errors
 /// See [`Target::save`].
@@ -22,7 +22,7 @@ pub fn save(at: SocketAddr, password: Option<&[u8]>, out: &mut impl Write) -> io
     Target::plain(at, password).save(out)
 }
 
-/// Restores a backup, and returns the number of its keys. Call [`check`] first.
+/// Restores a backup, and returns the number of keys. Call [`check`] first.
 ///
 /// # Errors
 /// See [`Target::load`].
@@ -30,10 +30,11 @@ pub fn load(at: SocketAddr, password: Option<&[u8]>, file: &mut impl Read) -> io
     Target::plain(at, password).load(file)
 }
 
-/// Validates a whole backup, and rewinds it.
+/// Validates an entire backup, then rewinds the file.
 ///
 /// # Errors
-/// [`io::ErrorKind::InvalidData`] if it is damaged or incomplete; otherwise an error of the file.
+/// Returns [`io::ErrorKind::InvalidData`] if the backup is damaged or incomplete, or any I/O error
+/// from the file.
 pub fn check(file: &mut (impl Read + Seek)) -> io::Result<()> {
     file.seek(SeekFrom::Start(0))?;
     let mut reader = file::Reader::new(file);
@@ -41,7 +42,7 @@ pub fn check(file: &mut (impl Read + Seek)) -> io::Result<()> {
     file.seek(SeekFrom::Start(0)).map(drop)
 }
 
-/// The number of keys in the store at this address.
+/// Returns the number of keys in the store at this address.
 ///
 /// # Errors
 /// See [`Target::count`].

@@ -6,16 +6,16 @@ use super::file::{Command, Reader};
 use super::target::{Failed, Retries, Target};
 use crate::client::{Answer, Client};
 
-/// Maximum commands and bytes that are sent before their replies are read.
+/// Maximum number of commands sent before their replies are read.
 const BATCH: usize = 256;
 const BATCH_BYTES: usize = 1 << 20;
 
 impl Target {
-    /// Restores a backup, and returns the number of its keys. Call [`check`](super::check) first:
-    /// this finds damage only when it gets there.
+    /// Restores a backup, and returns the number of keys. Call [`check`](super::check) first,
+    /// because this method detects damage only when it reaches it.
     ///
     /// # Errors
-    /// If the file is damaged, or the store refuses a command or stays unavailable.
+    /// Fails if the file is damaged, or if the store refuses a command or stays unavailable.
     pub fn load(&mut self, file: &mut dyn Read) -> io::Result<u64> {
         self.connect_first()?;
         let (mut reader, mut client) = (Reader::new(file), None);
@@ -32,7 +32,7 @@ impl Target {
         Ok(reader.keys_count())
     }
 
-    /// Repeats each key from its first command until all its commands have succeeded.
+    /// Retries each key from its first command until all its commands have succeeded.
     fn write_keys(
         &mut self,
         client: &mut Option<Client>,
@@ -57,8 +57,8 @@ impl Target {
     }
 }
 
-/// Sends the commands of these keys, and removes the keys that are complete. Returns the reason why
-/// others are not.
+/// Sends the commands of these keys, and removes the keys that succeeded. Returns the error for the
+/// remaining keys, if any.
 fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<Failed>, Failed> {
     let (mut has_failed, mut refusal) = (vec![false; keys.len()], None);
     let commands =

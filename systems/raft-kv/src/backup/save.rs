@@ -8,11 +8,11 @@ use super::target::{Address, Failed, Retries, Shard, Target, shards};
 use crate::client::{Answer, Client};
 use crate::slots::slot;
 
-/// Maximum keys that are read in one pipeline.
+/// Maximum number of keys read in one pipeline.
 const BATCH: usize = 256;
-/// How often a key that changes while it is read is read again.
+/// Maximum number of attempts to read a key that keeps changing.
 const TRIES_MAX: usize = 100;
-/// How often a collection that needs several replies is read, until two reads agree.
+/// Maximum number of times a paged collection is read to obtain two identical results.
 const LARGE_TRIES_MAX: usize = 10;
 /// Elements per reply of a large collection. It is halved while replies are too long.
 const PAGE: usize = 8_192;
@@ -46,7 +46,7 @@ const COLLECTIONS: [Type; 4] = [
 struct Backup<'o> {
     out: &'o mut dyn Write,
     saved: KeySet,
-    /// The first slots of the groups that are complete.
+    /// The first slot of each group that has been fully saved.
     done: BTreeSet<u16>,
     /// Keys per pipeline. It is halved after a failure, which large values may have caused.
     batch: usize,
@@ -54,10 +54,10 @@ struct Backup<'o> {
 }
 
 impl Target {
-    /// Writes all keys of the store, and returns their number.
+    /// Backs up all keys of the store, and returns the number of keys.
     ///
     /// # Errors
-    /// If the store stays unavailable, or the file cannot be written.
+    /// Fails if the store stays unavailable or the file cannot be written.
     pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
         self.connect_first()?;
         let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), Retries::new());
@@ -83,8 +83,8 @@ impl Target {
 }
 
 impl Backup<'_> {
-    /// Saves the remaining groups that a member leads. A group is complete only if the member has
-    /// led it throughout, by its own account, since other members learn of a new leader later.
+    /// Saves the remaining groups that a member leads. A group is complete only if that member
+    /// reported itself as leader throughout, since other members learn of a new leader later.
     fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), Failed> {
         let mut client = target.connect(member)?;
         let mut led = shards(&mut client, member)?;
@@ -151,7 +151,7 @@ impl Backup<'_> {
         [before, value, after]: [Answer; 3],
     ) -> Result<bool, Failed> {
         let expiry_ms = match (before, after) {
-            // It was deleted.
+            // The key was deleted.
             (Answer::Number(-2), _) => return Ok(true),
             (Answer::Number(before), Answer::Number(after)) if before != after => return Ok(false),
             (Answer::Number(expiry_ms), Answer::Number(_)) => expiry_ms,
@@ -165,7 +165,7 @@ impl Backup<'_> {
             return Ok(false);
         }
         if kind.write == "ZADD" {
-            // Replies have the member first, and the command has the score first.
+            // Replies list the member first, but `ZADD` takes the score first.
             elements.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.reverse());
         }
         file::write_key(&mut self.out, (kind.write, key), &elements, expiry_ms)
@@ -176,7 +176,7 @@ impl Backup<'_> {
     }
 }
 
-/// Reads a collection in pages until two reads agree, so that the result is of one moment.
+/// Reads a collection in pages until two reads agree, so that the result is a consistent snapshot.
 fn read_large(client: &mut Client, key: &[u8], kind: &Type) -> Result<Vec<Vec<u8>>, Failed> {
     let mut last = read_pages(client, key, kind)?;
     for _ in 1..LARGE_TRIES_MAX {
@@ -231,7 +231,7 @@ fn type_of(answer: &Answer) -> Result<&'static Type, Failed> {
     }
 }
 
-/// The values of a reply; none if the key has been deleted or has changed its type.
+/// Returns the values in a reply, or an empty list if the key was deleted or changed type.
 fn elements(answer: Answer) -> Result<Vec<Vec<u8>>, Failed> {
     let value = |answer| if let Answer::Value(value) = answer { value } else { None };
     match answer {
@@ -242,7 +242,7 @@ fn elements(answer: Answer) -> Result<Vec<Vec<u8>>, Failed> {
     }
 }
 
-/// The next cursor and the values of a reply to a scan.
+/// Splits a scan reply into the next cursor and the values.
 fn page(answer: Answer) -> Result<(Vec<u8>, Vec<Vec<u8>>), Failed> {
     let Answer::List(page) = answer else { return Err(Failed::by(&answer)) };
     match <[Answer; 2]>::try_from(page) {

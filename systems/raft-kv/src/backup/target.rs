@@ -15,21 +15,21 @@ use squall_replica::groups::SLOTS;
 
 use crate::client::{Answer, Client};
 
-/// Timeout of one request. It exceeds the time after which a member gives a request up.
+/// Timeout of one request. It is longer than the member's own request timeout.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// An operation fails after this long without progress.
 const STALLED_MAX: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// Prefixes of the errors after which a request may succeed if it is repeated.
+/// Prefixes of the errors after which a retry may succeed.
 const TRANSIENT: [&str; 5] = ["CLUSTERDOWN", "UNKNOWN", "MOVED", "TRYAGAIN", "LOADING"];
 
-/// Host and port. A name is resolved for each connection.
+/// A host and port. Host names are resolved again for each connection.
 pub(super) type Address = (String, u16);
 
 /// A running store.
 #[derive(Clone)]
 pub struct Target {
-    /// The member that was named, then those that it reported.
+    /// The member given by the user, followed by the members discovered through it.
     members: Vec<Address>,
     password: Option<Vec<u8>>,
     tls: Option<Arc<ClientConfig>>,
@@ -58,7 +58,7 @@ pub(super) enum Failed {
 }
 
 impl From<io::Error> for Failed {
-    /// Classifies an error of a connection.
+    /// Classifies a connection error.
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             Some(tls) => Self::fatal(format!("TLS: {tls}")),
@@ -81,7 +81,7 @@ impl Failed {
         Self::Fatal(io::Error::other(why.into()))
     }
 
-    /// Classifies a reply that was not the expected one.
+    /// Classifies an unexpected reply.
     pub(super) fn by(answer: &Answer) -> Self {
         match answer {
             Answer::Error(text) if TRANSIENT.iter().any(|it| text.starts_with(it)) => {
@@ -92,7 +92,7 @@ impl Failed {
         }
     }
 
-    /// Names the member that failed.
+    /// Adds the address of the failed member to the error.
     pub(super) fn at(self, (host, port): &Address) -> Self {
         match self {
             Self::Transient(why) => Self::Transient(format!("member {host}:{port}: {why}")),
@@ -101,7 +101,7 @@ impl Failed {
     }
 }
 
-/// Paces retries, and ends them when nothing has been achieved for [`STALLED_MAX`].
+/// Paces retries, and gives up after [`STALLED_MAX`] without progress.
 pub(super) struct Retries {
     progressed: Instant,
 }
@@ -133,7 +133,7 @@ impl Retries {
 }
 
 impl Target {
-    /// The store that has a member at this address, without TLS.
+    /// Creates a target for the store that has a member at this address, without TLS.
     #[must_use]
     pub fn new(host: &str, port: u16, password: Option<&[u8]>) -> Self {
         let password = password.map(<[u8]>::to_vec);
@@ -144,11 +144,12 @@ impl Target {
         Self::new(&at.ip().to_string(), at.port(), password)
     }
 
-    /// Uses TLS, and trusts the authorities in this PEM file or else those of the system.
+    /// Enables TLS, trusting the CA certificates in this PEM file, or the system's if none is
+    /// given.
     ///
     /// # Errors
-    /// If the file cannot be read or has no certificate.
-    #[allow(deprecated, reason = "the provider that replaces it needs CMake, and minutes to build")]
+    /// Fails if the file cannot be read or contains no certificate.
+    #[allow(deprecated, reason = "the replacement provider needs CMake and takes minutes to build")]
     pub fn with_tls(mut self, authorities: Option<&Path>) -> io::Result<Self> {
         let certificates = match authorities {
             Some(path) => CertificateDer::pem_file_iter(path)
@@ -158,7 +159,7 @@ impl Target {
         };
         let mut roots = RootCertStore::empty();
         if roots.add_parsable_certificates(certificates).0 == 0 {
-            return Err(io::Error::other("found no certificate of an authority"));
+            return Err(io::Error::other("no CA certificate found"));
         }
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
@@ -168,10 +169,11 @@ impl Target {
         Ok(self)
     }
 
-    /// Whether the member rejects plain text. The probe is a `PING`, without the password.
+    /// Returns whether the member rejects plaintext connections. The probe is a `PING`, so the
+    /// password is not sent.
     ///
     /// # Errors
-    /// If the member cannot be reached.
+    /// Fails if the member cannot be reached.
     pub fn requires_tls(&self) -> io::Result<bool> {
         match Client::connect(resolve(&self.members[0])?, TIMEOUT)?.ask(&[b"PING"]) {
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
@@ -181,10 +183,10 @@ impl Target {
         }
     }
 
-    /// The number of keys in the store.
+    /// Returns the number of keys in the store.
     ///
     /// # Errors
-    /// If the store refuses the connection, or stays unavailable.
+    /// Fails if the store refuses the connection or stays unavailable.
     pub fn count(&mut self) -> io::Result<i64> {
         self.connect_first()?;
         let retries = Retries::new();
@@ -205,7 +207,8 @@ impl Target {
         leaders.iter().map(|leader| size(leader).map_err(|failed| failed.at(leader))).sum()
     }
 
-    /// Connects to the member that was named. If that fails at the start, retrying is pointless.
+    /// Connects to the member given by the user. A failure at this early stage is not worth
+    /// retrying.
     pub(super) fn connect_first(&self) -> io::Result<Client> {
         Ok(self.connect(&self.members[0])?)
     }
@@ -222,7 +225,8 @@ impl Target {
         {
             return Err(Failed::fatal(text));
         }
-        // Other levels refuse most commands. A server that has no levels refuses this one.
+        // Other consistency levels refuse most commands. A server without levels rejects this
+        // command, which is harmless.
         client.ask(&[b"SQ.LEVEL", b"leader"])?;
         Ok(client)
     }
@@ -246,7 +250,7 @@ impl Target {
         })
     }
 
-    /// All groups of the store, if each has a leader.
+    /// Returns all groups of the store, or fails if any group has no leader.
     pub(super) fn shards(&mut self) -> Result<Vec<Shard>, Failed> {
         let (_, shards) = self.connect_any()?;
         let slots: u32 = shards.iter().map(|it| u32::from(it.last - it.first) + 1).sum();
@@ -264,8 +268,8 @@ fn resolve(member: &Address) -> io::Result<SocketAddr> {
     address.copied().ok_or_else(|| io::Error::other("the host name has no address"))
 }
 
-/// The groups and their leaders, as the member at `at` sees them. A server without groups leads
-/// all slots.
+/// Returns the groups and their leaders, as seen by the member at `at`. A non-clustered server
+/// leads all slots.
 pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Failed> {
     let slots = match client.ask(&[b"CLUSTER", b"SLOTS"])? {
         Answer::List(slots) => slots,

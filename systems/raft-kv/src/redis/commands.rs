@@ -1,4 +1,4 @@
-//! What commands ask of the node.
+//! Translation of Redis commands into node requests.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -8,10 +8,10 @@ use crate::script::{self, Deed};
 use crate::store::{collection_changes, integer};
 use crate::words::{Change, Classes, Expiry, Kind, Only, Question};
 
-/// What a request asks of the node, or why it cannot.
+/// A request for the node, or the error to send to the client.
 pub(super) type Asked = Result<Word, String>;
 
-/// What a command asks of the node; `None`: it is none of the node's.
+/// Translates a command into a request, or returns `None` if the node does not handle it.
 pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
     let asked = question(name, args)
         .or_else(|| plain(name, args))
@@ -22,7 +22,8 @@ pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
     asked.or_else(|| table::knows(name).then(|| Err(wrong_arity(name))))
 }
 
-/// `CONFIG GET` and `CONFIG SET` of the one setting that is part of the state.
+/// Translates `CONFIG GET` and `CONFIG SET` for the one setting that is part of the replicated
+/// state.
 fn setting(name: &str, args: &[&[u8]]) -> Option<Asked> {
     let is = |word: &[u8], meant: &str| word.eq_ignore_ascii_case(meant.as_bytes());
     let ("config", [verb, setting, rest @ ..]) = (name, args) else { return None };
@@ -39,7 +40,7 @@ fn setting(name: &str, args: &[&[u8]]) -> Option<Asked> {
     Some(classes.map(|classes| Word::Change(Change::Announce(classes))))
 }
 
-/// Commands on lists, hashes, sets and sorted sets go to the state as they are.
+/// Passes commands on lists, hashes, sets and sorted sets to the state machine unparsed.
 fn collection(name: &str, args: &[&[u8]]) -> Option<Asked> {
     let Ok(changes) = collection_changes(name, args.len() + 1)? else {
         return Some(Err(wrong_arity(name)));
@@ -47,7 +48,7 @@ fn collection(name: &str, args: &[&[u8]]) -> Option<Asked> {
     let mut words = vec![name.as_bytes().to_vec()];
     words.extend(all(args));
     if name == "srandmember" {
-        // The state knows no chance.
+        // The state machine is deterministic, so supply the random seed here.
         words.push(RandomState::new().build_hasher().finish().cast_signed().to_string().into());
     }
     Some(Ok(if changes {
@@ -62,7 +63,7 @@ pub(super) fn wrong_arity(name: &str) -> String {
 }
 
 pub(super) const NO_SCRIPTS: &str = "ERR scripts are not supported, except for those that release \
-    or extend a lock: they delete a key, or let it expire later, if it has the expected value";
+     or extend a lock by deleting a key or extending its expiry if it has the expected value";
 pub(super) const NO_INTEGER: &str = "ERR value is not an integer or out of range";
 pub(super) const SYNTAX: &str = "ERR syntax error";
 
@@ -74,7 +75,7 @@ fn all(args: &[&[u8]]) -> Vec<Vec<u8>> {
     args.iter().map(|arg| arg.to_vec()).collect()
 }
 
-/// Commands that every version knows.
+/// Translates the commands that every version supports.
 fn plain(name: &str, args: &[&[u8]]) -> Option<Asked> {
     Some(match (name, args) {
         ("del" | "unlink", [_, ..]) => Ok(Word::Del(all(args))),
@@ -93,7 +94,7 @@ fn plain(name: &str, args: &[&[u8]]) -> Option<Asked> {
     })
 }
 
-/// What a script asks for that releases a lock, or extends it.
+/// Translates a script that releases or extends a lock.
 fn run(script: &[u8], key: &[u8], args: &[&[u8]]) -> Asked {
     let [token, rest @ ..] = args else { return Err(NO_SCRIPTS.to_owned()) };
     match (script::deed(script, rest.get(1).copied()), rest) {

@@ -1,7 +1,7 @@
-//! Commands that say when a key expires.
+//! Commands that set or read a key's expiry.
 //!
-//! The group has a clock of its own, and clients may name a time since 1970. So the member to which
-//! a client speaks works out by its own clock how long it is until then.
+//! The group has its own clock, but clients may specify a Unix timestamp. The member that receives
+//! the command therefore uses its local clock to convert the timestamp into a duration.
 
 use std::time::SystemTime;
 
@@ -38,7 +38,7 @@ pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
     })
 }
 
-/// What a number means that a client gives as a time.
+/// The unit and origin of a time argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Unit {
     in_seconds: bool,
@@ -49,7 +49,7 @@ impl Unit {
     const SECONDS: Self = Self { in_seconds: true, since_1970: false };
     const MILLISECONDS: Self = Self { in_seconds: false, since_1970: false };
 
-    /// By the options of `SET`.
+    /// Returns the unit for an expiry option of `SET`.
     fn find(option: &[u8]) -> Option<Self> {
         Some(match option {
             b"ex" => Self::SECONDS,
@@ -60,7 +60,7 @@ impl Unit {
         })
     }
 
-    /// `None`: the time is too far away.
+    /// Converts a time argument to an expiry, or returns `None` on overflow.
     fn expiry(self, time: i64) -> Option<Expiry> {
         let ms = if self.in_seconds { time.checked_mul(1_000)? } else { time };
         let now_ms = now_ms();
@@ -71,13 +71,13 @@ impl Unit {
     }
 }
 
-/// Milliseconds since 1970.
+/// Returns the time in milliseconds since the Unix epoch.
 fn now_ms() -> i64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     now.map_or(0, |now| i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// So many milliseconds from now.
+/// Parses an expiry given in milliseconds from now.
 pub(super) fn after(time: &[u8]) -> Result<Expiry, String> {
     positive("pexpire", Unit::MILLISECONDS, time)
 }
@@ -86,13 +86,13 @@ fn invalid(name: &str) -> String {
     format!("ERR invalid expire time in '{name}' command")
 }
 
-/// A time that must lie after the beginning of its clock.
+/// Parses a time argument that must be positive.
 fn positive(name: &str, unit: Unit, time: &[u8]) -> Result<Expiry, String> {
     let time = Some(number(time)?).filter(|&time| time > 0);
     time.and_then(|time| unit.expiry(time)).ok_or_else(|| invalid(name))
 }
 
-/// `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
+/// Parses `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
 fn set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Asked {
     let (mut only_if, mut gives_old, mut keeps, mut time) = (None, false, false, None);
     while let [option, rest @ ..] = options {
@@ -116,14 +116,14 @@ fn set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Asked {
     let expiry = match time {
         Some((unit, time)) => positive("set", unit, time)?,
         None if keeps => Expiry::Unchanged,
-        // Every version knows this.
+        // Use the plain form, which every version supports.
         None if !gives_old => return Ok(Word::Set { key, value, only_if }),
         None => Expiry::Never,
     };
     Ok(Word::Change(Change::Set { key, value, only_if, expiry, gives_old }))
 }
 
-/// `GETEX key [PERSIST|EX seconds|PX …|EXAT …|PXAT …]`.
+/// Parses `GETEX key [PERSIST|EX seconds|PX …|EXAT …|PXAT …]`.
 fn getex(key: &[u8], options: &[&[u8]]) -> Asked {
     let name = options.first().map(|option| option.to_ascii_lowercase()).unwrap_or_default();
     let expiry = match (options, Unit::find(&name)) {

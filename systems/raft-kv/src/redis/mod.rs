@@ -1,4 +1,4 @@
-//! The Redis port.
+//! The Redis protocol adapter.
 
 mod commands;
 mod expiry;
@@ -27,18 +27,18 @@ use subscriptions::Subscriptions;
 pub use table::keys_of;
 use transaction::{Heard, Session};
 
-/// The Redis port.
+/// The protocol adapter for Redis clients.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Redis;
 
-/// The Redis port for clients who know a password.
+/// The Redis adapter with password authentication.
 #[derive(Clone)]
 pub struct Guarded {
-    /// Whether this is one.
+    /// The password check.
     pub knows: Arc<Knows>,
 }
 
-/// Says whether this is a password.
+/// A function that returns whether a password is valid.
 pub type Knows = dyn Fn(&[u8]) -> bool + Send + Sync;
 
 impl fmt::Debug for Guarded {
@@ -102,27 +102,27 @@ impl Door for Guarded {
     }
 }
 
-/// What a client has agreed upon, and what has come of its next request.
+/// Per-connection state: the negotiated options and the partially received request.
 #[derive(Clone, Debug, Default)]
 pub struct Dialect {
     is_third: bool,
-    /// The member is one of a cluster, which the client may ask about.
+    /// Whether the member belongs to a cluster, which enables the `CLUSTER` commands.
     is_in_cluster: bool,
     looks: Looks,
     named: String,
     /// The client accepts stale reads if no leader can be reached.
     takes_old: bool,
-    /// How its requests are served, if it has chosen that.
+    /// The consistency level that the client has chosen, if any.
     level: Option<Level>,
     subscriptions: Subscriptions,
-    /// It has said a password.
+    /// Whether the client has authenticated.
     is_known: bool,
     transaction: Session,
     pipeline: Pipeline,
     partial: Partial,
 }
 
-/// What a client wants to know of the member.
+/// An administrative command that is handled from the member's status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Looks {
     /// `INFO`
@@ -130,17 +130,17 @@ pub enum Looks {
     Info,
     /// `CLUSTER INFO`
     Cluster,
-    /// `CLUSTER SLOTS`: where which keys are.
+    /// `CLUSTER SLOTS`: the mapping of slots to members.
     Slots,
-    /// `CLUSTER SHARDS`: the same, in another form.
+    /// `CLUSTER SHARDS`: the mapping of slots to members, grouped by shard.
     Shards,
     /// `CLUSTER NODES`: all members.
     Nodes,
-    /// `CLUSTER MYID`: what this member is called.
+    /// `CLUSTER MYID`: this member's id.
     Id,
-    /// `CLUSTER MEET`: the member that it [names](Dialect::named) should join.
+    /// `CLUSTER MEET`: adds the [named](Dialect::named) member.
     Meet,
-    /// `CLUSTER FORGET`: the member that it names should leave.
+    /// `CLUSTER FORGET`: removes the named member.
     Forget,
 }
 
@@ -156,10 +156,10 @@ impl Door for Redis {
         match answer {
             Ok(Message::Client(word)) => replies::write(out, &word, client.is_third),
             Ok(_) => {
-                let text = "ERR the node has answered with something else";
+                let text = "ERR unexpected response from the node";
                 write_reply(out, Reply::Error(text), client.is_third);
             }
-            // The time to wait is over.
+            // The blocking command timed out.
             Err(refusal) if refusal.code == code::NOT_YET => {
                 replies::write(out, &Word::Reply(Told::NoList), client.is_third);
             }
@@ -236,7 +236,7 @@ impl Door for Redis {
         let mut text =
             format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{}\r\n", client.mode());
         text.push_str(concat!("squall_version:", env!("CARGO_PKG_VERSION"), "\r\n"));
-        // Every member takes writes, so each is a primary to clients that look for one.
+        // Every member accepts writes, so each reports itself as a primary.
         text.push_str("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
         text.push_str("# Persistence\r\nloading:0\r\n# Cluster\r\n");
         text.push_str(&format!("cluster_enabled:{}\r\n", u8::from(client.is_in_cluster)));
@@ -258,50 +258,51 @@ impl Door for Redis {
     }
 }
 
-const ONE_SETTING: &str = "ERR CONFIG SET knows one setting: notify-keyspace-events";
-/// What a member with one group says to whoever chooses a level.
-pub(crate) const NO_LEVELS: &str = "only `squall run store` has levels";
+const ONE_SETTING: &str = "ERR CONFIG SET supports only notify-keyspace-events";
+/// The error that a single-group member returns when a client chooses a consistency level.
+pub(crate) const NO_LEVELS: &str = "consistency levels require `squall run store`";
 
-/// What whoever has said no password can say. The last two are no commands.
+/// Commands allowed before authentication. The last two are the start of an HTTP request.
 const WITHOUT_PASSWORD: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "host:"];
 
 impl Dialect {
-    /// The member is one of a cluster. Its door answers what the client [looks](Self::looks) for.
+    /// Marks the member as part of a cluster, whose door handles the commands in
+    /// [`looks`](Self::looks).
     pub const fn join_cluster(&mut self) {
         self.is_in_cluster = true;
     }
 
-    /// What the client has wanted to know last.
+    /// Returns the client's most recent administrative command.
     #[must_use]
     pub const fn looks(&self) -> Looks {
         self.looks
     }
 
-    /// Which member that was about: its address, or what clients call it.
+    /// Returns the address or id of the member that the last `CLUSTER MEET` or `FORGET` named.
     #[must_use]
     pub fn named(&self) -> &str {
         &self.named
     }
 
-    /// Whether it has asked for version 3 of the protocol.
+    /// Returns whether the client has selected RESP3.
     #[must_use]
     pub const fn is_third(&self) -> bool {
         self.is_third
     }
 
-    /// Whether it has subscribed to anything.
+    /// Returns whether the client has any subscriptions.
     #[must_use]
     pub fn listens(&self) -> bool {
         self.subscriptions.count() > 0
     }
 
-    /// The level that it has chosen, which only the door of a cluster knows.
+    /// Returns the client's chosen consistency level. Only a cluster's door supports levels.
     #[must_use]
     pub const fn level(&self) -> Option<Level> {
         self.level
     }
 
-    /// `SQ.LEVEL [level]`: chooses one, or tells which was chosen.
+    /// Handles `SQ.LEVEL [level]`, which sets or reports the consistency level.
     fn choose_level<M>(&mut self, used: usize, name: Option<&str>) -> Step<M> {
         let level = match name {
             _ if !self.is_in_cluster => Err(NO_LEVELS.to_owned()),
@@ -327,7 +328,7 @@ impl Dialect {
         self.pipeline.drain()
     }
 
-    /// The keys that it is about to watch.
+    /// Returns the keys that the client is about to watch.
     #[must_use]
     pub fn watching(&self) -> &[Vec<u8>] {
         self.transaction.watching()
@@ -337,7 +338,7 @@ impl Dialect {
         if self.is_in_cluster { "cluster" } else { "standalone" }
     }
 
-    /// What somebody asks about the cluster.
+    /// Handles a `CLUSTER` subcommand.
     fn cluster<M>(&mut self, used: usize, what: &str, args: &[&[u8]]) -> Step<M> {
         let text = |arg: &[u8]| String::from_utf8_lossy(arg).into_owned();
         match (what, args) {
@@ -357,7 +358,7 @@ impl Dialect {
         }
     }
 
-    /// The questions about the cluster that have no arguments.
+    /// Handles the `CLUSTER` subcommands that take no arguments.
     fn look<M>(&mut self, used: usize, what: &str, is_alone: bool) -> Step<M> {
         let looks = match what {
             "info" => Looks::Cluster,
@@ -365,7 +366,7 @@ impl Dialect {
             "shards" => Looks::Shards,
             "nodes" => Looks::Nodes,
             "myid" => Looks::Id,
-            _ => return self.say(used, Reply::Error("ERR unknown subcommand of 'cluster'")),
+            _ => return self.say(used, Reply::Error("ERR unknown subcommand for 'cluster'")),
         };
         if !is_alone {
             let text = format!("ERR wrong number of arguments for 'cluster|{what}' command");
@@ -375,7 +376,7 @@ impl Dialect {
         Step::Look { used }
     }
 
-    /// The next request. `knows`: who has said no password must do that first.
+    /// Decodes the next request. If `knows` is given, the client must authenticate first.
     fn decode(&mut self, bytes: &[u8], knows: Option<&Knows>) -> Step<Message<Word>> {
         let request = match read_request(&mut self.partial, bytes) {
             Ok(Some(request)) => request,
@@ -434,7 +435,8 @@ impl Dialect {
         Step::Say { used, bytes }
     }
 
-    /// `CONFIG GET` of how data is kept, which `redis-benchmark` asks. Other settings do not exist.
+    /// Handles `CONFIG GET` for the persistence settings that `redis-benchmark` queries. Other
+    /// settings are reported as absent.
     fn fixed_setting<M>(&self, used: usize, name: &str) -> Step<M> {
         let value = match name {
             "save" => "",
@@ -449,7 +451,7 @@ impl Dialect {
         Step::Say { used, bytes }
     }
 
-    /// What clients say before they come to the point, or for no reason.
+    /// Handles connection and server commands, such as `PING`, `HELLO` and `AUTH`.
     fn greet<M>(
         &mut self,
         (used, knows): (usize, Option<&Knows>),
@@ -490,7 +492,7 @@ impl Dialect {
                 self.say(used, Reply::Error(&wrong_arity(name)))
             }
             ("script", [_, script]) if first == "load" => {
-                // What one does may depend on its last argument.
+                // A script's behavior may depend on its last argument.
                 let is_known = [None, Some(&b"0"[..]), Some(b"1")]
                     .into_iter()
                     .any(|third| script::deed(script, third).is_some());
@@ -510,7 +512,7 @@ impl Dialect {
             ("config", _) if first == "set" => self.say(used, Reply::Error(ONE_SETTING)),
             ("select", [b"0"]) => self.say(used, Reply::Simple("OK")),
             ("select", _) => self.say(used, Reply::Error("ERR DB index is out of range")),
-            // The beginning of HTTP: a web page makes somebody's browser speak.
+            // This looks like HTTP, which may be a cross-protocol request from a web page.
             ("post" | "host:", _) => Step::Close { bytes: Vec::new() },
             ("quit", _) => {
                 let mut bytes = Vec::new();
@@ -521,7 +523,8 @@ impl Dialect {
         }
     }
 
-    /// `HELLO [version [AUTH user password] [SETNAME name]]`. Nothing changes unless all is right.
+    /// Handles `HELLO [version [AUTH user password] [SETNAME name]]`. Nothing changes unless all
+    /// arguments are valid.
     fn hello<M>(&mut self, (used, knows): (usize, Option<&Knows>), args: &[&[u8]]) -> Step<M> {
         let is_third = match args.first().copied() {
             None => self.is_third,
@@ -584,7 +587,7 @@ impl Dialect {
     }
 }
 
-/// There is no such command.
+/// Returns the error message for an unknown command.
 fn unknown(parts: &[&[u8]]) -> String {
     let quoted = |part: &&[u8]| {
         let part = String::from_utf8_lossy(&part[..part.len().min(40)]);
@@ -595,8 +598,8 @@ fn unknown(parts: &[&[u8]]) -> String {
     text
 }
 
-/// There is one user, `default`. `knows` says what its passwords are; without it, any password lets
-/// it in, as in a Redis server without passwords.
+/// Checks the credentials of the only user, `default`. If `knows` is `None`, any password is
+/// accepted, as in a Redis server without passwords.
 fn authenticated(args: &[&[u8]], knows: Option<&Knows>) -> Result<(), &'static str> {
     match (args, knows) {
         ([password] | [b"default", password], Some(knows)) if knows(password) => Ok(()),

@@ -10,7 +10,7 @@ pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
 /// The action to take when a request is answered.
 #[derive(Clone, Debug)]
 pub(super) enum Followup {
-    /// A read after `READONLY`, which is repeated on the local copy if no leader can be reached.
+    /// A read after `READONLY`, which is retried on the local replica if no leader can be reached.
     Fallback(Word),
     /// A transaction, whose results are merged with these replies.
     Merge(LocalReplies),
@@ -19,7 +19,7 @@ pub(super) enum Followup {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipeline {
     open: usize,
-    /// No further request is taken until all open ones are answered.
+    /// Whether new requests are held back until all outstanding ones are answered.
     is_draining: bool,
     /// For the request that was just decoded: whether it is a write, and its follow-up.
     next: (bool, Option<Followup>),
@@ -46,12 +46,12 @@ impl Pipeline {
         self.open = self.open.saturating_sub(1);
         self.is_draining &= self.open > 0;
         let followup = self.followups.remove(&number)?;
-        // A repeated read could see a write that was sent after it.
+        // A retried read could see a write that was sent after it.
         let is_overtaken = matches!(followup, Followup::Fallback(_)) && self.last_write > number;
         (!is_overtaken).then_some(followup)
     }
 
-    /// Stops taking requests until all are answered. Returns whether none is open now.
+    /// Stops accepting requests until all are answered. Returns whether none is outstanding.
     pub(super) const fn drain(&mut self) -> bool {
         self.is_draining = true;
         self.open == 0

@@ -1,4 +1,4 @@
-//! The node's answers as Redis clients know them.
+//! Encoding of the node's responses as Redis replies.
 
 use squall_node::{Refusal, code};
 use squall_wire::resp::{Reply, write_reply};
@@ -6,7 +6,7 @@ use squall_wire::resp::{Reply, write_reply};
 use crate::message::Word;
 use crate::words::{Reply as Told, Score};
 
-/// Appends an answer. `is_third`: the client has asked for version 3.
+/// Appends a reply. `is_third` selects RESP3.
 pub(super) fn write(out: &mut Vec<u8>, answer: &Word, is_third: bool) {
     let count = |count: u64| Reply::Integer(i64::try_from(count).unwrap_or(i64::MAX));
     let value = |value: &Option<Vec<u8>>, out: &mut Vec<u8>| {
@@ -36,7 +36,7 @@ pub(super) fn write(out: &mut Vec<u8>, answer: &Word, is_third: bool) {
         Word::Results(Some(results)) => return write_results(out, results, &[], is_third),
         Word::Watched(_) => Reply::Simple("OK"),
         Word::Reply(reply) => return collection(out, reply, is_third),
-        _ => Reply::Error("ERR the node has answered with something else"),
+        _ => Reply::Error("ERR unexpected response from the node"),
     };
     write_reply(out, reply, is_third);
 }
@@ -64,7 +64,7 @@ pub(super) fn write_results(
     }
 }
 
-/// Appends an answer about a collection.
+/// Appends the reply to a collection command.
 fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
     let bulk = |bytes: &[u8], out: &mut Vec<u8>| write_reply(out, Reply::Bulk(bytes), is_third);
     let begin = |count: usize, out: &mut Vec<u8>| write_reply(out, Reply::Array(count), is_third);
@@ -120,7 +120,8 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
     }
 }
 
-/// An error as Redis clients know them. Its first word says whether anything can have happened.
+/// Formats a refusal as a Redis error. Its first word indicates whether the request may have taken
+/// effect.
 pub(super) fn refused(refusal: &Refusal) -> String {
     let Refusal { code, text } = refusal;
     match *code {
@@ -131,6 +132,6 @@ pub(super) fn refused(refusal: &Refusal) -> String {
         code::TEMPORARILY_UNAVAILABLE | code::ABORT => format!("CLUSTERDOWN {text}"),
         _ if text.starts_with("WRONGTYPE ") => text.clone(),
         _ if refusal.is_definite() => format!("ERR {text}"),
-        _ => format!("UNKNOWN outcome of this write is not known: {text}"),
+        _ => format!("UNKNOWN this write may or may not have taken effect: {text}"),
     }
 }

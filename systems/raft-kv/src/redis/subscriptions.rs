@@ -1,4 +1,5 @@
-//! `SUBSCRIBE` and `PSUBSCRIBE` of one connection. Only the channels of key events have messages.
+//! Per-connection state for `SUBSCRIBE` and `PSUBSCRIBE`. Only keyspace notifications are
+//! published.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +8,12 @@ use squall_wire::resp::{Reply, write_reply};
 use super::commands::wrong_arity;
 use crate::store::{PATTERN_BYTES_MAX, matches};
 
-/// Maximum channels of a connection, and maximum patterns: each event is compared with all of
-/// these.
+/// Maximum number of channels per connection. The limit for patterns is lower, because every event
+/// is matched against each of them.
 const CHANNELS_MAX: usize = 100_000;
 const PATTERNS_MAX: usize = 1_000;
 
-/// What a connection listens to.
+/// The channels and patterns that a connection subscribes to.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Subscriptions {
     channels: BTreeSet<Vec<u8>>,
@@ -24,10 +25,10 @@ impl Subscriptions {
         self.channels.len() + self.patterns.len()
     }
 
-    /// The answer to a command about subscriptions, or to one that cannot be given while there are
-    /// any. `None`: it is neither.
+    /// Returns the reply to a subscription command, or to a command that is not allowed while
+    /// subscribed. Returns `None` for any other command.
     pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Vec<u8>> {
-        // Version 2 cannot tell messages from answers.
+        // RESP2 cannot distinguish pushed messages from replies.
         let only_listens = !is_third && self.count() > 0;
         let mut out = Vec::new();
         match (name, args) {
@@ -38,8 +39,8 @@ impl Subscriptions {
                 self.change(name, args, is_third, &mut out);
             }
             ("publish" | "spublish" | "ssubscribe", _) => {
-                let text = "ERR only events of keys are published here: subscribe to \
-                            __keyspace@0__:KEY or __keyevent@0__:EVENT";
+                let text = "ERR only keyspace notifications are supported: subscribe to \
+                     __keyspace@0__:KEY or __keyevent@0__:EVENT";
                 write_reply(&mut out, Reply::Error(text), is_third);
             }
             ("ping", [] | [_]) if only_listens => {
@@ -68,8 +69,8 @@ impl Subscriptions {
         let is_long = is_pattern && args.iter().any(|pattern| pattern.len() > PATTERN_BYTES_MAX);
         if adds && (set.len() + args.len() > most || is_long) {
             let text = format!(
-                "ERR a connection has at most {CHANNELS_MAX} channels, and {PATTERNS_MAX} patterns \
-                 of {PATTERN_BYTES_MAX} bytes"
+                "ERR a connection can subscribe to at most {CHANNELS_MAX} channels and \
+                 {PATTERNS_MAX} patterns of up to {PATTERN_BYTES_MAX} bytes"
             );
             return write_reply(out, Reply::Error(&text), is_third);
         }
@@ -90,7 +91,8 @@ impl Subscriptions {
         }
     }
 
-    /// Appends those messages that it listens to. Each follows its channel.
+    /// Appends the messages that match this connection's subscriptions. `messages` alternates
+    /// between channels and payloads.
     pub(super) fn tell(&self, messages: &[Option<Vec<u8>>], is_third: bool, out: &mut Vec<u8>) {
         if self.count() == 0 {
             return;
@@ -107,7 +109,7 @@ impl Subscriptions {
     }
 }
 
-/// Begins a message with these parts; so many `more` follow.
+/// Writes the first `parts` of a push message, which the caller completes with `more` elements.
 fn push(out: &mut Vec<u8>, parts: &[&[u8]], more: usize, is_third: bool) {
     let kind = if is_third { '>' } else { '*' };
     out.extend(format!("{kind}{}\r\n", parts.len() + more).bytes());

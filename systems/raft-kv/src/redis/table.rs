@@ -1,10 +1,10 @@
-//! The commands of keys, as `COMMAND` lists them. Clients of a cluster look here for the keys of a
-//! request, to know whom to ask.
+//! The table of key commands, as listed by `COMMAND`. Cluster clients use it to find a request's
+//! keys and route the request.
 
 use squall_wire::resp::{Reply, write_reply};
 
-/// Where the keys of a request are: the first and the last one, and how far they are apart. The
-/// name has place 0, and negative places count from the end.
+/// The key positions in a request: first, last and step. The command name is at position 0, and
+/// negative positions count from the end.
 type Keys = (i64, i64, i64);
 
 const NONE: Keys = (0, 0, 0);
@@ -14,8 +14,8 @@ const ALL: Keys = (1, -1, 1);
 const BUT_LAST: Keys = (1, -2, 1);
 const PAIRS: Keys = (1, -1, 2);
 
-/// Name, number of words (negative: at least so many), whether it may change something, keys. As in
-/// Redis 7, but for `cas` and `delifeq`, which it does not have.
+/// Each command's name, arity (negative for a minimum), write flag and key positions. These match
+/// Redis 7, except for `cas` and `delifeq`, which Redis 7 lacks.
 const COMMANDS: &[(&str, i64, bool, Keys)] = &[
     ("append", 3, true, ONE),
     ("blmove", 6, true, TWO),
@@ -145,12 +145,12 @@ fn find(name: &[u8]) -> Option<&'static (&'static str, i64, bool, Keys)> {
     COMMANDS.iter().find(|(known, ..)| name.eq_ignore_ascii_case(known.as_bytes()))
 }
 
-/// Whether a command has this name.
+/// Returns whether the table has a command with this name.
 pub(super) fn knows(name: &str) -> bool {
     find(name.as_bytes()).is_some()
 }
 
-/// The keys of a request, which begins with its name.
+/// Returns the keys of a request whose first word is the command name.
 pub fn keys_of(words: &[Vec<u8>]) -> Vec<&[u8]> {
     let known = words.first().and_then(|name| find(name));
     let (first, last, step) = known.map_or(ONE, |(.., keys)| *keys);
@@ -163,7 +163,8 @@ pub fn keys_of(words: &[Vec<u8>]) -> Vec<&[u8]> {
     keys.map(Vec::as_slice).collect()
 }
 
-/// Whom clients of a cluster ask, and what they make of several answers.
+/// Returns the command tips, which specify how cluster clients route a command and combine its
+/// replies.
 fn advice(name: &str) -> &'static [&'static str] {
     match name {
         "dbsize" => &["request_policy:all_shards", "response_policy:agg_sum"],
@@ -180,7 +181,7 @@ fn advice(name: &str) -> &'static [&'static str] {
     }
 }
 
-/// Answers `COMMAND`, and its subcommands as far as clients need them.
+/// Handles `COMMAND` and those of its subcommands that clients need.
 pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
     let mut out = Vec::new();
     let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_third);
@@ -192,7 +193,7 @@ pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
             say(Reply::Integer(i64::try_from(COMMANDS.len()).unwrap_or(i64::MAX)));
             return out;
         }
-        // Descriptions, for whoever types.
+        // Other subcommands, such as `DOCS`, only serve interactive help.
         Some(_) => Vec::new(),
     };
     say(Reply::Array(asked.len()));
@@ -207,7 +208,7 @@ pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
         say(Reply::Array(1));
         say(Reply::Simple(if *changes { "write" } else { "readonly" }));
         [first, last, step].into_iter().for_each(|place| say(Reply::Integer(*place)));
-        // Categories; advice; where keys are, in another form; subcommands.
+        // ACL categories, tips, key specifications and subcommands.
         say(Reply::Array(0));
         let advice = advice(name);
         say(Reply::Array(advice.len()));

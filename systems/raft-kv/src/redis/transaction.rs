@@ -1,4 +1,4 @@
-//! `MULTI`, `EXEC` and `WATCH` of one connection.
+//! Per-connection state for `MULTI`, `EXEC` and `WATCH`.
 
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
@@ -7,45 +7,46 @@ use super::pipeline::LocalReplies;
 use crate::message::Word;
 use crate::words::{Change, Question, Transaction};
 
-/// Commands of one transaction: everybody waits while they take effect.
+/// Maximum number of commands per transaction, since all other clients wait while it executes.
 const COMMANDS_MAX: usize = 50_000;
-/// Bytes that a command takes in the log beside its arguments, at most.
+/// Upper bound on the size of a command in the log, excluding its arguments.
 const COMMAND_BYTES: usize = 64;
 
-/// What a connection has said since `MULTI`, and which keys it watches.
+/// A connection's queued commands and watched keys.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
     open: Option<Open>,
     watched: Vec<(Vec<u8>, u64)>,
-    /// Keys of a `WATCH` that has no answer yet, and the number of that request; no keys for one
-    /// that waits.
+    /// The keys and request number of an outstanding `WATCH`. For a blocking command, the key list
+    /// is empty.
     asked: Option<(Vec<Vec<u8>>, Option<u64>)>,
 }
 
-/// Commands that wait for `EXEC`.
+/// Commands queued until `EXEC`.
 #[derive(Clone, Debug, Default)]
 struct Open {
     words: Vec<Word>,
     local: LocalReplies,
     bytes: usize,
-    /// One of them was refused: nothing will be done.
+    /// Whether a command was refused, which aborts the transaction.
     is_refused: bool,
 }
 
-/// What becomes of a command.
+/// The result of handling a transaction command.
 pub(super) enum Heard {
-    /// It is answered at once.
+    /// An immediate reply.
     Reply(Reply<'static>),
-    /// The same, with an error.
+    /// An immediate error.
     Error(String),
     /// A transaction that needs no node.
     Local(LocalReplies),
-    /// The node answers; the replies of a transaction are merged with these.
+    /// A request for the node, with the local replies to merge into a transaction's results.
     Ask(Word, LocalReplies),
 }
 
 impl Session {
-    /// Takes a command that belongs to a transaction. `None`: it does not.
+    /// Handles a command that controls or belongs to a transaction. Returns `None` for any other
+    /// command.
     pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Heard> {
         let error = |text: &str| Some(Heard::Error(text.to_owned()));
         match (name, args) {
@@ -100,8 +101,9 @@ impl Session {
         Heard::Ask(Word::Exec(Transaction { watched, words }), local)
     }
 
-    /// A command that nobody knows, or that lacks arguments, ends the transaction: nothing of it
-    /// will be done. Other mistakes are answered in their place, and the rest has its effect.
+    /// Queues a command. An unknown command or a wrong number of arguments aborts the whole
+    /// transaction. Other errors are reported in the command's position, and the remaining commands
+    /// still run.
     fn queue(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Heard {
         let word = match commands::asked(name, args) {
             Some(Ok(
@@ -115,7 +117,9 @@ impl Session {
             },
             Some(word) => word,
         };
-        let Some(open) = &mut self.open else { unreachable!("only a transaction has a queue") };
+        let Some(open) = &mut self.open else {
+            unreachable!("commands are queued only inside a transaction")
+        };
         let bytes: usize = args.iter().map(|arg| arg.len() + COMMAND_BYTES).sum();
         open.bytes += bytes + COMMAND_BYTES;
         let position = open.words.len() + open.local.len();
@@ -140,29 +144,30 @@ impl Session {
         }
     }
 
-    /// The request that is being asked may wait for long, and the next ones come after it.
+    /// Marks the current request as blocking, so that later requests wait for it.
     pub(super) fn wait(&mut self) {
         self.asked = Some((Vec::new(), None));
     }
 
-    /// Whether the next command depends on an answer that has not come.
+    /// Returns whether the next command must wait for an outstanding response.
     pub(super) const fn waits(&self) -> bool {
         matches!(self.asked, Some((_, Some(_))))
     }
 
-    /// Keys of a `WATCH` that has no answer yet.
+    /// Returns the keys of the outstanding `WATCH`.
     pub(super) fn watching(&self) -> &[Vec<u8>] {
         self.asked.as_ref().map_or(&[], |(keys, _)| keys)
     }
 
-    /// The last request got this number.
+    /// Records the number assigned to the most recent request.
     pub(super) fn asked(&mut self, number: u64) {
         if let Some((_, known)) = &mut self.asked {
             known.get_or_insert(number);
         }
     }
 
-    /// The node has answered a request. `since`: where a watch begins, if it was one.
+    /// Records the node's response to a request. For a `WATCH`, `since` is the log index at which
+    /// the watch starts.
     pub(super) fn answered(&mut self, number: u64, since: Option<u64>) {
         if let Some((keys, _)) = self.asked.take_if(|(_, known)| *known == Some(number))
             && let Some(since) = since
@@ -172,7 +177,7 @@ impl Session {
     }
 }
 
-/// The reply to a command that a transaction may contain and that needs no node.
+/// Returns the reply to a command that is allowed in a transaction and does not involve the node.
 fn local_reply<'a>(name: &str, args: &[&'a [u8]]) -> Option<Reply<'a>> {
     match (name, args) {
         ("ping", []) => Some(Reply::Simple("PONG")),

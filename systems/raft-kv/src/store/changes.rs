@@ -1,4 +1,4 @@
-//! What commands do. One that is refused has changed nothing.
+//! Execution of write commands. A refused command has no effect.
 
 use squall_node::{Refusal, code};
 use squall_replica::groups::Versioned;
@@ -148,7 +148,8 @@ impl Store {
         Word::Changed(u64::from(is_meant))
     }
 
-    /// Whether it was the newest write of the key.
+    /// Applies a leaderless write if it is the newest for its key, and returns whether it was
+    /// applied.
     fn merge(&mut self, key: &[u8], new: &Versioned) -> bool {
         if new.version <= self.version(key) {
             return false;
@@ -161,7 +162,7 @@ impl Store {
         true
     }
 
-    /// What [`Change::Extend`] asks for.
+    /// Executes [`Change::Extend`].
     fn extend(&mut self, change: &Change) -> Result<Word, Refusal> {
         let Change::Extend { key, expected, ms, unix_ms, adds, only_volatile } = change else {
             return Err(no_request());
@@ -178,7 +179,7 @@ impl Store {
         Ok(Word::Changed(u64::from(is_meant)))
     }
 
-    /// Does everything, or nothing if a watched key has changed.
+    /// Executes a transaction atomically, or aborts it if a watched key has changed.
     fn exec(&mut self, transaction: &Transaction) -> Result<Word, Refusal> {
         let has_changed = |(key, since): &(Vec<u8>, u64)| {
             self.watches.has_changed(key, *since) || self.deadlines.has_passed(key)
@@ -194,7 +195,7 @@ impl Store {
                 Word::Ask(question) => self.answer(question),
                 Word::Refuse(why) => Err(refused(why)),
                 Word::Exec(_) => Err(no_request()),
-                // Nobody waits within a transaction.
+                // Commands never block inside a transaction.
                 command => match self.obey(command) {
                     Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
                     result => result,
@@ -202,24 +203,28 @@ impl Store {
             };
             let Some(rest) = left.checked_sub(result.as_ref().map_or(0, answer_bytes)) else {
                 *self = before;
-                return Err(refused("the answers would be too long: nothing was done"));
+                return Err(refused(
+                    "the replies would be too long: the transaction was rolled back",
+                ));
             };
             left = rest;
             if self.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX {
                 *self = before;
-                return Err(refused("the transaction adds more than 256 MiB: nothing was done"));
+                return Err(refused(
+                    "the transaction adds more than 256 MiB, so it was rolled back",
+                ));
             }
             results.push(result);
         }
         Ok(Word::Results(Some(results)))
     }
 
-    /// Whether a key is there, or is not, as `only_if` says.
+    /// Returns whether the key's existence satisfies the `only_if` condition.
     fn is_as_meant(&self, key: &[u8], only_if: Option<bool>) -> bool {
         only_if.is_none_or(|must_be| self.value(key).is_some() == must_be)
     }
 
-    /// Gives a key another value if it has the expected one. If not, gives the one that it has.
+    /// Sets a key if it has the expected value. Otherwise, returns its current value as the error.
     fn swap(&mut self, key: &[u8], expected: &[u8], new: &[u8]) -> Result<(), Option<&[u8]>> {
         if self.value(key) == Some(expected) {
             self.set(key, new, Expiry::Unchanged);
@@ -257,13 +262,14 @@ impl Store {
         let sum = float::add(old, by);
         let sum = sum.map_err(|wrong| match wrong {
             Wrong::NoNumber => refused("value is not a valid float"),
-            Wrong::TooLong => refused("a number has more digits than INCRBYFLOAT knows"),
+            Wrong::TooLong => refused("value has more digits than INCRBYFLOAT supports"),
         })?;
         self.set(key, sum.as_bytes(), Expiry::Unchanged);
         Ok(Word::Value(Some(sum.into_bytes())))
     }
 
-    /// Writes bytes into a value, with zeros before them if it is too short. Says how long it is.
+    /// Overwrites part of a value, padding it with zeros if it is too short. Returns the new
+    /// length.
     fn write(&mut self, key: &[u8], offset: usize, part: &[u8]) -> Result<Word, Refusal> {
         let value = self.text(key)?;
         let length = value.map_or(0, <[u8]>::len);
@@ -300,7 +306,7 @@ impl Store {
         Ok(if only_new { Word::Changed(u64::from(is_meant)) } else { Word::Done(true) })
     }
 
-    /// How long a key has left.
+    /// Returns a key's remaining time to live.
     fn left(&self, key: &[u8], in_ms: bool) -> i64 {
         let Some(deadline) = self.deadlines.of(key) else { return self.without_deadline(key) };
         let left_ms = deadline.due_ms - self.deadlines.now_ms;
@@ -309,7 +315,7 @@ impl Store {
     }
 }
 
-/// About how long an answer is.
+/// Returns the approximate size of a response, in bytes.
 pub(super) fn answer_bytes(answer: &Word) -> usize {
     let length = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, Vec::len) + 5;
     match answer {
@@ -320,8 +326,9 @@ pub(super) fn answer_bytes(answer: &Word) -> usize {
     }
 }
 
-/// Whether a deadline may follow another one. The group's clock decides; the same moment since 1970
-/// is the same, however long its commands have taken.
+/// Returns whether changing a deadline from `before` to `after` satisfies `when`. Deadlines are
+/// compared on the group's clock, but equal Unix timestamps count as equal regardless of command
+/// latency.
 fn is_then(when: When, before: Option<Deadline>, after: Option<Deadline>) -> bool {
     let is_same = |a: Deadline, b: Deadline| a.unix_ms == b.unix_ms;
     let is_sooner = |a: Option<Deadline>, b: Option<Deadline>| match (a, b) {
@@ -338,7 +345,7 @@ fn is_then(when: When, before: Option<Deadline>, after: Option<Deadline>) -> boo
     }
 }
 
-/// The number that a text is, if it is written in the one way in which numbers are.
+/// Parses an integer, accepting only its canonical decimal form.
 pub(crate) fn integer(text: &[u8]) -> Option<i64> {
     let number: i64 = std::str::from_utf8(text).ok()?.parse().ok()?;
     (number.to_string().as_bytes() == text).then_some(number)

@@ -1,4 +1,4 @@
-//! When keys expire. Those that never do take no space here.
+//! Key expiry. Keys that never expire use no space here.
 
 use std::sync::Arc;
 
@@ -6,11 +6,11 @@ use squall_replica::Table;
 
 use crate::words::Expiry;
 
-/// Keys that are removed at once; the next ones follow after other work.
+/// Maximum number of expired keys removed at once, so that other work can run in between.
 const REMOVED_MAX: usize = 5_000;
 
-/// - Both tables have the same keys, and each is in the store, too.
-/// - `now_ms` is the latest time of the group's clock that an entry has told.
+/// - Both tables contain the same keys, and each of those keys is also in the store.
+/// - `now_ms` is the latest group time recorded in an applied entry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deadlines {
     by_key: Table<Arc<[u8]>, Deadline>,
@@ -18,16 +18,16 @@ pub(super) struct Deadlines {
     pub(super) now_ms: u64,
 }
 
-/// When a key expires.
+/// The expiry time of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Deadline {
-    /// On the group's clock: this one decides.
+    /// The authoritative deadline, on the group's clock.
     pub(super) due_ms: u64,
-    /// Since 1970, as the client has said it or its member has worked it out.
+    /// The deadline as a Unix timestamp, given by the client or computed by its member.
     pub(super) unix_ms: u64,
 }
 
-/// A key, and when it expires.
+/// A key and its deadline.
 type Entry = (Arc<[u8]>, Deadline);
 
 impl Deadlines {
@@ -35,12 +35,12 @@ impl Deadlines {
         self.now_ms = self.now_ms.max(time_ms);
     }
 
-    /// When the next key expires, or should have been removed.
+    /// Returns the earliest deadline, which may be in the past.
     pub(super) fn next(&self) -> Option<u64> {
         self.by_time.iter().next().map(|((due_ms, _), ())| *due_ms)
     }
 
-    /// Keys whose time has passed, the first ones first.
+    /// Returns a batch of expired keys, earliest first.
     pub(super) fn passed(&self) -> Vec<Arc<[u8]>> {
         self.all_passed().take(REMOVED_MAX).map(Arc::clone).collect()
     }
@@ -59,13 +59,13 @@ impl Deadlines {
             && self.by_key.get(key).is_some_and(|(_, it)| it.due_ms <= self.now_ms)
     }
 
-    /// When a key expires whose time has not passed.
+    /// Returns a key's deadline, unless it has already passed.
     pub(super) fn of(&self, key: &[u8]) -> Option<Deadline> {
         let (_, deadline) = self.by_key.get(key)?;
         Some(*deadline).filter(|it| it.due_ms > self.now_ms)
     }
 
-    /// What becomes of a key's deadline.
+    /// Returns the deadline that a key would have after applying `expiry`.
     pub(super) fn after(&self, key: &[u8], expiry: Expiry) -> Option<Deadline> {
         match expiry {
             Expiry::Never => None,
@@ -102,12 +102,12 @@ impl Deadlines {
         self.by_key.len()
     }
 
-    /// All of them, by key.
+    /// Iterates over all deadlines in key order.
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry> {
         self.by_key.iter()
     }
 
-    /// As [`Table::at`].
+    /// See [`Table::at`].
     pub(super) fn at(&self, cursor: u64) -> Option<(&Entry, u64)> {
         self.by_key.at(cursor)
     }

@@ -1,14 +1,15 @@
-//! What has happened to keys, for clients that subscribe: the keyspace notifications of Redis.
+//! Redis keyspace notifications, which report changes to keys to subscribed clients.
 
 use super::Store;
 use crate::message::Word;
 use crate::words::{Change, Classes, Expiry};
 
-/// - `classes` is part of the state. The rest is empty between entries, once it was announced.
+/// - `classes` is part of the replicated state. The other fields are empty between entries, once
+///   the notifications have been published.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Events {
     pub(super) classes: Classes,
-    /// Keys that the command has changed so far, in its order.
+    /// Keys that the current command has changed so far, in order.
     changed: Vec<Vec<u8>>,
     /// Channels, each followed by its message.
     messages: Vec<Option<Vec<u8>>>,
@@ -21,7 +22,7 @@ impl Events {
         }
     }
 
-    /// `class`: its letter among the [`Classes`].
+    /// Queues a notification if its `class`, a letter from [`Classes`], is enabled.
     pub(super) fn add(&mut self, class: u8, event: &str, key: &[u8]) {
         if !self.classes.has(class) {
             return;
@@ -39,17 +40,17 @@ impl Events {
         (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
     }
 
-    /// Whether the command has changed a key that somebody may hear of.
+    /// Returns whether the current command has changed a key while notifications are enabled.
     pub(super) const fn has_changes(&self) -> bool {
         !self.changed.is_empty()
     }
 }
 
 impl Store {
-    /// Says what a command has done to the keys that it has changed.
+    /// Queues the notifications for the keys that a command has changed.
     pub(super) fn name_events(&mut self, command: &Word) {
         let mut keys = std::mem::take(&mut self.events.changed);
-        // Each pair of an `MSET` is an event, also of the same key.
+        // Each pair of an `MSET` is a separate event, even if a key is repeated.
         if !matches!(command, Word::Change(Change::MSet { .. })) {
             keys.dedup();
         }
@@ -84,7 +85,8 @@ impl Store {
         written.into_iter().for_each(|event| self.events.add(b'$', event, key));
         match expiry {
             _ if written.is_none() && self.value(key).is_none() => {
-                // A time in the past removes a key. It must not expire as well.
+                // An expiry in the past deletes the key, which must not also be reported as
+                // expired.
                 self.discard(key);
                 self.events.add(b'g', "del", key);
             }
@@ -94,7 +96,7 @@ impl Store {
         }
     }
 
-    /// The same for a command on collections.
+    /// Queues the notifications for a collection command.
     fn name_call(&mut self, words: &[Vec<u8>], keys: &[Vec<u8>]) {
         let name = String::from_utf8_lossy(&words[0]).to_lowercase();
         let name = name.strip_prefix('b').unwrap_or(&name);
@@ -109,7 +111,7 @@ impl Store {
                 (if pop { "lpop" } else { "rpop" }, &words[1]),
             ],
             "zadd" if increments(&words[2..]) => vec![("zincr", &words[1])],
-            // The other set does not change if it has the member.
+            // The destination set is unchanged if it already contains the member.
             "smove" if keys.len() == 1 => vec![("srem", &words[1])],
             "smove" => vec![("srem", &words[1]), ("sadd", &words[2])],
             _ => keys.iter().map(|key| (event_of(name), key)).collect(),
@@ -127,7 +129,7 @@ impl Store {
     }
 }
 
-/// What Redis calls the event of a command on a collection.
+/// Returns the Redis event name for a collection command.
 fn event_of(command: &str) -> &str {
     match command {
         "hmset" | "hsetnx" => "hset",
@@ -138,7 +140,7 @@ fn event_of(command: &str) -> &str {
     }
 }
 
-/// Whether `INCR` is among the options of a `ZADD`, which end at the first score.
+/// Returns whether `INCR` is among the options of a `ZADD`, which end at the first score.
 fn increments(words: &[Vec<u8>]) -> bool {
     let is = |word: &[u8], option: &str| word.eq_ignore_ascii_case(option.as_bytes());
     let is_other = |word: &&Vec<u8>| ["nx", "xx", "gt", "lt", "ch"].iter().any(|it| is(word, it));

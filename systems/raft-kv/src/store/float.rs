@@ -1,13 +1,14 @@
-//! `INCRBYFLOAT` as Redis computes it on usual machines: in binary numbers of 64 digits, written
-//! with 17 decimal ones after the point. All is done in integers, so it is the same everywhere.
+//! `INCRBYFLOAT` as Redis computes it on common hardware: with a 64-bit mantissa, printed to 17
+//! decimal places. Only integer arithmetic is used, so results are identical on every platform.
 
-/// Decimal digits after the point.
+/// Number of decimal places.
 const DIGITS: u32 = 17;
 const ONE: u128 = 10_u128.pow(DIGITS);
-/// Numbers are lower, so that they fit.
+/// Exclusive upper bound on magnitudes, which prevents overflow.
 const LIMIT: u128 = ONE << 70;
 
-/// `mantissa * 2^-scale`, and its sign. The mantissa has 64 binary digits, or is zero.
+/// A signed number with magnitude `mantissa * 2^-scale`. The mantissa is normalized to 64 bits, or
+/// is zero.
 #[derive(Clone, Copy)]
 struct Float {
     is_negative: bool,
@@ -15,37 +16,37 @@ struct Float {
     scale: i32,
 }
 
-/// Why two numbers are not added.
+/// The reason why an addition failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wrong {
-    /// One of them is none.
+    /// An operand is not a number.
     NoNumber,
-    /// One of them has more digits than are known here.
+    /// An operand or the result has too many digits.
     TooLong,
 }
 
 /// Redis's error for an infinite operand.
 pub(super) const INFINITE: &str = "increment would produce NaN or Infinity";
 
-/// Whether the text spells an infinity, as `strtold` accepts it.
+/// Returns whether the text spells an infinity in a form that `strtold` accepts.
 pub(super) fn is_infinite(text: &[u8]) -> bool {
     let unsigned = text.strip_prefix(b"+").or_else(|| text.strip_prefix(b"-")).unwrap_or(text);
     unsigned.eq_ignore_ascii_case(b"inf") || unsigned.eq_ignore_ascii_case(b"infinity")
 }
 
-/// The sum of two numbers, as text.
+/// Adds two decimal strings and returns the sum as a string.
 pub(super) fn add(a: &[u8], b: &[u8]) -> Result<String, Wrong> {
     let (a, b) = (Float::read(a)?, Float::read(b)?);
     a.plus(b).write().ok_or(Wrong::TooLong)
 }
 
-/// This power of ten, if its double fits, too.
+/// Returns 10^`power`, or `None` if twice that would overflow.
 fn ten(power: i32) -> Option<u128> {
     let ten = 10_u128.checked_pow(u32::try_from(power).ok()?);
     ten.filter(|ten| ten.leading_zeros() > 0)
 }
 
-/// Divides by `2^shift`, and rounds to the nearest; from the middle to an even number.
+/// Divides by `2^shift`, rounding to nearest with ties to even.
 const fn halved(n: u128, shift: u32) -> u128 {
     if shift == 0 {
         return n;
@@ -58,14 +59,14 @@ const fn halved(n: u128, shift: u32) -> u128 {
 }
 
 impl Float {
-    /// The nearest number to `n * 2^-scale`.
+    /// Returns the representable number closest to `n * 2^-scale`.
     const fn nearest(is_negative: bool, n: u128, scale: i32) -> Self {
         let missing = n.leading_zeros().cast_signed() - 64;
         let scale = scale + missing;
         if missing >= 0 {
             return Self { is_negative, mantissa: n << missing, scale };
         }
-        // Rounding may give one digit more, a zero.
+        // Rounding may carry into an extra bit, in which case the lowest bit is zero.
         Self { is_negative, mantissa: halved(n, missing.unsigned_abs()), scale }
     }
 
@@ -95,10 +96,10 @@ impl Float {
         Ok(Self::quotient(is_negative, above, below))
     }
 
-    /// The nearest number to `above / below`.
+    /// Returns the representable number closest to `above / below`.
     const fn quotient(is_negative: bool, above: u128, below: u128) -> Self {
         let (mut whole, mut rest, mut scale) = (above / below, above % below, 1);
-        // Two digits more than are kept say how to round, with one for all that follow.
+        // Compute two guard bits for rounding, plus a sticky bit for the remainder.
         while rest > 0 && whole < 1 << 66 {
             rest *= 2;
             whole = whole * 2 + (rest >= below) as u128;
@@ -120,7 +121,7 @@ impl Float {
         if low.mantissa == 0 {
             return high;
         }
-        // Of digits that are too low to count, only whether there are any.
+        // Bits that are shifted out are collapsed into a sticky bit.
         const SPARE: u32 = 62;
         let (a, b) = (high.mantissa << SPARE, low.mantissa << SPARE);
         let behind = low.scale.abs_diff(high.scale);
@@ -140,7 +141,7 @@ impl Float {
         Self::nearest(is_negative, sum, high.scale + SPARE.cast_signed())
     }
 
-    /// `None`: it is too large.
+    /// Formats the number in decimal, or returns `None` if it is too large.
     fn write(self) -> Option<String> {
         let units = self.mantissa.checked_mul(ONE)?;
         let units = match u32::try_from(self.scale) {

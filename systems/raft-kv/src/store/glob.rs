@@ -1,5 +1,4 @@
-//! Patterns of keys, as Redis has them: `*`, `?`, `[a-c]`, `[^x]`, and `\` before a byte that
-//! stands for itself.
+//! Redis glob patterns: `*`, `?`, `[a-c]`, `[^x]`, and `\` to escape a byte.
 
 use std::cell::Cell;
 
@@ -14,7 +13,7 @@ pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
 const STEPS_MAX: usize = 20_000_000;
 const STEPS_PER_BYTE: usize = 64;
 
-/// A pattern with a budget for all texts that one command matches against it.
+/// A pattern with a step budget that is shared by all matches in one command.
 pub(super) struct Pattern<'p> {
     bytes: &'p [u8],
     /// `None` once the budget is exhausted.
@@ -22,7 +21,7 @@ pub(super) struct Pattern<'p> {
 }
 
 impl<'p> Pattern<'p> {
-    /// No pattern matches everything.
+    /// Creates a pattern. `None` matches everything.
     pub(super) fn new(bytes: Option<&'p [u8]>) -> Result<Self, Refusal> {
         match bytes.unwrap_or(b"*") {
             bytes if bytes.len() > PATTERN_BYTES_MAX => Err(refused("the pattern is too long")),
@@ -38,25 +37,25 @@ impl<'p> Pattern<'p> {
         found.unwrap_or(false)
     }
 
-    /// Returns the command's result, unless the budget ran out on the way.
+    /// Returns the command's result, or an error if the budget ran out.
     pub(super) fn finish<T>(&self, result: T) -> Result<T, Refusal> {
         self.steps_left.get().map(|_| result).ok_or_else(|| refused("the pattern is too complex"))
     }
 }
 
-/// Whether a text matches. One that exceeds the budget of a command does not.
+/// Returns whether `text` matches. Exceeding the step budget counts as no match.
 #[cfg(feature = "doors")]
 pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     Pattern::new(Some(pattern)).is_ok_and(|pattern| pattern.matches(text))
 }
 
-/// Whether a text matches; `None` if the steps run out.
+/// Returns whether `text` matches, or `None` if the steps run out.
 fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool> {
     if pattern == b"*" {
         return Some(true);
     }
     let (mut at, mut seen) = (0, 0);
-    // Where the last star ends, and how much of the text it has left.
+    // The backtracking point: the positions in the pattern and the text just after the last `*`.
     let mut star = None;
     while seen < text.len() {
         let is_set = pattern.get(at) == Some(&b'[');
@@ -67,7 +66,7 @@ fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool
         } else if let Some(used) = one(&pattern[at..], text[seen]) {
             (at, seen) = (at + used, seen + 1);
         } else if let Some((behind, from)) = star {
-            // The star takes one byte more.
+            // Backtrack, letting the `*` consume one more byte.
             star = Some((behind, from + 1));
             (at, seen) = (behind, from + 1);
         } else {
@@ -77,7 +76,7 @@ fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool
     Some(pattern[at..].iter().all(|&byte| byte == b'*'))
 }
 
-/// The length of the first part of a pattern, if that matches this byte.
+/// Returns the length of the pattern's first element if it matches this byte.
 fn one(pattern: &[u8], byte: u8) -> Option<usize> {
     match pattern {
         [] => None,
@@ -91,8 +90,8 @@ fn one(pattern: &[u8], byte: u8) -> Option<usize> {
     }
 }
 
-/// Whether a set of bytes has this one, and how long the set is. One without an end goes on to the
-/// end of the pattern.
+/// Returns whether a character class contains `byte`, and the length of the class. An unterminated
+/// class extends to the end of the pattern.
 fn in_set(set: &[u8], byte: u8) -> (bool, usize) {
     let is_inverted = set.first() == Some(&b'^');
     let (mut rest, mut is_in) = (&set[usize::from(is_inverted)..], false);

@@ -1,6 +1,6 @@
-//! All keys with their values, and when those expire that do.
+//! The key-value state machine: keys, values and expiry times.
 //!
-//! A key whose time has passed is not there, whether it has been removed yet or not.
+//! An expired key is treated as absent, whether or not it has been removed yet.
 
 mod pair;
 
@@ -39,62 +39,66 @@ use usage::ENTRY_BYTES;
 pub(crate) use usage::only_removes;
 use watches::Watches;
 
-/// A value has no more bytes.
+/// Maximum size of a value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
 
-/// Keys and values. A copy costs next to nothing, when it is made and later.
+/// Keys and their values. Clones are cheap, both to create and to keep.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     pairs: Table<Pair, ()>,
-    /// The memory that `pairs` takes.
+    /// Memory used by `pairs`, in bytes.
     text_bytes: usize,
     collections: Collections,
     deadlines: Deadlines,
     watches: Watches,
-    /// The versions of the keys that were ever written without a leader, removed ones included.
+    /// The version of every key that has ever had a leaderless write, including deleted keys.
     versions: Table<Arc<[u8]>, Version>,
     events: Events,
-    /// Keys of lists and sorted sets that have changed since this was last asked.
+    /// Keys of lists and sorted sets that have changed since this list was last drained.
     pub(crate) touched: Vec<Box<[u8]>>,
 }
 
 pub(crate) fn no_request() -> Refusal {
-    Refusal { code: code::NOT_SUPPORTED, text: "an answer, but nothing was asked".to_owned() }
+    Refusal {
+        code: code::NOT_SUPPORTED,
+        text: "expected a request, but received a response".to_owned(),
+    }
 }
 
-/// The state does not allow it. Clients know the text from Redis.
+/// Builds the error for a command that the current state does not allow. `text` follows Redis's
+/// wording.
 fn refused(text: &str) -> Refusal {
     Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() }
 }
 
 impl Store {
-    /// How many keys there are, with those whose time has just passed.
+    /// Returns the number of keys, including expired ones that have not been removed yet.
     #[must_use]
     pub const fn keys_count(&self) -> usize {
         self.pairs.len()
     }
 
-    /// The text of a key, with the version of its last write without a leader.
+    /// Returns a key's string value, with the version of its last leaderless write.
     #[must_use]
     pub fn versioned(&self, key: &[u8]) -> Versioned {
         let value = self.text(key).unwrap_or_default().map(<[u8]>::to_vec);
         Versioned { version: self.version(key), value }
     }
 
-    /// That version alone.
+    /// Returns the version of a key's last leaderless write.
     #[must_use]
     pub fn version(&self, key: &[u8]) -> Version {
         self.versions.get(key).map_or_else(Version::default, |(_, version)| *version)
     }
 
-    /// An entry takes effect.
+    /// Updates the clock and log index before an entry is applied.
     fn hear(&mut self, at: Applied) {
         self.deadlines.hear(at.time_ms);
         self.watches.now = at.index.0;
         self.collections.sweep();
     }
 
-    /// The value of a key.
+    /// Returns the value of a key, unless it is missing or expired.
     fn value(&self, key: &[u8]) -> Option<&[u8]> {
         if self.deadlines.has_passed(key) {
             return None;
@@ -103,7 +107,7 @@ impl Store {
         Some(pair.parts().1)
     }
 
-    /// The value of a key that holds a text, or nothing.
+    /// Returns the value of a string key, if it exists. Fails if the key holds another type.
     fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
         match self.value(key) {
             Some(_) if self.collections.has(key) => Err(wrong_type()),
@@ -128,14 +132,14 @@ impl Store {
         }
     }
 
-    /// Notes a change of a collection that blocked clients may be waiting for.
+    /// Records a change to a collection that blocked clients may be waiting for.
     fn touch(&mut self, key: &[u8], kind: Kind) {
         if matches!(kind, Kind::List | Kind::SortedSet) {
             self.touched.push(key.into());
         }
     }
 
-    /// Whether there was such a key.
+    /// Removes a key, and returns whether it existed.
     fn remove(&mut self, key: &[u8]) -> bool {
         let was_there = !self.deadlines.has_passed(key);
         if !self.discard(key) {
@@ -150,7 +154,7 @@ impl Store {
         was_there
     }
 
-    /// Removes a key, and tells nobody. Whether it took any space.
+    /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
     fn discard(&mut self, key: &[u8]) -> bool {
         self.deadlines.change(key, Expiry::Never);
         self.collections.drop_head(key);
@@ -159,7 +163,7 @@ impl Store {
         true
     }
 
-    /// Tells those who watch a key, or listen to its events.
+    /// Notifies the watchers and subscribers of a key.
     fn changed(&mut self, key: &[u8]) {
         self.watches.changed(key);
         self.events.changed(key);
@@ -200,7 +204,7 @@ impl State for Store {
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
-        // A blocked client keeps waiting if its key is gone again, or has another type by now.
+        // A blocked client keeps waiting if its key has since been deleted or changed type.
         let keys = std::mem::take(&mut self.touched);
         topics.extend(keys.iter().filter_map(|key| Some(collections::topic(key, self.kind(key)?))));
     }

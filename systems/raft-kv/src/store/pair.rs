@@ -1,4 +1,4 @@
-//! A key with its value.
+//! The in-memory representation of a key-value pair.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -6,9 +6,8 @@ use std::sync::Arc;
 use squall_node::hash_bytes;
 use squall_replica::Hashed;
 
-/// A key with its value, in the bytes of a snapshot: the length of the key, the key, the length of
-/// the value, the value. Pairs are ordered by a number for their key first, so that a search looks
-/// at the bytes of one pair only.
+/// A key-value pair, stored in its snapshot encoding: key length, key, value length, value. Pairs
+/// are ordered by key hash first, so a lookup reads the bytes of only one pair.
 #[derive(Clone, Debug)]
 pub(super) struct Pair {
     pub(super) number: u64,
@@ -17,7 +16,7 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn new(key: &[u8], value: &[u8]) -> Self {
-        // One allocation: a `Vec` would be copied into another one.
+        // Allocate the `Arc` directly, since converting from a `Vec` would allocate again and copy.
         let mut bytes: Arc<[u8]> = std::iter::repeat_n(0, 8 + key.len() + value.len()).collect();
         let (first, second) = Arc::make_mut(&mut bytes).split_at_mut(4 + key.len());
         for (place, part) in [(first, key), (second, value)] {
@@ -28,13 +27,14 @@ impl Pair {
         Self { number: hash_bytes(key), bytes }
     }
 
-    /// What comes before all pairs of this number and of higher ones.
+    /// Returns a lower bound for all pairs whose hash is at least `number`.
     pub(super) fn before(number: u64) -> Self {
         Self { number, ..Self::new(&[], &[]) }
     }
 
     pub(super) fn parts(&self) -> (&[u8], &[u8]) {
-        let (length, rest) = self.bytes.split_first_chunk().expect("it begins with a length");
+        let (length, rest) =
+            self.bytes.split_first_chunk().expect("a pair starts with the key length");
         let (key, rest) = rest.split_at(u32::from_le_bytes(*length) as usize);
         (key, &rest[4..])
     }

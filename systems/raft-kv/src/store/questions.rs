@@ -1,4 +1,4 @@
-//! Answers that change nothing.
+//! Execution of read-only commands.
 
 use squall_node::Refusal;
 
@@ -7,20 +7,21 @@ use super::{Pair, Store, refused};
 use crate::message::Word;
 use crate::words::{Kind, Only, Question, Reply};
 
-/// An answer has about as many bytes at most, as a request has.
+/// Approximate maximum size of a response, which matches the limit for requests.
 pub(super) const ANSWER_BYTES_MAX: usize = 12 << 20;
-/// `KEYS` looks at so many keys; if there are more, it is refused, as it would hold up everybody.
+/// `KEYS` is refused if the store has more keys than this, because it would stall all other
+/// clients.
 const KEYS_MAX: usize = 1_000_000;
-/// `SCAN` looks at so many keys at once, whatever it is asked for.
+/// Maximum number of keys that one `SCAN` examines, regardless of its `COUNT`.
 const SCANNED_MAX: u64 = 10_000;
-/// And it ends when its answer has so many bytes.
+/// A `SCAN` page ends once its keys total this many bytes.
 const PAGE_BYTES_MAX: usize = 1 << 20;
-/// A cursor has so many bits of a key's number, as some clients keep it in a float.
+/// Number of hash bits in a cursor, limited because some clients store cursors as floats.
 const CURSOR_BITS: u32 = 53;
 
-/// The refusal of a read from a collection whose reply would exceed [`ANSWER_BYTES_MAX`].
+/// Returns the error for a collection read whose reply would exceed [`ANSWER_BYTES_MAX`].
 pub(super) fn too_long() -> Refusal {
-    refused("the answer would be too long: ask for fewer parts")
+    refused("the reply would be too long: request fewer elements")
 }
 
 impl Store {
@@ -70,13 +71,14 @@ impl Store {
         })
     }
 
-    /// When a key expires, in milliseconds since 1970.
+    /// Returns a key's expiry time, in milliseconds since the Unix epoch.
     fn expires_at(&self, key: &[u8]) -> i64 {
         let unix_ms = self.deadlines.of(key).map(|it| i64::try_from(it.unix_ms));
         unix_ms.map_or_else(|| self.without_deadline(key), |it| it.unwrap_or(i64::MAX))
     }
 
-    /// What a key has in place of a time if it never expires, or is not there.
+    /// Returns Redis's code for a key without a deadline: -1 if it never expires, -2 if it does not
+    /// exist.
     pub(super) fn without_deadline(&self, key: &[u8]) -> i64 {
         if self.value(key).is_some() { -1 } else { -2 }
     }
@@ -85,11 +87,11 @@ impl Store {
         let mut left = ANSWER_BYTES_MAX;
         let mut values = Vec::with_capacity(keys.len());
         for key in keys {
-            // Whatever is no text has no value here.
+            // Keys of other types read as nil.
             let value = self.text(key).unwrap_or_default();
             left = left
                 .checked_sub(value.map_or(0, <[u8]>::len))
-                .ok_or_else(|| refused("the answer would be too long: ask for fewer keys"))?;
+                .ok_or_else(|| refused("the reply would be too long: request fewer keys"))?;
             values.push(value.map(<[u8]>::to_vec));
         }
         Ok(Word::Values(values))
@@ -112,8 +114,8 @@ impl Store {
         pattern.finish(Word::Values(keys))
     }
 
-    /// Keys from the cursor on. It is the beginning of a key's number, which does not depend on
-    /// other keys: a key that is there all the time is found.
+    /// Returns a page of keys starting at the cursor. The cursor is a prefix of a key's hash and is
+    /// independent of other keys, so a key that exists throughout the scan is always returned.
     fn scan(&self, cursor: u64, count: u64, is_meant: impl Fn(&[u8]) -> bool) -> Word {
         let place = |number: u64| number >> (u64::BITS - CURSOR_BITS);
         let first = Pair::before(cursor << (u64::BITS - CURSOR_BITS));
@@ -124,7 +126,7 @@ impl Store {
         for (pair, ()) in self.pairs.range_from(&first) {
             let at = place(pair.number);
             let is_full = seen >= count.min(SCANNED_MAX) || bytes >= PAGE_BYTES_MAX;
-            // Keys of the same place stay together.
+            // Keys with the same cursor value must be on the same page.
             if is_full && at > last {
                 return Word::Page { next: at, keys };
             }
@@ -139,7 +141,7 @@ impl Store {
     }
 }
 
-/// Bytes from `first` to `last`. Negative places count from the end.
+/// Returns the bytes from `first` to `last`, inclusive. Negative offsets count from the end.
 fn part(value: &[u8], first: i64, last: i64) -> &[u8] {
     if first < 0 && last < 0 && first > last {
         return &[];

@@ -1,6 +1,6 @@
-//! The bytes of a state: the number of pairs, and the pairs. If keys expire, or were watched, what
-//! is known of that comes first, behind a number that older versions take for a snapshot that is
-//! cut off: they stop, where otherwise they would keep keys that the others let go.
+//! The snapshot format: the number of pairs, followed by the pairs. Optional sections, such as
+//! deadlines and watches, come first, each behind a marker that older versions read as a truncated
+//! snapshot. Those versions then stop, rather than keep keys that the other members expire.
 
 use squall_node::WireError;
 use squall_node::binary::{put_bytes, put_u64};
@@ -12,25 +12,27 @@ use super::deadlines::Deadline;
 use super::pair::Pair;
 use crate::words::Classes;
 
-/// In place of the number of pairs: deadlines come first.
+/// Marker in place of the pair count: a section of deadlines follows.
 const WITH_DEADLINES: u64 = u64::MAX;
-/// The same: changes of watched keys come first, and then what would be there without them.
+/// Marker in place of the pair count: the changes to watched keys follow, and then the rest of the
+/// snapshot.
 const WITH_WATCHES: u64 = u64::MAX - 1;
-/// The same: the parts of collections come first, and the keys that hold these.
+/// Marker in place of the pair count: the elements of collections follow, and then the keys that
+/// hold them.
 const WITH_COLLECTIONS: u64 = u64::MAX - 2;
-/// The same, before all others: which events are announced, and the versions of keys.
+/// Marker that precedes all others: the notification classes and key versions follow.
 const WITH_VERSIONS: u64 = u64::MAX - 3;
-/// Set in cursors that mean a deadline.
+/// Cursor flag for the section of deadlines.
 const DEADLINES: u64 = 1 << 63;
-/// The same for a part of a collection, and for a key that holds one.
+/// Cursor flags for the sections of collection elements and collection keys.
 const PARTS: u64 = 1 << 62;
 const HEADS: u64 = 1 << 61;
-/// The cursor of what follows collections.
+/// The cursor for the section after the collections.
 const BEHIND: u64 = 1 << 60;
-/// Set in cursors that mean a version.
+/// Cursor flag for the section of versions.
 const VERSIONS: u64 = 1 << 59;
 
-/// Hands out one entry of a view, and says where to go on.
+/// Writes one entry of a view to `sink`, and returns the next cursor.
 pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
     if cursor == 0 && (!view.versions.is_empty() || view.events.classes != Classes::default()) {
@@ -52,7 +54,7 @@ pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) 
     Some(next | VERSIONS)
 }
 
-/// The same for all that follows the versions.
+/// Writes one entry of the sections after the versions, and returns the next cursor.
 fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
     if cursor == 0 && view.watches.are_on {
@@ -108,7 +110,7 @@ fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Opt
     Some(next)
 }
 
-/// Reads one entry. The cursor is the number of those that are missing, of pairs or of deadlines.
+/// Reads one entry. The cursor holds the number of entries remaining in the current section.
 pub(super) fn read(
     state: &mut Store,
     cursor: u64,

@@ -35,7 +35,7 @@ const REMOVALS: &[&str] = &[
     "zremrangebyscore",
 ];
 
-/// The size of each collection, by its number. It is derived from the data and is in no snapshot.
+/// The size of each collection, by id. It is derived from the data and is not stored in snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sizes {
     each: Table<u64, usize>,
@@ -59,7 +59,7 @@ impl Sizes {
     }
 }
 
-/// Whether a request adds no data, so that it is accepted when memory or disks are full.
+/// Returns whether a request adds no data, and can thus be accepted when memory or disks are full.
 pub(crate) fn only_removes(request: &Word) -> bool {
     match request {
         Word::Del(_) | Word::DelIfEq { .. } | Word::Get(_) | Word::Ask(_) | Word::Refuse(_) => true,
@@ -88,7 +88,7 @@ impl Store {
         self.text_bytes + self.collections.sizes.total + others * ENTRY_BYTES
     }
 
-    /// How much a command can add beyond the bytes that it carries.
+    /// Returns how much memory a command can add beyond its own size.
     pub(super) fn growth_by(&self, command: &Word) -> usize {
         match command {
             Word::Exec(transaction) => transaction.words.iter().map(|it| self.growth_by(it)).sum(),

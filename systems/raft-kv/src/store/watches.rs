@@ -1,26 +1,26 @@
-//! Which keys have changed since somebody began to watch them.
+//! Change tracking for `WATCH`.
 
 use std::collections::BTreeSet;
 
 use squall_node::hash_bytes;
 use squall_replica::Table;
 
-/// Keys are told apart by so many numbers. Two that share one are taken for the same: then a
-/// transaction is given up for nothing, and tried again.
+/// Number of hash buckets for tracking keys. Keys in the same bucket are indistinguishable, so a
+/// transaction may be aborted needlessly and then retried.
 const GROUPS: u64 = 1 << 14;
 
-/// - All members know the same, whether by the log or from a snapshot: a transaction has its effect
-///   at all of them or at none.
-/// - Nothing is remembered before somebody has watched a key for the first time.
+/// - This state is identical on all members, whether built from the log or from a snapshot, so a
+///   transaction takes effect on all of them or on none.
+/// - No changes are tracked until the first `WATCH`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Watches {
     pub(super) are_on: bool,
-    /// The entry by which a key of each group has changed last.
+    /// The log index of the last change to a key in each bucket.
     pub(super) last: Table<u64, u64>,
-    /// The entry that is being applied.
+    /// The index of the entry being applied.
     pub(super) now: u64,
-    /// For groups that had no key at a `FLUSHALL`: that entry, and the last real change before it.
-    /// This is only a hint for the leader, and is in no snapshot.
+    /// For buckets that were empty at a `FLUSHALL`: the index of that entry, and of the last real
+    /// change before it. This is only a hint for the leader, and is not stored in snapshots.
     spared: Table<u64, (u64, u64)>,
 }
 
@@ -35,8 +35,8 @@ impl Watches {
         }
     }
 
-    /// `FLUSHALL` removes these keys. It marks every group, since existing logs must replay the
-    /// way they ran.
+    /// Records that `FLUSHALL` removed these keys. Every bucket is marked, because existing logs
+    /// must replay as they originally ran.
     pub(super) fn all_changed<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
         if !self.are_on {
             return;

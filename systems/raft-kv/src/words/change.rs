@@ -1,4 +1,4 @@
-//! What changes keys: each command takes effect whole, by one entry of the log.
+//! Write commands. Each is a single log entry and takes effect atomically.
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
@@ -6,161 +6,164 @@ use squall_replica::groups::Versioned;
 
 use super::{Classes, all, bytes, put_all, put_signed, signed, unknown};
 
-/// A change of keys.
+/// A command that modifies keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Gives a key a value.
+    /// Sets the value of a key.
     Set {
         /// The key.
         key: Vec<u8>,
         /// The value.
         value: Vec<u8>,
-        /// Only if the key is there (`Some(true)`), or only if it is not.
+        /// Sets the key only if it exists (`Some(true)`) or only if it does not (`Some(false)`).
         only_if: Option<bool>,
         /// When the key expires.
         expiry: Expiry,
-        /// Whether the answer is the value that the key had.
+        /// Whether to return the key's previous value.
         gives_old: bool,
     },
-    /// Gives keys values.
+    /// Sets several keys.
     MSet {
         /// Keys, each followed by its value.
         pairs: Vec<Vec<u8>>,
-        /// Only if none of the keys is there.
+        /// Sets the keys only if none of them exists.
         only_new: bool,
     },
-    /// Adds to a number.
+    /// Increments an integer value.
     IncrBy {
         /// The key.
         key: Vec<u8>,
-        /// What is added.
+        /// The increment.
         by: i64,
     },
-    /// Adds to a number that may have a point.
+    /// Increments a floating-point value.
     IncrByFloat {
         /// The key.
         key: Vec<u8>,
-        /// What is added, as text.
+        /// The increment, as a decimal string.
         by: Vec<u8>,
     },
-    /// Adds bytes to the end of a value.
+    /// Appends bytes to a value.
     Append {
         /// The key.
         key: Vec<u8>,
-        /// The bytes.
+        /// The bytes to append.
         tail: Vec<u8>,
     },
-    /// Replaces bytes of a value, and makes it longer if it must.
+    /// Overwrites part of a value, extending it if necessary.
     SetRange {
         /// The key.
         key: Vec<u8>,
-        /// Where the bytes begin.
+        /// The offset at which to start writing.
         offset: u64,
-        /// The bytes.
+        /// The bytes to write.
         part: Vec<u8>,
     },
-    /// Removes a key, and gives its value.
+    /// Removes a key and returns its value.
     GetDel(Vec<u8>),
-    /// Gives the value of a key, and changes when the key expires.
+    /// Returns the value of a key and changes its expiry.
     GetEx {
         /// The key.
         key: Vec<u8>,
-        /// When it expires.
+        /// The new expiry.
         expiry: Expiry,
     },
-    /// Gives a key another name.
+    /// Renames a key.
     Rename {
         /// The key.
         key: Vec<u8>,
-        /// Its new name.
+        /// The new name.
         to: Vec<u8>,
-        /// Only if no other key has it.
+        /// Renames the key only if the new name is not in use.
         only_new: bool,
     },
     /// Removes all keys.
     FlushAll,
-    /// Changes when a key expires.
+    /// Changes a key's expiry.
     Expire {
         /// The key.
         key: Vec<u8>,
-        /// When it expires.
+        /// The new expiry.
         expiry: Expiry,
-        /// Only then.
+        /// The condition under which the expiry is changed.
         when: When,
     },
-    /// How long a key has left. The log alone knows the time, so this is an entry, too.
+    /// Returns a key's remaining time to live. Only the log records the time, so this read also
+    /// needs an entry.
     Ttl {
         /// The key.
         key: Vec<u8>,
-        /// In milliseconds; otherwise in seconds.
+        /// Whether to return milliseconds rather than seconds.
         in_ms: bool,
     },
-    /// Somebody watches keys from now on: changes are remembered. Answered with [`Word::Watched`].
+    /// Starts a watch, which enables change tracking. Returns [`Word::Watched`].
     ///
     /// [`Word::Watched`]: crate::message::Word::Watched
     Watch,
-    /// Lets a key expire later if it has an expected value: how the holder of a lock keeps it.
+    /// Extends a key's expiry if it has the expected value. A lock holder uses this to renew its
+    /// lock.
     Extend {
         /// The key.
         key: Vec<u8>,
-        /// What it must have.
+        /// The expected current value.
         expected: Vec<u8>,
-        /// Milliseconds from the moment at which the change takes effect.
+        /// Time to live in milliseconds, counted from when the change is applied.
         ms: u64,
-        /// When that is since 1970.
+        /// The expiry time, in milliseconds since the Unix epoch.
         unix_ms: u64,
-        /// The time is added to what the key has left.
+        /// Whether the time is added to the key's remaining time to live.
         adds: bool,
-        /// Only if it expires.
+        /// Extends the key only if it already has an expiry.
         only_volatile: bool,
     },
-    /// Changes a list, a hash, a set or a sorted set: a command of Redis with its arguments.
+    /// A Redis command, with its arguments, that modifies a list, hash, set or sorted set.
     Call(Vec<Vec<u8>>),
-    /// What was written without a leader. It has an effect if its version is the newest of its key.
+    /// A leaderless write. It takes effect only if its version is the newest for its key.
     Merge {
         /// The key.
         key: Vec<u8>,
-        /// What it gets.
+        /// The new value and its version.
         new: Versioned,
     },
-    /// Says which events of keys are announced from now on. `None`: only asks for that.
+    /// Sets the classes of keyspace notifications to publish, or reads the setting if `None`.
     Announce(Option<Classes>),
 }
 
 /// When a key expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Never.
+    /// The key never expires.
     Never,
-    /// When it would have expired without this change.
+    /// The key keeps its current expiry.
     Unchanged,
-    /// After so long.
+    /// The key expires after a duration.
     After {
-        /// Milliseconds from the moment at which the change takes effect.
+        /// Time to live in milliseconds, counted from when the change is applied.
         ms: u64,
-        /// When that is, in milliseconds since 1970, to whoever has asked for it. It is only told.
+        /// The expiry time as the client sees it, in milliseconds since the Unix epoch. Used only
+        /// for reporting.
         unix_ms: u64,
     },
 }
 
-/// Under which condition [`Change::Expire`] has an effect.
+/// The condition under which [`Change::Expire`] takes effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// Always.
+    /// Unconditionally.
     Always,
-    /// The key never expires.
+    /// The key has no expiry.
     IsPersistent,
-    /// The key expires.
+    /// The key has an expiry.
     IsVolatile,
-    /// It expires, and will do so later than before.
+    /// The key has an expiry, and the new one is later.
     IsLater,
-    /// It will expire sooner than before, or does not expire yet.
+    /// The key has no expiry, or the new one is earlier.
     IsSooner,
-    /// It expires, and will do so sooner than before.
+    /// The key has an expiry, and the new one is earlier.
     IsVolatileAndSooner,
 }
 
-/// In the order of their numbers.
+/// All conditions, indexed by their encoded value.
 const WHEN: [When; 6] = [
     When::Always,
     When::IsPersistent,
@@ -193,7 +196,7 @@ impl Expiry {
     }
 }
 
-/// A condition on whether a key is there, as a number.
+/// Encodes an existence condition as a byte.
 fn flag(only_if: Option<bool>) -> u8 {
     only_if.map_or(0, |must_be| 1 + u8::from(must_be))
 }

@@ -1,11 +1,11 @@
-//! Which events of keys are announced: the setting `notify-keyspace-events` of Redis.
+//! The Redis setting `notify-keyspace-events`, which selects the key events to publish.
 
-/// Classes of events, then the two kinds of channels. The order is that of the bits.
+/// The letters of the event classes and then of the two channel types, in bit order.
 const LETTERS: &[u8; 12] = b"g$lshzxetdKE";
-/// `A`: all classes.
+/// The bits for `A`, which selects all classes.
 const ALL: u16 = (1 << 10) - 1;
 
-/// A set of the letters that Redis has for classes of events and kinds of channels.
+/// A set of event classes and channel types, each identified by its Redis letter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Classes(pub(crate) u16);
 
@@ -13,14 +13,14 @@ impl Classes {
     /// The name of the setting.
     pub const SETTING: &str = "notify-keyspace-events";
 
-    /// `None`: there is another letter.
+    /// Parses a setting, or returns `None` if it contains an unknown letter.
     #[must_use]
     pub fn parse(letters: &[u8]) -> Option<Self> {
         let bits = |letter: &u8| if *letter == b'A' { Some(ALL) } else { bit(*letter) };
         letters.iter().try_fold(0, |all, letter| Some(all | bits(letter)?)).map(Self)
     }
 
-    /// The letters, as Redis writes them.
+    /// Formats the setting as Redis does.
     #[must_use]
     pub fn letters(self) -> Vec<u8> {
         let has_all = self.0 & ALL == ALL;
@@ -32,7 +32,7 @@ impl Classes {
         bit(letter).is_some_and(|bit| self.0 & bit != 0)
     }
 
-    /// Whether there is a channel for any event.
+    /// Returns whether at least one channel type is enabled.
     pub(crate) const fn are_heard(self) -> bool {
         self.0 > ALL
     }

@@ -1,5 +1,6 @@
-//! Commands and questions that came after those of [`Word`](crate::message::Word), named as in
-//! Redis. A member that does not know one stops at it, so none changes its meaning.
+//! Commands and queries added after those of [`Word`](crate::message::Word), named as in Redis. A
+//! member stops at a command that it does not recognize, so an existing command must never change
+//! its meaning.
 
 mod change;
 mod classes;
@@ -17,9 +18,9 @@ pub(crate) use transaction::{put_results, results};
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 
-/// A later version has said this.
+/// Returns the error for a message from a newer version.
 fn unknown() -> WireError {
-    WireError::Malformed("a command of a later version".to_owned())
+    WireError::Malformed("unknown command, probably from a newer version".to_owned())
 }
 
 fn put_all<'k>(out: &mut Vec<u8>, all: impl ExactSizeIterator<Item = &'k Vec<u8>>) {

@@ -1,63 +1,63 @@
-//! What is asked without changing anything.
+//! Read-only commands.
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 
 use super::{Kind, all, bytes, put_all, put_signed, signed, unknown};
 
-/// A question about keys. A key whose time has passed is not there.
+/// A read-only command. Expired keys are treated as absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// The value of a key.
+    /// Reads the value of a key.
     Get(Vec<u8>),
-    /// The values of keys.
+    /// Reads the values of several keys.
     MGet(Vec<Vec<u8>>),
-    /// How many of these keys are there, each as often as it is named.
+    /// Counts how many of these keys exist. A repeated key is counted each time.
     Exists(Vec<Vec<u8>>),
-    /// How long a value is.
+    /// Reads the length of a value.
     StrLen(Vec<u8>),
-    /// Bytes of a value, up to the last one inclusive. Negative places count from its end.
+    /// Reads an inclusive range of a value's bytes. Negative offsets count from the end.
     GetRange {
         /// The key.
         key: Vec<u8>,
-        /// The first byte.
+        /// Offset of the first byte.
         first: i64,
-        /// The last byte.
+        /// Offset of the last byte.
         last: i64,
     },
-    /// The number of keys.
+    /// Counts all keys.
     DbSize,
-    /// Of which type a value is.
+    /// Reads the type of a key's value.
     Type(Vec<u8>),
-    /// All keys that match a pattern.
+    /// Lists all keys that match a pattern.
     Keys(Vec<u8>),
-    /// Some keys, and where to go on.
+    /// Lists one page of keys, with the cursor for the next page.
     Scan {
-        /// Where the last answer has ended; 0 at the beginning.
+        /// The cursor from the previous response, or 0 to start.
         cursor: u64,
-        /// Only keys that match it.
+        /// An optional pattern that keys must match.
         pattern: Option<Vec<u8>>,
-        /// About so many keys are looked at.
+        /// Approximate number of keys to examine.
         count: u64,
-        /// Only keys of this kind.
+        /// The type filter.
         kind: Only,
     },
-    /// When a key expires, in seconds since 1970.
+    /// Reads a key's expiry time, in seconds since the Unix epoch.
     ExpireTime(Vec<u8>),
-    /// The same in milliseconds.
+    /// Reads a key's expiry time, in milliseconds since the Unix epoch.
     PExpireTime(Vec<u8>),
-    /// Looks at a list, a hash, a set or a sorted set: a command of Redis with its arguments.
+    /// A Redis command, with its arguments, that reads a list, hash, set or sorted set.
     Call(Vec<Vec<u8>>),
 }
 
-/// Which keys are meant.
+/// A filter on the type of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Only {
-    /// None: there is no such kind.
+    /// Matches no keys, because the requested type does not exist.
     None,
-    /// All.
+    /// Matches all keys.
     All,
-    /// Those of this kind.
+    /// Matches keys of this type.
     Of(Kind),
 }
 

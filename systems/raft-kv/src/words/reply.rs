@@ -1,62 +1,63 @@
-//! Answers about lists, hashes, sets and sorted sets.
+//! Replies to commands on lists, hashes, sets and sorted sets.
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 
 use super::{bytes, put_signed, signed, unknown};
 
-/// An answer, as clients know its parts from Redis.
+/// A reply, modeled on the Redis reply types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// There is nothing.
+    /// A nil value.
     Nothing,
-    /// There is no list to answer with.
+    /// A nil array.
     NoList,
-    /// It was done.
+    /// The status reply `OK`.
     Done,
-    /// A number.
+    /// An integer.
     Number(i64),
-    /// A value.
+    /// A bulk string.
     Value(Vec<u8>),
-    /// A type.
+    /// The type of a key.
     Type(Kind),
     /// The score of a member.
     Score(Score),
-    /// Several answers.
+    /// An array of replies.
     List(Vec<Self>),
-    /// Members, which have no order.
+    /// An unordered set of members.
     Set(Vec<Vec<u8>>),
-    /// Names with their values.
+    /// Fields with their values.
     Pairs(Vec<(Vec<u8>, Vec<u8>)>),
     /// Members with their scores.
     Scores(Vec<(Vec<u8>, Score)>),
-    /// A part of a collection, and where to go on; 0: that was all.
+    /// The next cursor (0 at the end of the scan) and one page of a collection.
     Page(u64, Vec<Vec<u8>>),
 }
 
-/// What a member of a sorted set is sorted by: any number that is one, as bits that have its order.
+/// The score of a sorted-set member: any float except NaN, stored as bits that sort in numeric
+/// order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Score(u64);
 
 impl Score {
     const SIGN: u64 = 1 << 63;
 
-    /// `None`: it is no number.
+    /// Converts a float to a score, or returns `None` for NaN.
     #[must_use]
     pub fn of(number: f64) -> Option<Self> {
-        // There is one zero.
+        // Adding zero normalizes -0.0 to 0.0.
         let bits = (number + 0.0).to_bits();
         let bits = if bits & Self::SIGN == 0 { bits | Self::SIGN } else { !bits };
         (!number.is_nan()).then_some(Self(bits))
     }
 
-    /// The number.
+    /// Returns the score as a float.
     #[must_use]
     pub fn number(self) -> f64 {
         f64::from_bits(if self.0 & Self::SIGN == 0 { !self.0 } else { self.0 & !Self::SIGN })
     }
 
-    /// As Redis writes it: `3`, `0.5`, `1e+20`, `inf`.
+    /// Formats the score as Redis does: `3`, `0.5`, `1e+20`, `inf`.
     pub(crate) fn text(self) -> String {
         let number = self.number();
         if !number.is_finite() || number == 0.0 || (1e-4..1e17).contains(&number.abs()) {
@@ -77,22 +78,22 @@ impl Score {
     }
 }
 
-/// What a key holds.
+/// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A value.
+    /// A string.
     Text,
-    /// Values in an order.
+    /// An ordered list of values.
     List,
-    /// Members.
+    /// An unordered set of members.
     Set,
-    /// Members in the order of their scores.
+    /// A set of members ordered by score.
     SortedSet,
-    /// Names with values.
+    /// A map from fields to values.
     Hash,
 }
 
-/// In the order of their numbers, with what clients call them.
+/// All types with their Redis names, indexed by their encoded value.
 const KINDS: [(Kind, &str); 5] = [
     (Kind::Text, "string"),
     (Kind::List, "list"),
@@ -102,13 +103,13 @@ const KINDS: [(Kind, &str); 5] = [
 ];
 
 impl Kind {
-    /// What clients call it.
+    /// Returns the type's Redis name.
     #[must_use]
     pub fn name(self) -> &'static str {
         KINDS[self as usize].1
     }
 
-    /// The one that clients call so.
+    /// Looks up a type by its Redis name.
     #[must_use]
     pub fn find(name: &[u8]) -> Option<Self> {
         let found = KINDS.iter().find(|(_, known)| name.eq_ignore_ascii_case(known.as_bytes()));
@@ -201,7 +202,7 @@ impl Reply {
         })
     }
 
-    /// About how many bytes it has.
+    /// Returns the approximate size of the reply, in bytes.
     pub(crate) fn size(&self) -> usize {
         let all = |all: &[Vec<u8>]| all.iter().map(|one| one.len() + 5).sum();
         match self {

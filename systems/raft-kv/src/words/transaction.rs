@@ -1,4 +1,4 @@
-//! Commands that take effect together.
+//! Transactions: commands that take effect atomically.
 
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{Form, Refusal, Wire, WireError, error_body, scan_error};
@@ -6,17 +6,18 @@ use squall_node::{Form, Refusal, Wire, WireError, error_body, scan_error};
 use super::bytes;
 use crate::message::Word;
 
-/// Commands and questions that are done together, by one entry of the log, with nothing in between.
+/// Commands and queries that execute atomically, as a single log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// Keys that must not have changed, and the entry of [`Change::Watch`](super::Change::Watch)
-    /// since which they have not. If one has, nothing is done.
+    /// The watched keys, each with the log index of its [`Change::Watch`](super::Change::Watch). If
+    /// any has changed since then, the transaction is aborted.
     pub watched: Vec<(Vec<u8>, u64)>,
-    /// What is done. None of it is a transaction.
+    /// The commands to execute. Transactions cannot be nested.
     pub words: Vec<Word>,
 }
 
-/// The answers, in order. A command that is refused keeps no other one from its effect.
+/// The result of each command, in order. A refused command does not prevent the others from taking
+/// effect.
 pub type Results = Vec<Result<Word, Refusal>>;
 
 fn put_word(out: &mut Vec<u8>, word: &Word) {
@@ -29,7 +30,7 @@ fn put_word(out: &mut Vec<u8>, word: &Word) {
 fn word(from: &mut Reader<'_>) -> Result<Word, WireError> {
     let (name, body) = (from.text()?, from.bytes()?);
     if ["exec", "results"].contains(&&*name) {
-        return Err(WireError::Malformed("a transaction within another one".to_owned()));
+        return Err(WireError::Malformed("transactions cannot be nested".to_owned()));
     }
     Word::decode(&name, Form::Binary, body)
 }

@@ -1,5 +1,6 @@
-//! What a client has asked for while its member did not reach the others. It is done as soon as
-//! that is possible: the client need not ask again, and says nothing in another name meanwhile.
+//! Requests that were deferred because the member could not reach the group. They are retried
+//! automatically, so the client need not repeat them and cannot post under the wrong name in the
+//! meantime.
 
 use std::future::pending;
 use std::time::Duration;
@@ -10,38 +11,40 @@ use tokio::time::{Instant, sleep_until};
 use super::{Client, Done, ROOMS_MAX};
 use crate::server::frames::Wish;
 
-/// Before it is tried again.
+/// Delay between retries.
 const REST: Duration = Duration::from_millis(500);
-/// Maximum wishes of a client that wait: its name, and its rooms. Beyond it, they are only refused.
+/// Maximum number of deferred requests per client: one for its name and one per room. Further
+/// requests are refused without being deferred.
 const WISHES_MAX: usize = 1 + ROOMS_MAX;
 
-/// What is due, in the order in which it was asked for.
+/// A client's deferred requests, in arrival order.
 #[derive(Default)]
 pub(super) struct Due {
     wishes: Vec<Wish>,
-    /// When to try again.
+    /// Time of the next retry.
     at: Option<Instant>,
-    /// Whether that happens now. The client knows already that it had to wait.
+    /// Whether a retry is in progress, in which case the client has already been notified of the
+    /// delay.
     is_again: bool,
 }
 
 impl Due {
-    /// Whether there is nothing.
+    /// Returns whether no requests are deferred.
     pub(super) const fn is_empty(&self) -> bool {
         self.wishes.is_empty()
     }
 
-    /// Waits until it is time to try again; for ever if nothing is due.
+    /// Waits until the next retry, or forever if no requests are deferred.
     pub(super) async fn wait(&self) {
         match self.at {
-            // In a box, as few clients ever need it.
+            // Boxed, because few clients ever need it.
             Some(at) => Box::pin(sleep_until(at)).await,
             None => pending().await,
         }
     }
 
-    /// Leaves out what this wish replaces. Returns the secret that was due with the same name: the
-    /// group may have kept it, and the client has not heard of it.
+    /// Drops the deferred requests that `wish` supersedes. Returns the token of a deferred claim to
+    /// the same name: the group may have stored that token, although the client never received it.
     pub(super) fn replace(&mut self, wish: &Wish) -> Option<String> {
         let mut secret = None;
         self.wishes.retain(|before| match (before, wish) {
@@ -60,7 +63,7 @@ impl Due {
 }
 
 impl Client {
-    /// Keeps a wish for later, and says why it has to wait.
+    /// Defers a request and sends the client the reason for the delay.
     pub(super) async fn postpone(&mut self, wish: Wish, refusal: &Refusal) -> Done {
         if self.due.wishes.len() < WISHES_MAX {
             self.due.wishes.push(wish);
@@ -69,7 +72,7 @@ impl Client {
         if self.due.is_again { Ok(()) } else { self.refuse(&refusal.text, "unavailable").await }
     }
 
-    /// Does what is due, up to the first thing that still has to wait.
+    /// Retries the deferred requests in order, stopping at the first that is deferred again.
     pub(super) async fn do_due(&mut self) -> Done {
         (self.due.at, self.due.is_again) = (None, true);
         let mut done = Ok(());

@@ -1,8 +1,8 @@
-//! The commands on collections, by name.
+//! The table of collection commands.
 
 struct Command {
     name: &'static str,
-    /// How many words it has at least, with its name. Negative: so many exactly.
+    /// Minimum number of words, including the name. A negative value means an exact count.
     words: i32,
     changes: bool,
 }
@@ -89,8 +89,8 @@ const COMMANDS: [Command; 75] = [
     command("srandmember", 2, false),
 ];
 
-/// Whether a command changes something, if it has as many words as it needs; `None`: there is no
-/// such command.
+/// Returns whether a command is a write, `Err` if it has the wrong number of words, or `None` if it
+/// is unknown.
 #[cfg(feature = "doors")]
 pub(crate) fn changes(name: &str, words: usize) -> Option<Result<bool, ()>> {
     let command = COMMANDS.iter().find(|command| command.name == name)?;

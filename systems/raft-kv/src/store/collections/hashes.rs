@@ -1,4 +1,4 @@
-//! Hashes: names with values.
+//! Hashes, which map fields to values.
 
 use squall_node::Refusal;
 
@@ -66,7 +66,7 @@ impl Store {
                 let old = self.field(key, field)?.unwrap_or_else(|| b"0".to_vec());
                 let sum = float::add(&old, by).map_err(|wrong| match wrong {
                     Wrong::NoNumber => refused("hash value is not a float"),
-                    Wrong::TooLong => refused("a number has more digits than HINCRBYFLOAT knows"),
+                    Wrong::TooLong => refused("value has more digits than HINCRBYFLOAT supports"),
                 })?;
                 self.set_field(key, field, sum.as_bytes())?;
                 Reply::Value(sum.into_bytes())

@@ -1,4 +1,4 @@
-//! Lists. The parts of one are named by their places, which may begin below zero.
+//! Lists. Each element is keyed by its position, which may be negative.
 
 use squall_node::Refusal;
 
@@ -6,7 +6,7 @@ use super::super::{Store, no_request, refused};
 use super::{Args, Head, SYNTAX, integer, places};
 use crate::words::{Kind, Reply};
 
-/// A place in the order of its bytes.
+/// Encodes a position so that byte order matches numeric order.
 fn name(place: i64) -> [u8; 8] {
     (place.cast_unsigned() ^ 1 << 63).to_be_bytes()
 }
@@ -16,7 +16,7 @@ impl Head {
         usize::try_from(self.count).unwrap_or(usize::MAX)
     }
 
-    /// The place of a value; negative numbers count from the end.
+    /// Returns the position of the element at index `at`. Negative indexes count from the end.
     fn place(self, at: i64) -> Option<i64> {
         let count = self.count.cast_signed();
         let at = if at < 0 { at.checked_add(count)? } else { at };
@@ -134,7 +134,7 @@ impl Store {
         self.collections.remove(*head, &name(place)).map(|value| value.to_vec()).unwrap_or_default()
     }
 
-    /// `None`: there is no such list.
+    /// Pops up to `count` elements, or returns `None` if the list does not exist.
     fn popped(
         &mut self,
         key: &[u8],
@@ -176,7 +176,7 @@ impl Store {
         self.collections.from(head, &[]).map(|(_, value)| value.to_vec()).collect()
     }
 
-    /// Gives a list other values.
+    /// Replaces the contents of a list.
     fn replace(&mut self, key: &[u8], mut head: Head, values: Vec<Vec<u8>>) -> Head {
         while head.count > 0 {
             self.pop(&mut head, false);
@@ -186,7 +186,8 @@ impl Store {
         head
     }
 
-    /// Removes the first values that equal this one, or the last ones if `count` is negative.
+    /// Removes the first `count` elements that equal `value`, or the last ones if `count` is
+    /// negative.
     fn remove_equal(&mut self, key: &[u8], count: i64, value: &[u8]) -> Result<Reply, Refusal> {
         let Some(head) = self.collection(key, Kind::List)? else { return Ok(Reply::Number(0)) };
         let mut values = self.values_of(head);
@@ -240,7 +241,7 @@ impl Store {
         })
     }
 
-    /// `LPOS key value [RANK rank] [COUNT count] [MAXLEN length]`.
+    /// Executes `LPOS key value [RANK rank] [COUNT count] [MAXLEN length]`.
     fn positions(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let (value, options) = args.split_first().ok_or_else(no_request)?;
         let (mut rank, mut count, mut length_max) = (1, None, 0);

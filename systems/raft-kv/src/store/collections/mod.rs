@@ -1,7 +1,7 @@
 //! Lists, hashes, sets and sorted sets.
 //!
-//! A key that holds one has an empty value among the texts, too: so it is found, renamed, and
-//! expires as any other. An empty collection is none.
+//! A key that holds a collection also has an empty entry in the string table, so it is looked up,
+//! renamed and expired like any other key. A collection is deleted when it becomes empty.
 
 mod hashes;
 mod lists;
@@ -23,10 +23,10 @@ pub(super) use parts::{Collections, Head};
 pub(super) use waiting::topic;
 pub(crate) use waiting::waits;
 
-/// The arguments of a command, behind its name.
+/// The arguments of a command, excluding its name.
 type Args<'a> = &'a [Vec<u8>];
 
-/// The texts of errors, as clients know them from Redis.
+/// Error messages, worded as in Redis.
 const WRONG_TYPE: &str = "WRONGTYPE Operation against a key holding the wrong kind of value";
 const NO_INTEGER: &str = "value is not an integer or out of range";
 const NO_FLOAT: &str = "value is not a valid float";
@@ -40,13 +40,13 @@ fn integer(text: &[u8]) -> Result<i64, Refusal> {
     super::integer(text).ok_or_else(|| refused(NO_INTEGER))
 }
 
-/// As Redis reads them: `inf` and `1e3` are numbers, and blanks are not part of any.
+/// Parses a float as Redis does: `inf` and `1e3` are valid, but whitespace is not.
 fn float(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     text.parse().ok().filter(|number: &f64| !number.is_nan())
 }
 
-/// Refuses a reply with these values before it is built, if it would be too long.
+/// Fails if a reply with these values would be too long, before the reply is built.
 fn check_size<'v>(values: impl Iterator<Item = &'v [u8]>) -> Result<(), Refusal> {
     let bytes = values.fold(0_usize, |sum, value| sum.saturating_add(value.len()));
     if bytes > ANSWER_BYTES_MAX { Err(too_long()) } else { Ok(()) }
@@ -60,7 +60,8 @@ fn flag(is_so: bool) -> Reply {
     Reply::Number(i64::from(is_so))
 }
 
-/// Places from `first` to `last` of so many; negative ones count from the end.
+/// Converts the inclusive indexes `first` and `last` to a range within `count` elements. Negative
+/// indexes count from the end.
 fn places(first: i64, last: i64, count: usize) -> std::ops::Range<usize> {
     let count = i64::try_from(count).unwrap_or(i64::MAX);
     let place = |at: i64| if at < 0 { at.saturating_add(count).max(0) } else { at };
@@ -72,7 +73,7 @@ fn places(first: i64, last: i64, count: usize) -> std::ops::Range<usize> {
 }
 
 impl Store {
-    /// What changes a collection.
+    /// Executes a command that modifies a collection.
     pub(super) fn call(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
         let (name, args) = name_of(words)?;
         match name.as_bytes()[0] {
@@ -84,7 +85,7 @@ impl Store {
         }
     }
 
-    /// What only looks at one.
+    /// Executes a read-only command on a collection.
     pub(super) fn look(&self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
         let (name, args) = name_of(words)?;
         match name.as_bytes()[0] {
@@ -95,13 +96,13 @@ impl Store {
         }
     }
 
-    /// What a key holds.
+    /// Returns the type of a key's value.
     pub(super) fn kind(&self, key: &[u8]) -> Option<Kind> {
         self.value(key)?;
         Some(self.collections.head(key).map_or(Kind::Text, |head| head.kind))
     }
 
-    /// The collection of a key, if there is one and it is of this kind.
+    /// Returns the collection at `key`, if any. Fails if the key holds another type.
     fn collection(&self, key: &[u8], kind: Kind) -> Result<Option<Head>, Refusal> {
         if self.value(key).is_none() {
             return Ok(None);
@@ -110,17 +111,18 @@ impl Store {
         head.map(Some).ok_or_else(wrong_type)
     }
 
-    /// The same, for a change. A new one is there only once it is [kept](Self::keep).
+    /// Returns the collection at `key` for modification, or a new one that exists only after
+    /// [`keep`](Self::keep) is called.
     fn opened(&mut self, key: &[u8], kind: Kind) -> Result<Head, Refusal> {
         if let Some(head) = self.collection(key, kind)? {
             return Ok(head);
         }
-        // One whose time has passed may still be there.
+        // An expired key may not have been removed yet.
         self.remove(key);
         Ok(self.collections.begin(kind))
     }
 
-    /// Ends a change of a collection.
+    /// Stores a modified collection, or deletes its key if it is empty.
     fn keep(&mut self, key: &[u8], head: Head) {
         if head.count == 0 {
             self.remove(key);
@@ -142,7 +144,7 @@ fn name_of(words: &[Vec<u8>]) -> Result<(String, Args<'_>), Refusal> {
     is_known.then_some((name, args)).ok_or_else(super::no_request)
 }
 
-/// The options of `HSCAN` and its like: a pattern, and how many parts are wanted.
+/// Parses the cursor, pattern and count of `HSCAN`, `SSCAN` or `ZSCAN`.
 fn scan_options(
     cursor: &[u8],
     options: Args<'_>,

@@ -1,4 +1,4 @@
-//! Where the parts of all collections are.
+//! Storage for the elements ("parts") of all collections.
 
 use std::sync::Arc;
 
@@ -10,43 +10,44 @@ use super::super::glob::Pattern;
 use super::super::usage::{ENTRY_BYTES, Sizes};
 use crate::words::Kind;
 
-/// Parts of removed collections that are let go with each entry of the log, so that nobody waits
-/// for the end of a large one.
+/// Number of elements of deleted collections freed per log entry, so that deleting a large
+/// collection does not stall the member.
 const DROPPED_AT_ONCE: usize = 256;
-/// Each page of a scan looks at all parts, so it returns at least this fraction of them, as far as
-/// they fit.
+/// Each page of a scan visits every element, so it returns at least `1 / PAGES_MAX` of them,
+/// subject to the size limit.
 const PAGES_MAX: usize = 64;
-/// Maximum bytes of a page that has more than one part.
+/// Maximum size of a page in bytes, unless it has only one element.
 const PAGE_MAX: usize = 8 << 20;
-/// A cursor has so many bits of a name's number, as some clients keep it in a float.
+/// Number of hash bits in a cursor, limited because some clients store cursors as floats.
 const CURSOR_BITS: u32 = 53;
 
-/// A name with its value.
+/// An element's name and value.
 type Part<'s> = (&'s [u8], &'s [u8]);
 
-/// What is known of a collection beside its parts.
+/// The metadata of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::store) struct Head {
-    /// No other collection has ever had this number.
+    /// The collection's unique id, which is never reused.
     pub(in crate::store) number: u64,
     pub(in crate::store) kind: Kind,
     pub(in crate::store) count: u64,
-    /// The place of a list's first value; the others follow it.
+    /// The position of a list's first element. The others follow consecutively.
     pub(in crate::store) first: i64,
 }
 
-/// - `heads` has the keys that hold a collection.
-/// - A part begins with the number of its collection. What follows, and in which order parts are,
-///   each kind says for itself.
-/// - Collections in `dropped` have no head any more, and some parts.
+/// - `heads` contains the keys that hold a collection.
+/// - Each key in `parts` starts with the id of its collection. The rest of the key, and thus the
+///   order of the elements, depends on the collection's type.
+/// - Collections in `dropped` have been deleted, but some of their elements have not been freed
+///   yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::store) struct Collections {
     pub(in crate::store) heads: Table<Arc<[u8]>, Head>,
     pub(in crate::store) parts: Table<Arc<[u8]>, Arc<[u8]>>,
     pub(in crate::store) dropped: Table<u64, ()>,
-    /// The number of the last collection.
+    /// The id of the most recently created collection.
     pub(in crate::store) last: u64,
-    /// The memory that the collections take, without those in `dropped`.
+    /// Memory used by the collections, excluding those in `dropped`.
     pub(in crate::store) sizes: Sizes,
 }
 
@@ -54,7 +55,7 @@ fn name_of(number: u64, name: &[u8]) -> Vec<u8> {
     [&number.to_be_bytes()[..], name].concat()
 }
 
-/// The memory that a part takes.
+/// Returns the memory used by one element.
 const fn size(name: &[u8], value: &[u8]) -> usize {
     name.len() + value.len() + ENTRY_BYTES
 }
@@ -84,7 +85,7 @@ impl Collections {
         self.heads.insert(key.into(), head);
     }
 
-    /// Gives a collection to another key.
+    /// Detaches the collection from `key`, so that it can be moved to another key.
     pub(in crate::store) fn take(&mut self, key: &[u8]) -> Option<Head> {
         if self.heads.is_empty() {
             return None;
@@ -92,7 +93,7 @@ impl Collections {
         self.heads.remove(key).map(|(_, head)| head)
     }
 
-    /// The key holds no collection any more.
+    /// Deletes the collection at `key`. Its elements are freed later.
     pub(in crate::store) fn drop_head(&mut self, key: &[u8]) {
         if let Some(head) = self.take(key) {
             self.dropped.insert(head.number, ());
@@ -104,7 +105,7 @@ impl Collections {
         *self = Self { last: self.last, ..Self::default() };
     }
 
-    /// Lets go of some parts that nobody can reach.
+    /// Frees a batch of elements of deleted collections.
     pub(in crate::store) fn sweep(&mut self) {
         let Some(number) = self.dropped.iter().next().map(|(number, ())| *number) else { return };
         let begin = number.to_be_bytes();
@@ -117,7 +118,7 @@ impl Collections {
         }
     }
 
-    /// A number for all of them and this one.
+    /// Mixes a hash of all collections into `sum`.
     pub(in crate::store) fn digest(&self, sum: u64) -> u64 {
         let part = |sum: u64, (name, value): &(Arc<[u8]>, Arc<[u8]>)| {
             mix(sum ^ mix(hash_bytes(name)) ^ hash_bytes(value))
@@ -133,7 +134,7 @@ impl Collections {
         self.parts.get(&name_of(head.number, name)[..]).map(|(_, value)| &**value)
     }
 
-    /// Whether it is a new one.
+    /// Inserts or replaces an element, and returns whether it is new.
     pub(super) fn put(&mut self, head: Head, name: &[u8], value: &[u8]) -> bool {
         // Sweeping keeps pace with insertions, so that dropped parts cannot pile up.
         if self.parts.len().is_multiple_of(DROPPED_AT_ONCE / 2) {
@@ -151,7 +152,7 @@ impl Collections {
         Some(value)
     }
 
-    /// Names and values from this name on, in order.
+    /// Iterates over a collection's elements in order, starting at `name`.
     pub(super) fn from<'s>(
         &'s self,
         head: Head,
@@ -163,8 +164,8 @@ impl Collections {
         parts.map(|(name, value)| (&name[8..], &**value))
     }
 
-    /// Some names that match a pattern with their values, and where to go on. The cursor is the
-    /// beginning of a name's number, so a part that is there all the time is found.
+    /// Returns the next cursor and a page of the elements that match a pattern. The cursor is a
+    /// prefix of a name's hash, so an element that exists throughout the scan is always returned.
     pub(super) fn page(
         &self,
         head: Head,
@@ -187,7 +188,7 @@ impl Collections {
                 Some(*sum)
             });
             let count = sums.take_while(|sum| *sum <= PAGE_MAX).count().max(1);
-            // Those of the same place stay together.
+            // Elements with the same cursor value must be on the same page.
             let last = parts[count - 1].0;
             let end = parts.partition_point(|(place, _)| *place <= last);
             next = parts.get(end).map_or(0, |(place, _)| *place);
@@ -198,8 +199,8 @@ impl Collections {
     }
 }
 
-/// The bytes of a snapshot: what is known of all collections, the parts, the number of keys that
-/// hold one, and these.
+/// Snapshot encoding: a header for all collections, the elements, the number of keys that hold a
+/// collection, and those keys.
 impl Collections {
     pub(in crate::store) fn write_begin(&self, out: &mut Vec<u8>) {
         put_u64(out, self.last);
@@ -208,7 +209,7 @@ impl Collections {
         put_u64(out, self.parts.len() as u64);
     }
 
-    /// How many parts follow.
+    /// Reads the header, and returns the number of elements that follow.
     pub(in crate::store) fn read_begin(&mut self, from: &mut Source<'_>) -> Result<u64, WireError> {
         self.last = from.u64()?;
         for _ in 0..from.u64()? {
@@ -217,8 +218,8 @@ impl Collections {
         from.u64()
     }
 
-    /// Writes the part at a cursor, and gives the next one. Behind the last one comes the number of
-    /// keys.
+    /// Writes the element at `cursor` and returns the next cursor. After the last element, writes
+    /// the number of keys.
     pub(in crate::store) fn write_part(&mut self, cursor: u64, out: &mut Vec<u8>) -> Option<u64> {
         let Some(((name, value), next)) = self.parts.at(cursor) else {
             put_u64(out, self.heads.len() as u64);
@@ -230,7 +231,7 @@ impl Collections {
         Some(next)
     }
 
-    /// Reads one if any is left, and says how many are.
+    /// Reads one element, if any remain, and returns the remaining count.
     pub(in crate::store) fn read_part(
         &mut self,
         left: u64,

@@ -1,4 +1,4 @@
-//! Sets. The parts of one are named as its members, and have no value.
+//! Sets. Each member is stored as an element's name, with an empty value.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,11 @@ use super::super::{Store, no_request, refused};
 use super::{Args, Head, flag, integer, number, scan_options};
 use crate::words::{Kind, Reply};
 
-/// Maximum magnitude of a negative count in `SRANDMEMBER`. No longer reply fits the size limit.
+/// Maximum magnitude of a negative count in `SRANDMEMBER`. A longer reply would exceed the size
+/// limit.
 const REPEATS_MAX: i64 = 2_600_000;
 
-/// What becomes of several sets.
+/// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Joined {
     Common,
@@ -29,8 +30,8 @@ impl Joined {
     }
 }
 
-/// So many different places, all in an order that a number tells. `None` for one of them, chosen
-/// again each time, if they may repeat.
+/// Picks up to `count` distinct indexes below `all`, pseudorandomly from `seed`. If `count` is
+/// negative, indexes may repeat.
 pub(super) fn chosen(seed: u64, count: i64, all: usize) -> Vec<usize> {
     let draw = |turn: usize, below: usize| {
         let number = mix(seed ^ mix(turn as u64)) % (below.max(1) as u64);
@@ -122,7 +123,7 @@ impl Store {
         })
     }
 
-    /// Removes members, which the number of the entry chooses: all members of the group remove the
+    /// Removes random elements. The choice is seeded by the log index, so all replicas remove the
     /// same ones.
     fn drawn(&mut self, key: &[u8], count: i64) -> Result<Vec<Vec<u8>>, Refusal> {
         let Some(mut head) = self.collection(key, Kind::Set)? else { return Ok(Vec::new()) };
@@ -146,7 +147,7 @@ impl Store {
     fn joined(&self, how: Joined, keys: &[Vec<u8>]) -> Result<BTreeSet<Vec<u8>>, Refusal> {
         let heads = keys.iter().map(|key| self.collection(key, Kind::Set));
         let mut heads: Vec<Option<Head>> = heads.collect::<Result<_, _>>()?;
-        // Naming a set again changes nothing, and must cost nothing.
+        // Skip repeated sets, which would add cost without changing the result.
         let (mut seen, mut is_first) = (BTreeSet::new(), true);
         heads.retain(|head| std::mem::take(&mut is_first) || seen.insert(head.map(|it| it.number)));
         let all = |head: &Option<Head>| head.map_or_else(Vec::new, |head| self.members(head));
@@ -182,7 +183,7 @@ impl Store {
             ("sismember", [member]) => has(member),
             ("smismember", members) => Reply::List(members.iter().map(has).collect()),
             ("smembers", []) => Reply::Set(all()),
-            // The last word is a number by chance, which whoever asks has added.
+            // The last argument is a random seed that the caller appended.
             ("srandmember", [count @ .., seed]) if count.len() <= 1 => {
                 let seed = integer(seed)?.cast_unsigned();
                 let wanted = count.first().map_or(Ok(1), |count| integer(count))?;

@@ -1,5 +1,5 @@
-//! Sorted sets. Each member has two parts: one with its score, and one that begins with the score,
-//! so that these are in order.
+//! Sorted sets. Each member is stored twice: once to look up its score, and once prefixed by its
+//! score to keep the members in order.
 
 use std::ops::Bound;
 
@@ -23,11 +23,11 @@ fn by_score(member: &[u8], score: Score) -> Vec<u8> {
 /// A member with its score.
 type Scored = (Vec<u8>, Score);
 
-/// Which members are meant.
+/// A range of members.
 enum Span {
     Places(i64, i64),
     Scores(Bound<Score>, Bound<Score>),
-    /// By the bytes of members.
+    /// A lexicographic range.
     Texts(Bound<Vec<u8>>, Bound<Vec<u8>>),
     Nothing,
 }
@@ -39,7 +39,7 @@ fn score_bound(text: &[u8]) -> Result<Bound<Score>, Refusal> {
     Ok(if is_open { Bound::Excluded(score) } else { Bound::Included(score) })
 }
 
-/// `-` comes before all texts, and `+` behind them.
+/// Parses a lexicographic range. `-` sorts before all strings, and `+` after all strings.
 fn text_span(first: &[u8], last: &[u8]) -> Result<Span, Refusal> {
     let (first_bound, last_bound) = (text_bound(first)?, text_bound(last)?);
     Ok(if first == b"+" || last == b"-" {
@@ -72,7 +72,7 @@ fn is_within<T: Ord>(value: &T, first: &Bound<T>, last: &Bound<T>) -> bool {
         }
 }
 
-/// What `ZADD` is told beside the members.
+/// The options of `ZADD`.
 #[derive(Clone, Copy, Default)]
 struct Rules {
     only_new: bool,
@@ -84,7 +84,7 @@ struct Rules {
 }
 
 impl Rules {
-    /// The rules, and what follows them.
+    /// Parses the options, and returns them with the remaining arguments.
     fn read(mut args: Args<'_>) -> Result<(Self, Args<'_>), Refusal> {
         let mut rules = Self::default();
         while let [option, rest @ ..] = args {
@@ -221,7 +221,7 @@ impl Store {
         bytes.try_into().ok().map(Score::of_bytes)
     }
 
-    /// How many there were.
+    /// Removes members, and returns how many of them existed.
     fn remove_members<'m>(
         &mut self,
         key: &[u8],
@@ -242,7 +242,7 @@ impl Store {
         gone
     }
 
-    /// All members in their order.
+    /// Returns all members, ordered by score.
     fn scored(&self, head: Head) -> Vec<Scored> {
         self.scored_from(head, &[BY_SCORE]).collect()
     }
@@ -254,7 +254,7 @@ impl Store {
         })
     }
 
-    /// Members of a span, in their order.
+    /// Returns the members within a range, in order.
     fn between(&self, head: Option<Head>, span: &Span) -> Vec<Scored> {
         let Some(head) = head else { return Vec::new() };
         match span {
@@ -328,7 +328,7 @@ impl Store {
         })
     }
 
-    /// `ZRANGE` and all that it stands for.
+    /// Executes `ZRANGE` or one of its older variants.
     fn range(&self, name: &str, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let [first, last, options @ ..] = args else { return Err(no_request()) };
         let mut by_score = name.ends_with("byscore");
@@ -370,7 +370,7 @@ impl Store {
         };
         let head = self.collection(key, Kind::SortedSet)?;
         let mut found = match (&span, head) {
-            // Places are counted from the other end.
+            // Reversed ranks count from the other end.
             (Span::Places(first, last), Some(head)) if is_reversed => {
                 let count = usize::try_from(head.count).unwrap_or(0);
                 let wanted = places(*first, *last, count);

@@ -1,5 +1,5 @@
-//! Commands that wait until a list or a sorted set has something. Until then the state answers that
-//! it is too early, and is asked again when one of their keys has changed.
+//! Blocking commands, which wait until a list or sorted set has an element. Until then they fail
+//! with `not_yet()`, and are retried whenever one of their keys changes.
 
 use squall_node::{Refusal, hash_bytes};
 use squall_replica::not_yet;
@@ -9,13 +9,13 @@ use super::lists::is_left;
 use super::{Args, float, name_of};
 use crate::words::{Kind, Reply};
 
-/// Longer times are taken for this one: the group lets nobody wait longer than an hour.
+/// Longer timeouts are clamped to this value. The group limits any wait to an hour anyway.
 const WAIT_MS_MAX: f64 = 1e9;
 
-/// What a command waits for, and how long at most; `None`: it waits for nothing.
+/// Returns the topics and timeout of a blocking command, or `None` if the command does not block.
 ///
 /// # Errors
-/// Its last word is no time.
+/// Fails if the last argument is not a valid timeout.
 pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusal> {
     let is_waiting = words.first().is_some_and(|name| name.starts_with(b"b"));
     let Some((seconds, rest)) = words.split_last().filter(|_| is_waiting) else { return Ok(None) };
@@ -32,7 +32,7 @@ pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusa
     Ok(Some((keys.iter().map(|key| topic(key, awaited(&name))).collect(), wait_ms)))
 }
 
-/// The topic of clients that wait for a key to hold this type.
+/// Returns the topic for clients that wait for `key` to hold this type.
 pub(in crate::store) fn topic(key: &[u8], kind: Kind) -> u64 {
     hash_bytes(key) ^ hash_bytes(kind.name().as_bytes())
 }
@@ -41,13 +41,13 @@ fn awaited(command: &str) -> Kind {
     if command.starts_with("bz") { Kind::SortedSet } else { Kind::List }
 }
 
-/// Whether all words between the name and the time are keys.
+/// Returns whether all arguments before the timeout are keys.
 fn takes_keys(name: &str) -> bool {
     name.ends_with("pop") || name.starts_with("bz")
 }
 
 impl Store {
-    /// `args` ends with the time.
+    /// Attempts a blocking command once. The last element of `args` is the timeout.
     pub(super) fn take_waiting(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (_, args) = args.split_last().ok_or_else(no_request)?;
         let own = &name[1..];
