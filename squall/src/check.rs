@@ -387,7 +387,7 @@ impl<'a> Request<'a> {
             )
         } else if self.registers.linearizable_keys && !reading.has_real_time {
             format!(
-                "--assume-linearizable-keys needs a real-time order, which {} lacks",
+                "--assume-linearizable-keys needs real timestamps, which {} lacks",
                 format.title
             )
         } else if !checker.has_models && !self.models.is_empty() {
