@@ -83,7 +83,7 @@ impl Client {
         }
         reply.map_err(|error| match error {
             ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                NoReply::Refused("not running".to_owned())
+                NoReply::Refused("the member is not running".to_owned())
             }
             ureq::Error::Timeout(_) => NoReply::Unknown("no response".to_owned()),
             error => NoReply::Unknown(error.to_string()),
