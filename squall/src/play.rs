@@ -61,7 +61,7 @@ pub(crate) fn source(args: PlayArgs) -> Result<Handle, Failure> {
         let timing = std::mem::take(&mut request.timing);
         request = Request { timing, ..Request::of(&slow_test)? };
         if let Some(why) = &request.timing.why {
-            remark(&format!("squall: running in real time, so you cannot rewind: {why}"));
+            remark(&format!("squall: using real time, so you cannot rewind: {why}"));
         }
     }
     let plan = request.plan(request.seed.unwrap_or_else(drawn_seed));

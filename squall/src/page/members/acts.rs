@@ -208,7 +208,7 @@ impl Members {
             }
             lost => {
                 let lost = grouped(lost);
-                let text = format!("Lost {lost} of {acknowledged} acknowledged {things}.");
+                let text = format!("Of {acknowledged} acknowledged {things}, {lost} were lost.");
                 (Tone::Broken, Verdict::Broken, text)
             }
         };
