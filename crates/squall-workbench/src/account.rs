@@ -1,7 +1,7 @@
-//! What a run leaves to be judged: all that its verdict depends on, beside its plan.
+//! The record of a run: everything that its verdict depends on, apart from its plan.
 //!
-//! It comes from a run that has just ended, or from the files of one that was kept. There the trace
-//! has the operations, and the results have what was counted on the way.
+//! It is built from a run that has just ended, or from the files of a saved run. For a saved run,
+//! the operations come from the trace and the counters from the results.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,22 +28,22 @@ use crate::requests::EXCEPTION;
 use crate::results;
 use crate::run::is_vouched_for;
 
-/// What a run leaves to be judged.
+/// The input to a run's verdict.
 #[derive(Debug)]
 pub(crate) struct Account {
     pub(crate) history: History,
-    /// When faults were in force.
+    /// The periods in which faults were in force.
     pub(crate) in_force: Vec<FaultSpan>,
-    /// Those that struck somebody, in words.
+    /// Descriptions of the faults that took effect.
     pub(crate) faults: Vec<Struck>,
-    /// How many faults of each kind struck somebody.
+    /// Number of faults that took effect, by kind.
     pub(crate) struck: BTreeMap<String, u64>,
-    /// How many edits of the plan have found their message.
+    /// Number of the plan's edits that matched a message.
     pub(crate) edits: u64,
     /// Number of messages that partitions dropped; `None` if there was no partition.
     pub(crate) cut_messages: Option<u64>,
     pub(crate) outages: Vec<Outage>,
-    /// What was wrong with nodes and lines, each kind once, with how often.
+    /// Findings about nodes and their output, deduplicated, each with its count.
     pub(crate) findings: Vec<(Finding, u64)>,
     pub(crate) exits: Vec<(String, String)>,
     pub(crate) net: Net,
@@ -51,16 +51,16 @@ pub(crate) struct Account {
     pub(crate) hash: u64,
     pub(crate) goals: BTreeMap<String, u64>,
     pub(crate) unmet: Vec<String>,
-    /// When the run ended, ns since the start, and how many lines its trace has.
+    /// The end time of the run in ns since its start, and the number of lines in its trace.
     pub(crate) last: (u64, u64),
 }
 
-/// Why a run that was kept cannot be judged again.
+/// An error that prevents a saved run from being checked again.
 #[derive(Debug)]
 pub enum KeptError {
-    /// A file is not there or cannot be read: exit 66.
+    /// A file is missing or unreadable (exit code 66).
     Read(PathBuf, io::Error),
-    /// A file is damaged, or of another version of squall: exit 65.
+    /// A file is corrupt or was written by another version of squall (exit code 65).
     Damaged(PathBuf, String),
 }
 
@@ -76,9 +76,10 @@ impl fmt::Display for KeptError {
 impl error::Error for KeptError {}
 
 impl Account {
-    /// Of a run that has just ended.
+    /// Builds the account of a run that has just ended.
     pub(crate) fn of(plan: &Plan, mut report: Report) -> Self {
-        // A program that keeps time by itself ends the run: what was open then is not its fault.
+        // A program that uses its own clock ends the run early, so it is not to blame for the
+        // requests that were still pending.
         let has_own_time = report.findings.iter().any(|(_, finding)| finding.code == OWN_TIME);
         if has_own_time && !is_vouched_for(plan) {
             report.end = End::Interrupted;
@@ -103,26 +104,26 @@ impl Account {
         }
     }
 
-    /// Whether it is known already that a node could say nothing more.
+    /// Returns whether a finding or an exit already explains why `node` stopped responding.
     pub(crate) fn is_cut_off(&self, node: &str) -> bool {
         let mut told = self.findings.iter().filter(|(finding, _)| finding.node == node);
         told.any(|(finding, _)| finding.code == "SQ06" || finding.code == "SQ07")
             || self.exits.iter().any(|(exited, _)| exited == node)
     }
 
-    /// Whether nodes kept each other too busy to answer clients.
+    /// Returns whether a message storm kept the nodes too busy to respond to clients.
     pub(crate) fn has_storm(&self) -> bool {
         self.findings.iter().any(|(finding, _)| finding.code == STORM)
     }
 
-    /// Of a run that was kept in this folder.
+    /// Reads the account of the run saved in `folder`.
     pub(crate) fn read(plan: &Plan, folder: &Path) -> Result<Self, KeptError> {
         let path = folder.join("results.json");
         let text = fs::read_to_string(&path).map_err(|why| KeptError::Read(path.clone(), why))?;
         let wrong = |why: String| KeptError::Damaged(path.clone(), why);
         let told: Told = serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
         let (recorded, last) = read_trace(plan, &folder.join("trace.jsonl"))?;
-        // Those that came of judging are found again.
+        // Findings produced by the checkers will be recomputed.
         let found = told.findings.into_iter().filter(|found| !found.is_of_judge());
         let findings = found.map(Found::finding).collect::<Option<Vec<_>>>();
         let findings = findings.ok_or_else(|| wrong("a finding has an unknown code".to_owned()))?;
@@ -132,7 +133,7 @@ impl Account {
         };
         let in_force: Vec<FaultSpan> = told.faults.in_force.into_iter().map(span).collect();
         let end = results::end_of(&told.end)
-            .ok_or_else(|| wrong("the end of the run is not a known one".to_owned()))?;
+            .ok_or_else(|| wrong("the \"end\" field has an unknown value".to_owned()))?;
         Ok(Self {
             history: history(plan, &recorded, &end),
             faults: in_force::struck(plan, &recorded, &in_force),
@@ -153,7 +154,8 @@ impl Account {
     }
 }
 
-/// Leaves out exceptions of nodes that ended by themselves: how they ended is told with that.
+/// Removes the exceptions of nodes that exited on their own, since those are reported with the
+/// exit.
 fn without_last_words(
     findings: Vec<(Finding, u64)>,
     exits: &[(String, String)],
@@ -164,17 +166,17 @@ fn without_last_words(
     findings.into_iter().filter(is_told).collect()
 }
 
-/// The operations and faults of a trace, and where it ends.
+/// Reads the operations and faults of a trace, and the time and number of its last line.
 fn read_trace(plan: &Plan, path: &Path) -> Result<(Vec<Recorded>, (u64, u64)), KeptError> {
     let unread = |error| KeptError::Read(path.to_owned(), error);
     let mut lines = BufReader::new(File::open(path).map_err(unread)?).lines();
-    // The first line says what was run; the plan says it, too.
+    // Skip the header, which only repeats information from the plan.
     lines.next().transpose().map_err(unread)?;
     let (mut recorded, mut last) = (Vec::new(), None);
     for (at, text) in lines.enumerate() {
         let text = text.map_err(unread)?;
         let wrong = |why: String| KeptError::Damaged(path.to_owned(), format!("#{at}: {why}"));
-        // Most lines are messages, and no message decides anything.
+        // Most lines are messages, which do not affect the verdict.
         if !["\"k\":\"op\"", "\"k\":\"fault\"", "\"k\":\"verdict\""]
             .iter()
             .any(|k| text.contains(k))
@@ -192,7 +194,7 @@ fn read_trace(plan: &Plan, path: &Path) -> Result<(Vec<Recorded>, (u64, u64)), K
             _ => continue,
         };
         let what = what.ok_or_else(|| {
-            wrong("this line does not belong to the plan in the same folder".to_owned())
+            wrong("this line does not match the plan in the same directory".to_owned())
         })?;
         recorded.push(Recorded { time_ns: line.t, what });
     }
@@ -210,7 +212,7 @@ fn operation(plan: &Plan, line: &Line<'_>) -> Option<Op> {
         _ => return None,
     };
     Some(Op {
-        // Who judges knows processes, and not which actor was which.
+        // Checkers identify clients by process, so the actor id is not needed.
         actor: ActorId(u32::MAX),
         stage,
         process: line.process?,
@@ -229,7 +231,7 @@ fn fault(plan: &Plan, line: &Line<'_>) -> Option<RecordedWhat> {
     Some(RecordedWhat::Fault { event, begins, strikes: true })
 }
 
-/// What `results.json` tells of a run that no checker finds out.
+/// The fields of `results.json` that the checkers cannot recompute.
 #[derive(Deserialize)]
 struct Told {
     faults: Faults,
@@ -268,10 +270,10 @@ struct Found {
     judged: bool,
 }
 
-/// The code of message storms.
+/// The finding code for a message storm.
 const STORM: &str = "SQ13";
 
-/// The codes that findings have.
+/// All finding codes.
 const CODES: &[&str] = &[
     "SQ01",
     "SQ02",
@@ -293,11 +295,11 @@ const CODES: &[&str] = &[
     "replicated",
 ];
 
-/// What findings of judging said in versions that did not mark them.
+/// The text of checker findings in older versions, which did not mark them as `judged`.
 const UNMARKED: &str = "a request had no reply, and no fault was in force";
 
 impl Found {
-    /// Whether it came of judging a history, not of the run itself.
+    /// Returns whether the finding came from checking the history rather than from the run itself.
     fn is_of_judge(&self) -> bool {
         self.judged || self.what == UNMARKED
     }

@@ -1,4 +1,4 @@
-//! `--assert msgs-per-op<30`: a promise about a figure of the results.
+//! Assertions about a run's metrics, such as `--assert msgs-per-op<30`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use squall_history::Value;
 
 use crate::workloads::Workload;
 
-/// Short names of figures, with their place in the results.
+/// The short name of each metric, with its path in the results.
 const FIGURES: &[(&str, &[&str])] = &[
     ("msgs-per-op", &["net", "servers", "msgs-per-op"]),
     ("stable-p50", &["workload", "stable-latencies", "0.5"]),
@@ -32,12 +32,12 @@ const FIGURES: &[(&str, &[&str])] = &[
     ("read-latency-p95", &["perf", "read-latencies", "0.95"]),
 ];
 
-/// A comparison of a figure with a number.
+/// A comparison of a metric with a number.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
     compare: Compare,
-    /// In millionths of the figure's own unit; latencies are in ms.
+    /// The threshold, in millionths of the metric's unit. Latencies are in ms.
     limit: i128,
     text: String,
 }
@@ -60,32 +60,32 @@ const COMPARES: &[(&str, Compare)] = &[
 ];
 
 impl Assertion {
-    /// Reads `name op number[unit]`, units `ns us ms s %`.
+    /// Parses `name op number[unit]`, where the unit is `ns`, `us`, `ms`, `s` or `%`.
     ///
     /// # Errors
-    /// What is wrong, with the names that are known.
+    /// Fails if the text is malformed or names an unknown metric.
     pub fn parse(text: &str) -> Result<Self, String> {
         let found = COMPARES
             .iter()
             .filter_map(|(op, compare)| text.find(op).map(|at| (at, op.len(), *compare)));
-        // The first operator, the longer one where two begin at the same place.
+        // Use the leftmost operator, preferring the longer one if two start at the same position.
         let first = found.min_by_key(|&(at, len, _)| (at, usize::MAX - len));
         let Some((at, len, compare)) = first else {
-            return Err(format!("{text:?} compares nothing: write for example msgs-per-op<30"));
+            return Err(format!("{text:?} is not a comparison, such as msgs-per-op<30"));
         };
         let name = text[..at].trim();
         if !FIGURES.iter().any(|(known, _)| *known == name) {
             let known: Vec<_> = FIGURES.iter().map(|(name, _)| *name).collect();
-            return Err(format!("there is no figure {name:?}; known: {}", known.join(", ")));
+            return Err(format!("unknown metric {name:?}; expected one of: {}", known.join(", ")));
         }
         let limit = limit(text[at + len..].trim(), name)?;
         Ok(Self { name: name.to_owned(), compare, limit, text: text.to_owned() })
     }
 
-    /// Whether runs of this workload have the figure at all.
+    /// Checks that runs of `workload` report the asserted metric.
     ///
     /// # Errors
-    /// If they never have, with what they have.
+    /// Fails if they do not. The error lists the available metrics.
     pub fn fits(&self, workload: &Workload) -> Result<(), String> {
         let has = |(name, path): &(&str, &[&str])| {
             path[0] != "workload" || workload.figures.contains(name)
@@ -95,10 +95,11 @@ impl Assertion {
         }
         let known: Vec<_> = FIGURES.iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
         let (name, workload) = (&self.name, workload.name);
-        Err(format!("a run of {workload} has no figure {name:?}; it has: {}", known.join(", ")))
+        Err(format!("{workload} has no metric {name:?}; its metrics are: {}", known.join(", ")))
     }
 
-    /// Whether it is true of these results, and the figure; `None` if there is no such figure.
+    /// Returns whether the assertion holds for `results`, and the metric's value. Returns `None` if
+    /// the metric is missing.
     #[must_use]
     pub fn check(&self, results: &Value) -> Option<(bool, String)> {
         let figure = figure(results, &self.name)?;
@@ -120,7 +121,7 @@ impl fmt::Display for Assertion {
     }
 }
 
-/// A figure of the results, as the text of its number.
+/// Returns the value of the metric `name`, formatted as a JSON number.
 #[must_use]
 pub fn figure(results: &Value, name: &str) -> Option<String> {
     let (_, path) = FIGURES.iter().find(|(known, _)| *known == name)?;
@@ -131,13 +132,13 @@ pub fn figure(results: &Value, name: &str) -> Option<String> {
     Some(at.to_json()).filter(|text| text != "null")
 }
 
-/// All figures that these results have, by name.
+/// Returns all metrics in `results`, by name.
 #[must_use]
 pub fn figures(results: &Value) -> BTreeMap<&'static str, String> {
     FIGURES.iter().filter_map(|(name, _)| Some((*name, figure(results, name)?))).collect()
 }
 
-/// A child by the text of its key: quantiles are keyed by numbers.
+/// Looks up a map entry by the text of its key, which is a number in the case of quantiles.
 fn child(map: &Value, key: &str) -> Option<Value> {
     if let Some(value) = map.get(key) {
         return Some(value.clone());
@@ -150,7 +151,7 @@ fn child(map: &Value, key: &str) -> Option<Value> {
 fn limit(text: &str, name: &str) -> Result<i128, String> {
     let split = text.find(|c: char| c.is_ascii_alphabetic() || c == '%').unwrap_or(text.len());
     let (number, unit) = (text[..split].trim(), text[split..].trim());
-    let wrong = || format!("{text:?} is no number with a unit: ns, us, ms, s, %");
+    let wrong = || format!("{text:?} is not a number with an optional unit (ns, us, ms, s, %)");
     let number = millionths(number).ok_or_else(wrong)?;
     let is_time = ["stable-p", "stable-max", "latency-", "read-latency-"]
         .iter()
@@ -167,7 +168,7 @@ fn limit(text: &str, name: &str) -> Result<i128, String> {
     }
 }
 
-/// A decimal number in millionths.
+/// Parses a decimal number into millionths.
 fn millionths(text: &str) -> Option<i128> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => (-1, digits),

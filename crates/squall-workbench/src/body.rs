@@ -1,4 +1,4 @@
-//! A reply of a node, key by key, its values untouched.
+//! The body of a node's reply, split into fields whose values are left unparsed.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// The first level of a JSON object: its fields as they come, of which there are few.
+/// The top-level fields of a JSON object, in their original order. Bodies have only a few fields.
 #[derive(Clone, Debug)]
 pub struct Body<'b> {
     fields: Vec<(Key<'b>, &'b RawValue)>,
@@ -38,39 +38,39 @@ impl<'b> Deserialize<'b> for Body<'b> {
 }
 
 impl<'b> Body<'b> {
-    /// Reads a body.
+    /// Parses a message body.
     ///
     /// # Errors
-    /// If it is no JSON object.
+    /// Fails if the body is not a JSON object.
     pub fn parse(bytes: &'b [u8]) -> Result<Self, String> {
         serde_json::from_slice(bytes)
             .map_err(|error| format!("the body is not a JSON object: {error}"))
     }
 
-    /// A value, as its text. Of a key that comes twice the last one counts.
+    /// Returns the raw JSON value of `key`. If the key is duplicated, the last value wins.
     #[must_use]
     pub fn field(&self, key: &str) -> Option<&'b RawValue> {
         let mut last_first = self.fields.iter().rev();
         last_first.find(|(name, _)| name.0 == key).map(|(_, value)| *value)
     }
 
-    /// A value that is a string.
+    /// Returns the value of `key` if it is a string.
     #[must_use]
     pub fn text(&self, key: &str) -> Option<String> {
         serde_json::from_str(self.field(key)?.get()).ok()
     }
 
-    /// Keys that are neither among these, nor `type`, `in_reply_to` and `msg_id`.
+    /// Returns all keys except `type`, `in_reply_to`, `msg_id` and those in `known`.
     pub fn others<'s>(&'s self, known: &'s [&str]) -> impl Iterator<Item = &'s str> {
         let usual = ["type", "in_reply_to", "msg_id"];
         let keys = self.fields.iter().map(|(key, _)| &*key.0);
         keys.filter(move |key| !usual.contains(key) && !known.contains(key))
     }
 
-    /// Refuses keys that the protocol does not know.
+    /// Checks that the body has only the standard keys and those in `known`.
     ///
     /// # Errors
-    /// The first such key.
+    /// Fails on the first unexpected key.
     pub fn only(&self, known: &[&str]) -> Result<(), String> {
         match self.others(known).next() {
             None => Ok(()),

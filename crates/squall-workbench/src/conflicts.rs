@@ -1,10 +1,10 @@
-//! An anomaly as a picture: when its operations took place, and which must come before which.
+//! Diagrams of anomalies, showing when the operations ran and the order required between them.
 
 use squall_check::Anomaly;
 use squall_history::{Event, History};
 use squall_view::{Conflict, Order, Shown};
 
-/// What is drawn of an anomaly that a history has.
+/// Builds the diagram of an anomaly in `history`.
 pub(crate) fn conflict(anomaly: &Anomaly, history: &History) -> Conflict {
     let time = |index: u64| {
         let place = history.events.binary_search_by_key(&index, |event: &Event| event.index);

@@ -1,4 +1,4 @@
-//! Where two traces part: the event, not a diff of logs.
+//! Finds and describes the first event at which two traces diverge.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,25 +6,25 @@ use std::fmt;
 use serde_json::value::RawValue;
 use squall_history::trace::{Kind, Line};
 
-/// The first line at which two traces differ, told in words.
+/// A description of the first line at which two traces differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// The last line that both have.
+    /// The last line common to both traces.
     pub same: Option<String>,
-    /// Where one goes on; `None`: it ends here.
+    /// The next line of the first trace, or `None` if it ends here.
     pub first: Option<String>,
-    /// Where the other one goes on; `None`: it ends here.
+    /// The next line of the second trace, or `None` if it ends here.
     pub second: Option<String>,
-    /// What is not the same about the two lines.
+    /// A summary of how the two lines differ.
     pub differs_in: String,
-    /// The actor at which it happened, with its named values before.
+    /// The actor involved, and its view just before the difference.
     pub state: Option<(String, String)>,
-    /// The last thing that this actor had handled before.
+    /// The last input that the actor handled before the difference.
     pub last_step: Option<String>,
 }
 
 impl Difference {
-    /// Compares two traces. Their headers and verdicts are not part of what happened.
+    /// Compares two traces, ignoring their headers and verdicts.
     #[must_use]
     pub fn between(first: &str, second: &str) -> Option<Self> {
         let (a, b) = (lines(first), lines(second));
@@ -51,7 +51,7 @@ impl Difference {
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let end = || "(the end)".to_owned();
+        let end = || "(end of trace)".to_owned();
         if let Some(same) = &self.same {
             writeln!(f, "  same until   {same}")?;
         }
@@ -62,7 +62,7 @@ impl fmt::Display for Difference {
             writeln!(f, "  state of {actor} before the difference: {state}")?;
         }
         if let Some(step) = &self.last_step {
-            writeln!(f, "  last step of it before the difference: {step}")?;
+            writeln!(f, "  last step of that actor before the difference: {step}")?;
         }
         Ok(())
     }
@@ -77,14 +77,14 @@ fn parse(line: &str) -> Option<Line<'_>> {
     serde_json::from_str(line).ok()
 }
 
-/// A line in words. `all` are the lines of its trace, in order of their numbers.
+/// Describes a trace line. `all` holds every line of the trace, indexed by event number.
 fn told(text: &str, all: &[&str]) -> String {
     let Some(line) = parse(text) else { return text.to_owned() };
     let word = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().unwrap_or("").to_owned();
     let raw = |value: Option<&RawValue>| value.map_or_else(String::new, |v| cut(v.get()));
     let what = match line.k {
         Kind::Send => match &line.text {
-            // A binary body is shown by its text.
+            // For a binary body, show its text form.
             Some(text) => format!("send to {}: {text}", word(&line.to)),
             None => format!("send {} to {} {}", word(&line.name), word(&line.to), raw(line.body)),
         },
@@ -142,7 +142,7 @@ fn cut(text: &str) -> String {
 
 fn differs_in(a: Option<&str>, b: Option<&str>) -> String {
     let (Some(a), Some(b)) = (a.and_then(parse), b.and_then(parse)) else {
-        return "length: one of the two ends here".to_owned();
+        return "length: one of the traces ends here".to_owned();
     };
     let mut parts = Vec::new();
     if a.k != b.k {
@@ -154,7 +154,7 @@ fn differs_in(a: Option<&str>, b: Option<&str>) -> String {
     if a.t != b.t {
         parts.push("time".to_owned());
     } else if a.k != b.k || a.a != b.a {
-        parts.push("same instant, other order".to_owned());
+        parts.push("same instant, different order".to_owned());
     }
     if a.k == b.k && a.name != b.name {
         parts.push("name".to_owned());
@@ -172,7 +172,7 @@ fn differs_in(a: Option<&str>, b: Option<&str>) -> String {
     parts.join("; ")
 }
 
-/// The named values of an actor after these lines.
+/// Returns the view of `actor` after the lines in `before`.
 fn state(before: &[&str], actor: &str) -> Option<String> {
     let mut values: BTreeMap<String, serde_json::Value> = BTreeMap::new();
     for line in before.iter().filter(|line| line.contains("\"k\":\"view\"")) {

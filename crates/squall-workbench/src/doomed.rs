@@ -1,12 +1,12 @@
-//! The law-breaker `panic`: the law is that squall has no defects. The run ends in a panic of ours
-//! while everything still lives, so that it can be seen what is said then, and what is left.
+//! The `panic` law-breaker, which simulates a bug in squall. It panics while all nodes are still
+//! running, so that tests can check the error message and the cleanup.
 
 use squall_node::{ActorId, Moment};
 use squall_world::{Host, HostInput, Life, Output, Outputs, Phase, Progress};
 
 use crate::clients::Clients;
 
-/// Clients that do not survive the main phase.
+/// Clients that panic at the end of the main phase.
 #[derive(Debug)]
 pub(crate) struct Doomed(pub(crate) Clients);
 
@@ -14,7 +14,7 @@ impl Host for Doomed {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         let progress = self.0.step(at, input, out);
         let is_over = |output: &Output| matches!(output, Output::Phase(Phase::Heal));
-        assert!(!out.list.iter().any(is_over), "the law-breaker panic is at work");
+        assert!(!out.list.iter().any(is_over), "deliberate panic caused by the law-breaker");
         progress
     }
 

@@ -1,4 +1,4 @@
-//! Runs a plan twice and tells the first event at which the two differ.
+//! Runs a plan twice and reports the first event at which the runs differ.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -10,14 +10,14 @@ use squall_world::{Chain, End, Plan, World};
 use crate::difference::Difference;
 use crate::run::{RunError, build, header};
 
-/// Two runs of one plan that differ.
+/// A difference between two runs of the same plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Divergence {
-    /// Number of the first event that differs, from 0.
+    /// Zero-based index of the first event that differs.
     pub event: u64,
-    /// Events of the first run.
+    /// Number of events in the first run.
     pub events: u64,
-    /// Where the traces of two further runs part; `None`: these two were equal.
+    /// The difference between the traces of two more runs, or `None` if those were identical.
     pub difference: Option<Difference>,
 }
 
@@ -27,12 +27,12 @@ impl fmt::Display for Divergence {
         writeln!(f, "not deterministic: two runs differ at event {event} of {events}")?;
         match &self.difference {
             Some(difference) => difference.fmt(f),
-            None => writeln!(f, "  two further runs were equal, so there is no more to show"),
+            None => writeln!(f, "  two more runs were identical, so no details are available"),
         }
     }
 }
 
-/// Runs a plan of embedded nodes twice. `Ok(Ok(hash))`: both runs are equal.
+/// Runs a plan with built-in nodes twice. Returns `Ok(Ok(hash))` if the runs are identical.
 ///
 /// # Errors
 /// If the plan cannot be run.
@@ -40,10 +40,10 @@ pub fn double_run(plan: &Arc<Plan>) -> Result<Result<u64, Divergence>, RunError>
     compare(&|| build(plan), &header(plan))
 }
 
-/// Makes a World twice, runs both and compares them event by event.
+/// Builds two Worlds with `make`, runs them and compares them event by event.
 ///
 /// # Errors
-/// If a World cannot be made.
+/// If a World cannot be built.
 pub fn compare(
     make: &dyn Fn() -> Result<World, RunError>,
     header: &Header,
@@ -59,10 +59,10 @@ pub fn compare(
     let event = match end.end {
         End::Diverged { event } => event,
         _ if end.hash == report.hash => return Ok(Ok(report.hash)),
-        // Equal as far as it goes, and then one of the two goes on.
+        // One run is a prefix of the other.
         _ => events,
     };
-    // Nobody wrote these two down: two further runs show where they part.
+    // Neither run was traced, so trace two more to show where they diverge.
     let trace = || -> Result<String, RunError> {
         let kept = Kept::default();
         let mut world = make()?;
@@ -74,7 +74,7 @@ pub fn compare(
     Ok(Err(Divergence { event, events, difference }))
 }
 
-/// Runs a plan of embedded nodes and gives its trace.
+/// Runs a plan with built-in nodes and returns its trace.
 ///
 /// # Errors
 /// If the plan cannot be run.
@@ -84,7 +84,7 @@ pub fn trace_of(plan: &Arc<Plan>) -> Result<String, RunError> {
     Ok(kept.text())
 }
 
-/// Keeps what is written.
+/// A writer that appends to a shared buffer.
 #[derive(Clone, Default)]
 struct Kept(Arc<Mutex<Vec<u8>>>);
 

@@ -1,6 +1,6 @@
-//! `elle/CLASS.txt`: why transactions form a circle, in the form that Elle has for it; and
-//! `elle/CLASS/N.svg`: a picture of each. `elle/incompatible-order/KEY.svg`: lists that contradict
-//! each other.
+//! Elle-style reports. `elle/CLASS.txt` explains each dependency cycle in Elle's format, and
+//! `elle/CLASS/N.svg` draws it. `elle/incompatible-order/KEY.svg` shows reads of a list that
+//! contradict each other.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ const INCOMPATIBLE_ORDER: &str = "incompatible-order";
 /// The cycles that were found, each with its transactions.
 fn cycles(judged: &Judged) -> impl Iterator<Item = (&Anomaly, &[Value])> {
     let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
-    // Only cycles have this detail.
+    // Only cycle anomalies have a `cycle` detail.
     anomalies.filter_map(|it| Some((it, it.details.get("cycle").and_then(Value::as_list)?)))
 }
 
-/// A picture for each cycle, by class and from 0.
+/// Returns a diagram of each cycle, numbered from 0 within its class.
 pub(crate) fn pictures(judged: &Judged) -> Vec<(String, Conflict)> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let picture = |(anomaly, _): (&Anomaly, _)| {
@@ -32,19 +32,19 @@ pub(crate) fn pictures(judged: &Judged) -> Vec<(String, Conflict)> {
     cycles(judged).map(picture).collect()
 }
 
-/// A picture for each key that was read in orders which contradict each other: the reads one above
-/// the other, place by place. Where they differ from the first one is marked.
+/// Returns a diagram for each key whose reads have incompatible orders. Each read is a row, and
+/// elements that differ from the first read are highlighted.
 pub(crate) fn orders(judged: &Judged) -> BTreeMap<String, Log> {
     let mut orders: BTreeMap<String, Log> = BTreeMap::new();
     let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     for anomaly in anomalies.filter(|anomaly| anomaly.class.name == INCOMPATIBLE_ORDER) {
         let lists = anomaly.details.get("values").and_then(Value::as_list).unwrap_or_default();
-        // Some are about two elements, not about two reads.
+        // Some anomalies concern two elements rather than two reads.
         let lists: Option<Vec<&[Value]>> = lists.iter().map(Value::as_list).collect();
         let (Some(lists), Some(key)) = (lists, anomaly.details.get("key")) else { continue };
         let Some(name) = file_name(key) else { continue };
         let log = orders.entry(format!("elle/{INCOMPATIBLE_ORDER}/{name}.svg")).or_default();
-        log.title = format!("key {}: what was read, place by place", key.to_edn());
+        log.title = format!("key {}: elements read, by position", key.to_edn());
         let longest = lists.iter().map(|list| list.len() as u64).max().unwrap_or(0);
         log.offsets = (1..=longest.max(log.offsets.len() as u64)).collect();
         for (op, list) in anomaly.ops.iter().zip(&lists) {
@@ -60,7 +60,7 @@ pub(crate) fn orders(judged: &Judged) -> BTreeMap<String, Log> {
     orders
 }
 
-/// A file for each class of cycles that was found.
+/// Returns a text file for each class of cycle that was found.
 pub(crate) fn texts(judged: &Judged) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();
     for (anomaly, cycle) in cycles(judged) {
@@ -76,7 +76,7 @@ pub(crate) fn texts(judged: &Judged) -> BTreeMap<String, String> {
 
 fn proof(anomaly: &Anomaly, cycle: &[Value]) -> String {
     let mut text = "Let:\n".to_owned();
-    // The first transaction stands at the end again.
+    // The first transaction is repeated at the end of the cycle.
     for (at, event) in cycle.iter().take(cycle.len().saturating_sub(1)).enumerate() {
         text.push_str(&format!("  T{} = {}\n", at + 1, event.to_edn()));
     }

@@ -1,4 +1,4 @@
-//! Error answers: codes, their names, and which of them are certain.
+//! Error responses: their codes and names, and which of them are definite.
 
 use squall_history::Value;
 use squall_node::{Refusal, code};
@@ -6,25 +6,25 @@ use squall_node::{Refusal, code};
 use crate::body::Body;
 use crate::workloads::shown;
 
-/// An error answer.
+/// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Error {
-    /// Its code and text.
+    /// The error code and text.
     pub refusal: Refusal,
-    /// Its name in histories.
+    /// The error's name in histories.
     pub name: &'static str,
-    /// What is wrong with the code, if it is missing, no integer, or none of the protocol's.
+    /// A diagnostic if the code is missing, not an integer, or not defined by the protocol.
     pub wrong: Option<String>,
 }
 
-/// The name in histories of a code that is not defined by the protocol.
+/// The name used in histories for a code that the protocol does not define.
 pub(crate) const UNKNOWN: &str = "unknown";
-/// The error of a request that was not answered in time.
+/// The error recorded for a request that timed out.
 pub(crate) const NET_TIMEOUT: &str = "net-timeout";
-/// The error of a request whose answer was wrong.
+/// The error recorded for a request whose response was malformed.
 pub(crate) const MALFORMED_REPLY: &str = "malformed-reply";
 
-/// The codes of error answers, with their names in histories.
+/// The error codes, with their names in histories.
 pub static ERRORS: &[(u64, &str)] = &[
     (0, "timeout"),
     (1, "node-not-found"),
@@ -40,8 +40,8 @@ pub static ERRORS: &[(u64, &str)] = &[
     (30, "txn-conflict"),
 ];
 
-/// The error that a node has answered with, as a history has it: its code, its name, and the node's
-/// own text. `None` if the client found the error itself.
+/// Returns the code, name and text of an error in a history, or `None` if the error was detected by
+/// the client rather than sent by a node.
 pub(crate) fn answered(error: &Value) -> Option<(u64, &'static str, &str)> {
     let (name, text) = error.as_pair()?;
     let (name, text) = (name.as_text()?, text.as_text()?);
@@ -53,14 +53,14 @@ pub(crate) fn answered(error: &Value) -> Option<(u64, &'static str, &str)> {
     Some((code, name, text))
 }
 
-/// Reads an error answer. Total: what is missing becomes `unknown`.
+/// Parses an error response. Never fails: a missing or undefined code is named `unknown`.
 #[must_use]
 pub(crate) fn read(body: &Body<'_>) -> Error {
     let raw = body.field("code").map(|code| code.get());
     let number = raw.and_then(|code| code.parse::<u64>().ok());
     let text = body.text("text").unwrap_or_default();
     let known = ERRORS.iter().find(|(known, _)| Some(*known) == number);
-    // Codes from 1000 on are the program's own.
+    // Codes from 1000 up are application-defined.
     let is_own = number.is_some_and(|number| number >= 1_000);
     let wrong = match raw {
         _ if known.is_some() || is_own => None,

@@ -1,4 +1,4 @@
-//! `seed → plan`: everything that chance decides about a run before it begins.
+//! Generates a plan from a seed. This makes every random choice that precedes a run.
 
 mod leaders;
 mod schedule;
@@ -21,42 +21,44 @@ use crate::words::Talk;
 
 const DOMAIN_PLAN: u64 = 0x706c_616e_0000_0001;
 const DOMAIN_AIM: u64 = 0x6169_6d00_0000_0001;
-/// A sync of an embedded node's disk takes between these, µs.
+/// Range of sync latencies for a built-in node's disk, in µs.
 const SYNC_US: [u64; 2] = [200, 1_000];
-/// And a read from it between these, µs: a flash drive that has the block nowhere in memory.
+/// Range of disk read latencies in µs, modeled on an uncached read from flash storage.
 const READ_US: [u64; 2] = [50, 150];
-/// A fault that would strike nobody, as some kinds do in a small cluster, is drawn again, so often
-/// at most: a partition of one node never strikes.
+/// Maximum attempts to draw a fault that affects at least one node. In a small cluster some draws
+/// have no effect, and a single node can never be partitioned.
 const DRAWS_MAX: u32 = 16;
 
-/// Which time passes in a run with programs.
+/// The clock used in a run with external programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clock {
-    /// That of the machine.
+    /// The wall clock.
     Wall,
-    /// Virtual time. A program that keeps time by itself ends the run.
+    /// Virtual time. The run ends if a program is found to use its own clock.
     Virtual,
-    /// Virtual time, as somebody has said that no program keeps time by itself.
+    /// Virtual time, where the user guarantees that no program uses its own clock.
     Vouched,
 }
 
-/// The plan of these settings and this seed. With programs, time is that of the machine.
+/// Generates the plan for `settings` and `seed`. External programs run on the wall clock.
 #[must_use]
 pub fn plan(settings: &Settings, seed: u64) -> Plan {
     plan_with(settings, seed, Clock::Wall, &[])
 }
 
-/// The same, where programs have this time. Embedded nodes alone always have virtual time.
+/// Like [`plan`], but external programs run on `clock`. A run with only built-in nodes always uses
+/// virtual time.
 ///
-/// `words` are names of messages between nodes ([`words_of`](crate::words_of)): most faults then
-/// wait for one of them, so that rare moments, such as elections, are struck as often as all
-/// others.
+/// `words` lists the types of messages between nodes (see [`words_of`](crate::words_of)). Most
+/// faults are then triggered by one of them, so that rare events such as elections are hit as often
+/// as common ones.
 #[must_use]
 pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, words: &[String]) -> Plan {
     plan_aimed(settings, seed, clock, &Talk { words: words.to_owned(), leader: None })
 }
 
-/// The same, where the nodes were [listened to](crate::listen): faults also aim at their leaders.
+/// Like [`plan_with`], but uses the traffic observed by [`listen`](crate::listen) to also target
+/// leaders.
 #[must_use]
 pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> Plan {
     let is_wall = clock == Clock::Wall && settings.has_program();
@@ -170,7 +172,8 @@ fn availability(settings: &Settings) -> Value {
     }
 }
 
-/// As many slots as fit: their gaps are drawn by number, so their times are known.
+/// Returns as many slots as fit in the time limit. Gaps are keyed by slot number, so all slot times
+/// are known in advance.
 fn ops(settings: &Settings, seed: u64) -> OpsPlan {
     if settings.rate_millionths == 0 {
         return OpsPlan::default();
@@ -189,12 +192,11 @@ fn ops(settings: &Settings, seed: u64) -> OpsPlan {
     OpsPlan { from: 0, to, gap_max_ns, without: Vec::new(), only: Vec::new() }
 }
 
-/// Faults begin and end in turn, with gaps uniform up to twice the interval; the first at the
-/// start, unless its kind does not begin at once. Of several kinds one is drawn each time, and
-/// begins or ends.
+/// Schedules faults at random gaps, uniform up to twice the interval. Each step picks a kind of
+/// fault and toggles it on or off. The first step is at time 0 if its kind begins at once.
 fn events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<EventPlan> {
     let mut events: Vec<EventPlan> = Vec::new();
-    // Where they are in the list, and when they began.
+    // The index in `events` and the start time of each active fault.
     let mut active: BTreeMap<&str, (usize, u64)> = BTreeMap::new();
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
     let interval_us = interval_ms.saturating_mul(1_000);
@@ -255,7 +257,8 @@ fn event(
     event
 }
 
-/// Nothing here can make the files of a process forget, so no plan says that it will.
+/// Turns a power loss into a plain kill if it targets only external programs, whose unsynced writes
+/// cannot be discarded.
 fn keep_power(settings: &Settings, event: &mut EventPlan) {
     let loses_power = event.words.get("power") == Some(&json!(true));
     if loses_power && !targets(&event.words).any(|name| is_embedded(settings, name)) {
@@ -263,10 +266,9 @@ fn keep_power(settings: &Settings, event: &mut EventPlan) {
     }
 }
 
-/// Every other kill waits, from its time on, until one of its nodes has said something that others
-/// rely on: an answer to a client, or a word of its own protocol. What breaks a promise that was
-/// just made is found there, and hardly ever between two messages. Half of these take all nodes
-/// and their power.
+/// Delays a kill until one of its targets sends a client response or a protocol message that others
+/// rely on. Durability bugs show up right after such an acknowledgment, and rarely at other times.
+/// This applies to half of all kills, and half of those become a cluster-wide power loss.
 fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(2) == 0 {
         strike_all(settings, event);
@@ -274,13 +276,13 @@ fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     wait_for_promise(settings, event, random);
 }
 
-/// Makes a kill a loss of power of all nodes.
+/// Turns a kill into a power loss on all nodes.
 fn strike_all(settings: &Settings, event: &mut EventPlan) {
     let words = json!({ "kind": "all", "nodes": settings.nodes, "power": true });
     event.words.extend(words.as_object().cloned().into_iter().flatten());
 }
 
-/// Lets a kill wait until one of its nodes has sent an answer that others rely on.
+/// Delays a kill until one of its targets has sent a response that others rely on.
 fn wait_for_promise(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     let answers =
         settings.workload.functions.iter().map(|function| format!("{}_ok", function.name));

@@ -1,5 +1,5 @@
-//! Homes for programs in virtual time, of runs that nobody keeps: sweeps, repetitions, searches for
-//! the smallest plan. They go when the World does.
+//! Temporary directories and processes for unsaved runs in virtual time, such as sweeps, repeated
+//! runs and plan minimization. They are cleaned up when the World is dropped.
 
 use std::fs;
 use std::io;
@@ -11,19 +11,19 @@ use squall_world::{Births, Guard, Plan, Processes, World};
 
 use crate::run::{Build, Residence, RunError, settle_programs};
 
-/// Makes what kills the programs of a run if this one disappears.
+/// Creates a guard that kills a run's processes if this process dies.
 type MakeGuard = fn() -> io::Result<Guard>;
 
 static GUARDS: OnceLock<MakeGuard> = OnceLock::new();
 
-/// Says how to make guards over the programs of runs that nobody keeps. Without one they end by
-/// themselves if this program is killed: their input is over then.
+/// Sets the function that creates guards for the processes of unsaved runs. Without a guard, nodes
+/// exit on their own when this process is killed, because their input is closed.
 pub fn guard_programs_with(make: MakeGuard) {
-    // The first one stays.
+    // Only the first call has an effect.
     GUARDS.set(make).ok();
 }
 
-/// The programs of a run, and the folder in which they live.
+/// The processes of a run and their temporary directory.
 struct House {
     processes: Processes,
     folder: Folder,
@@ -37,7 +37,7 @@ impl Folder {
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let name = format!("squall-{}-turns-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
-        // One of another program with the same number, which was killed.
+        // Remove any directory left by a killed process that had the same pid.
         fs::remove_dir_all(&path).ok();
         fs::create_dir_all(&path)?;
         Ok(Self(path))
@@ -50,7 +50,7 @@ impl Drop for Folder {
     }
 }
 
-/// Lets the nodes of a plan be its programs.
+/// Adds the plan's external programs to the World as nodes.
 pub(crate) fn settle(build: Build, plan: &Arc<Plan>) -> Result<World, RunError> {
     let environment = |error: io::Error| RunError::Environment(error.to_string());
     let folder = Folder::new().map_err(environment)?;

@@ -1,4 +1,4 @@
-//! When faults were in force, and which of them took effect.
+//! Determines which faults took effect and when they were in force.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,11 +12,11 @@ use squall_world::{ClockKind, Plan, Recorded, RecordedWhat, Turn, node_id};
 use crate::clients::Timeouts;
 use crate::run::is_program;
 
-/// When faults were in force.
+/// Returns the periods in which faults were in force.
 ///
-/// - A fault is in force from its begin to its end, if it strikes anybody.
-/// - A node that is started again is not back yet: for as long as it may take over its `init`,
-///   what it does not answer is the doing of the kill.
+/// - A fault is in force from its start to its end, provided that it affects a node.
+/// - A restarted node counts as down until it responds to `init` or that request times out. Missing
+///   responses in that period are attributed to the kill.
 pub(crate) fn spans(plan: &Plan, recorded: &[Recorded]) -> Vec<FaultSpan> {
     let mut open: BTreeMap<usize, u64> = BTreeMap::new();
     let mut starting: BTreeMap<ActorId, u64> = BTreeMap::new();
@@ -45,7 +45,7 @@ pub(crate) fn spans(plan: &Plan, recorded: &[Recorded]) -> Vec<FaultSpan> {
     spans
 }
 
-/// The faults of a run in words, of those that were in force at one of these times.
+/// Describes the faults of a run whose periods appear in `in_force`.
 pub(crate) fn struck(plan: &Plan, recorded: &[Recorded], in_force: &[FaultSpan]) -> Vec<Struck> {
     let mut struck: Vec<(usize, FaultSpan)> = Vec::new();
     for Recorded { time_ns: now, what } in recorded {
@@ -61,7 +61,7 @@ pub(crate) fn struck(plan: &Plan, recorded: &[Recorded], in_force: &[FaultSpan])
     struck.into_iter().map(tell).collect()
 }
 
-/// What a fault does to the system, by the name of its begin in a history.
+/// Returns the effect of a fault, given the name of its start event in a history.
 pub(crate) fn trouble_of(begin: &str) -> Option<Trouble> {
     let fault = FAULTS.iter().find(|fault| fault.ops.0 == begin)?;
     Some(match fault.name {
@@ -76,10 +76,10 @@ pub(crate) fn trouble_of(begin: &str) -> Option<Trouble> {
     })
 }
 
-/// Letters of the pairs of a ring that are named.
+/// Maximum length of the list of blocked pairs in the description of a ring partition.
 const PAIRS_MAX: usize = 60;
 
-/// What a fault does, and to whom: `power loss n1 n2`.
+/// Describes a fault and its targets, such as `power loss n1 n2`.
 pub(crate) fn told(plan: &Plan, event: usize) -> String {
     let event = &plan.events[event];
     let words = serde_json::Value::Object(event.words.clone());
@@ -89,23 +89,23 @@ pub(crate) fn told(plan: &Plan, event: usize) -> String {
         Ok(Act::Down { power: true, .. }) if plan.clock == ClockKind::Virtual => {
             format!("power loss {whom}")
         }
-        // Whom it strikes says which shape it has.
+        // The description of the targets already shows the partition's shape.
         _ if what == "partition-one-way" => whom,
         _ if event.words.contains_key("blocked") && whom.len() > PAIRS_MAX => {
-            "partition: every node hears a different majority".to_owned()
+            "partition: every node sees a different majority".to_owned()
         }
         Ok(Act::Cut(_)) => format!("partition {whom}"),
         _ => format!("{what} {whom}"),
     }
 }
 
-/// The time in which a node may still be starting.
+/// Returns the period in which a node may still be starting.
 fn start(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
     let longest = Timeouts::of(plan).init.0;
     FaultSpan { begin_ns, end_ns: end_ns.min(begin_ns.saturating_add(longest)) }
 }
 
-/// How many faults of each kind struck somebody.
+/// Counts the faults that took effect, by kind.
 pub(crate) fn counts(plan: &Plan, recorded: &[Recorded]) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for entry in recorded {
@@ -116,21 +116,21 @@ pub(crate) fn counts(plan: &Plan, recorded: &[Recorded]) -> BTreeMap<String, u64
     counts
 }
 
-/// How many edits of the plan have found their message.
+/// Counts the plan's edits that matched a message.
 pub(crate) fn edits(recorded: &[Recorded]) -> u64 {
     let is_edit = |entry: &&Recorded| matches!(entry.what, RecordedWhat::Edited { .. });
     recorded.iter().filter(is_edit).count() as u64
 }
 
-/// Whether no node of this plan can have a fault of this kind: programs have no simulated disks.
+/// Returns whether `fault` can affect no node in the plan, because it needs a simulated disk and
+/// external programs have none.
 #[must_use]
 pub fn is_impossible(plan: &Plan, fault: &str) -> bool {
     FAULTS.iter().any(|it| it.name == fault && it.needs_simulated_disk())
         && plan.nodes.iter().all(|node| is_program(plan, node))
 }
 
-/// Whether faults were asked for and none took effect: then nothing was tried that is worth a
-/// promise.
+/// Returns a `not exercised` outcome if the plan has faults but none of them took effect.
 pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Outcome> {
     if plan.events.is_empty() || !counts.is_empty() {
         return None;
@@ -139,9 +139,9 @@ pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Out
     let asked: Vec<_> = asked.into_iter().collect();
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if waited {
-        "the events that faults wait for must happen: compare \"when\" in the plan with the trace"
+        "make sure that the faults' triggers occur: compare \"when\" in the plan with the trace"
     } else if asked.iter().all(|name| is_impossible(plan, name)) {
-        "choose other faults: programs have no disk faults"
+        "choose other faults: disk faults do not apply to external programs"
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"
     };
@@ -172,7 +172,8 @@ mod tests {
         let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
         for fault in FAULTS {
             let words = (fault.draw)(&mut Random::new(1), &nodes);
-            let act = (fault.load)(&words, &|name| node_id(&nodes, name)).expect("its own words");
+            let act = (fault.load)(&words, &|name| node_id(&nodes, name))
+                .expect("a fault can load the parameters that it drew");
             let trouble = match act {
                 Act::Cut(_) => Some(Trouble::Partition),
                 Act::Down { .. } => Some(Trouble::Restart),

@@ -1,4 +1,5 @@
-//! `independent/KEY/`: the part of a history that is about one key, where each key is judged alone.
+//! Per-key histories and results in `independent/KEY/`, for workloads that check each key
+//! separately.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +10,17 @@ use squall_view::Conflict;
 use crate::conflicts;
 use crate::judge::Judged;
 
-/// What is known about one key.
+/// The history and result of one key.
 pub(crate) struct Part {
     key: i64,
     pub(crate) history: History,
     result: Value,
-    /// What contradicts, if anything does.
+    /// The diagram of the key's first anomaly, if any.
     pub(crate) conflict: Option<Conflict>,
 }
 
-/// The parts of a history whose result has an entry for each key. Keys of workloads are numbers;
-/// nothing else becomes the name of a folder.
+/// Splits a history by key, if its result has an entry per key. Workloads use integer keys, and no
+/// other key is used as a directory name.
 pub(crate) fn parts(judged: &Judged) -> Vec<Part> {
     let results = judged.results.get("workload").and_then(|workload| workload.get("results"));
     let results = results.and_then(Value::as_pairs).unwrap_or_default();
@@ -34,7 +35,7 @@ pub(crate) fn parts(judged: &Judged) -> Vec<Part> {
     let places: BTreeMap<i64, usize> = parts.iter().map(|part| part.key).zip(0..).collect();
     for event in &judged.history.events {
         if !event.process.is_client() {
-            // Faults are about all keys.
+            // Faults apply to all keys.
             parts.iter_mut().for_each(|part| part.history.events.push(event.clone()));
         } else if let Some((key, value)) = event.value.as_pair()
             && let Some(place) = key.as_int().and_then(|key| places.get(&key))
@@ -47,7 +48,7 @@ pub(crate) fn parts(judged: &Judged) -> Vec<Part> {
 }
 
 impl Part {
-    /// The path of a file about this key.
+    /// Returns the path of the file `name` in this key's directory.
     pub(crate) fn file(&self, name: &str) -> String {
         format!("independent/{}/{name}", self.key)
     }

@@ -1,4 +1,4 @@
-//! What the clients saw, as a history, and what was promised, as a verdict.
+//! Builds the history of a run and checks it to reach a verdict.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,40 +24,40 @@ use crate::requests;
 use crate::results::{self, Parts, Word};
 use crate::workloads::{self, Evidence, Workload};
 
-/// A run that has been judged.
+/// A run with its verdict and results.
 #[derive(Debug)]
 pub struct Judged {
     /// The verdict.
     pub word: Word,
     /// The result map, with Maelstrom's keys and ours.
     pub results: Value,
-    /// What the clients saw.
+    /// The history that the clients observed.
     pub history: History,
-    /// The promises that were checked, with their outcomes.
+    /// The guarantees that were checked, with their outcomes.
     pub promises: Vec<(&'static str, Outcome)>,
-    /// The assertions about figures, and what became of them.
+    /// The metric assertions, with their outcomes.
     pub asserted: Vec<Asserted>,
-    /// What was wrong with nodes and lines, each kind once, with how often.
+    /// Findings about nodes and their output, deduplicated, each with its count.
     pub findings: Vec<(Finding, u64)>,
-    /// Nodes that ended by themselves.
+    /// Nodes that exited on their own.
     pub exits: Vec<(String, String)>,
     /// How the run ended.
     pub end: End,
     /// The rolling hash of all events.
     pub hash: u64,
-    /// When the run ended, ns since the start, and how many lines its trace has.
+    /// The end time of the run in ns since its start, and the number of lines in its trace.
     pub last: (u64, u64),
-    /// Goals and places of nodes, with how often they were met.
+    /// The nodes' coverage goals, with the number of times each was reached.
     pub goals: BTreeMap<String, u64>,
-    /// What the plan waited for or meant to change and never came, in words.
+    /// Descriptions of the plan's triggers and edits that never matched an event.
     pub unmet: Vec<String>,
-    /// How many faults of each kind took effect.
+    /// Number of faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
-    /// These faults, in order of their begin.
+    /// The faults that took effect, sorted by start time.
     pub struck: Vec<Struck>,
 }
 
-/// Former names of promises, with the current ones. Plans that were kept may expect them.
+/// Maps former names of guarantees to current ones. Saved plans may still use the former names.
 const RENAMED: &[(&str, &str)] = &[
     ("every function answers", ANSWERS),
     ("every node goes on once all faults are over", PROGRESS),
@@ -68,7 +68,7 @@ const PROGRESS: &str = "every node makes progress after the faults";
 const FAULTS_TAKE_EFFECT: &str = "the requested faults take effect";
 
 impl Judged {
-    /// The outcome of a promise, by its current name or a former one.
+    /// Returns the outcome of a guarantee, given its current or former name.
     #[must_use]
     pub fn outcome(&self, promise: &str) -> Option<&Outcome> {
         let renamed = RENAMED.iter().find(|(former, _)| *former == promise);
@@ -76,14 +76,14 @@ impl Judged {
         self.promises.iter().find(|(known, _)| *known == name).map(|(_, outcome)| outcome)
     }
 
-    /// What is known around an anomaly.
+    /// Returns the context for explaining an anomaly: the history and the faults.
     #[must_use]
     pub fn scene(&self) -> Scene<'_> {
         Scene { history: &self.history, faults: &self.struck }
     }
 
-    /// Where to look first for the cause of a broken promise, as far as what nodes told each other,
-    /// or the faults that struck before, say more than its first anomaly.
+    /// Returns hints about the likely cause of a violation, based on the messages between nodes and
+    /// the faults that preceded its first anomaly.
     #[must_use]
     pub fn advice(&self, outcome: &Outcome) -> Vec<Advice> {
         let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
@@ -99,13 +99,13 @@ impl Judged {
             |event: &&Event| self.struck.iter().any(|fault| fault.span.begin_ns == event.time);
         let before = events.filter(|event| event.time <= end_ns).filter(has_struck);
         let troubles = before.filter_map(|event| in_force::trouble_of(&event.f));
-        // Nodes that never speak lose no messages, but a restart still takes their memory.
+        // Nodes that send no messages cannot lose any, but a restart still erases their memory.
         let troubles = troubles.filter(|it| about_messages.is_none() || *it == Trouble::Restart);
         let advice = troubles.filter_map(|trouble| Advice::of(anomaly.class, trouble));
         advice.chain(about_messages).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// The same, without advice about faults that were not needed to break the promise.
+    /// Like [`Judged::advice`], but omits hints about faults that the violation does not require.
     #[must_use]
     pub fn advice_for(&self, outcome: &Outcome, needed: &Needed) -> Vec<Advice> {
         let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
@@ -121,7 +121,7 @@ impl Judged {
         advice.filter(|it| left.contains(it) || !out.contains(it)).collect()
     }
 
-    /// What is wrong between the nodes, whatever faults have struck.
+    /// Returns a hint about communication between nodes that applies regardless of faults.
     fn advice_about_messages(&self, outcome: &Outcome) -> Option<Advice> {
         outcome.anomalies.first().filter(|anomaly| Advice::needs_messages(anomaly.class))?;
         let is_unhandled = |code| [requests::REFUSED_PEER, requests::EXCEPTION].contains(&code);
@@ -131,7 +131,8 @@ impl Judged {
         self.are_nodes_silent().then_some(Advice::TellOthers)
     }
 
-    /// Ends the results with the verdict, and with that advice for the first broken promise.
+    /// Appends the verdict to the results, with any messaging hint for the first violated
+    /// guarantee.
     fn concluded(mut self) -> Self {
         let mut outcomes = self.promises.iter().map(|(_, outcome)| outcome);
         let broken = outcomes.find(|outcome| !outcome.anomalies.is_empty());
@@ -141,14 +142,14 @@ impl Judged {
         self
     }
 
-    /// Whether clients asked several nodes, and none of these ever sent a message to another one.
+    /// Returns whether clients used several nodes, yet no node ever sent a message to another.
     fn are_nodes_silent(&self) -> bool {
         let asked = self.history.events.iter().filter_map(|event| event.node.as_ref());
         let has_several = asked.collect::<BTreeSet<_>>().len() > 1;
         has_several && figure(&self.results, "server-messages").as_deref() == Some("0")
     }
 
-    /// The last line of the trace: what was judged.
+    /// Returns the last line of the trace, which records the verdict.
     #[must_use]
     pub fn line(&self) -> String {
         let promise = |(name, outcome): &(&str, Outcome)| {
@@ -169,8 +170,9 @@ impl Judged {
         serde_json::to_string(&line).unwrap_or_default()
     }
 
-    /// Why a run did not hold, in one sentence: what nodes have found broken themselves, else what
-    /// clients have, else what a node did wrong, else what keeps the run from deciding.
+    /// Explains in one sentence why the verdict is not `held`. In order of preference, it uses a
+    /// failed assertion in a node, an anomaly, a finding, a failed metric assertion, or the reason
+    /// why the run is inconclusive.
     #[must_use]
     pub fn why(&self) -> Option<String> {
         let outcomes = || self.promises.iter().map(|(_, outcome)| outcome);
@@ -180,8 +182,10 @@ impl Judged {
         let assertion = || {
             let mut wrong = self.asserted.iter().filter(|it| it.verdict != Verdict::Held);
             wrong.next().map(|it| match &it.figure {
-                Some(figure) => format!("assert {} is false: {figure}", it.text),
-                None => format!("assert {}: the run has no such figure", it.text),
+                Some(figure) => format!("assertion {} failed: the value is {figure}", it.text),
+                None => {
+                    format!("assertion {} was not checked: the run has no such metric", it.text)
+                }
             })
         };
         let reason = || outcomes().find_map(|outcome| outcome.reason.as_ref());
@@ -193,18 +197,18 @@ impl Judged {
     }
 }
 
-/// An assertion about a figure, judged.
+/// A metric assertion and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Asserted {
     /// The assertion.
     pub text: String,
-    /// Broken if it is false; not exercised if the run has no such figure.
+    /// `Broken` if the assertion is false, or `NotExercised` if the run lacks the metric.
     pub verdict: Verdict,
-    /// The figure, as the text of a number.
+    /// The metric's value, formatted as a number.
     pub figure: Option<String>,
 }
 
-/// The plan's assertions, checked against the figures.
+/// Checks the plan's assertions against the metrics in `results`.
 fn asserted(plan: &Plan, results: &Value) -> Vec<Asserted> {
     let list = plan.knobs.get("asserts").and_then(serde_json::Value::as_array);
     let texts = list.into_iter().flatten().filter_map(serde_json::Value::as_str);
@@ -220,8 +224,8 @@ fn asserted(plan: &Plan, results: &Value) -> Vec<Asserted> {
     asserts.map(judged).collect()
 }
 
-/// An assertion is a promise: what is not broken otherwise is if one is false. Of a run that could
-/// not start nothing is asserted.
+/// Applies the assertions to the verdict: a failed assertion makes it `broken`, unless the run
+/// could not start.
 fn with_asserts(word: Word, asserted: &[Asserted], has_begun: bool) -> Word {
     let worst = asserted.iter().map(|asserted| asserted.verdict).max();
     match (word, worst) {
@@ -232,29 +236,28 @@ fn with_asserts(word: Word, asserted: &[Asserted], has_begun: bool) -> Word {
     }
 }
 
-/// Judges what is left of a run.
+/// Checks a finished run and returns its verdict and results.
 #[must_use]
 pub fn judge(plan: &Plan, report: Report) -> Judged {
     judge_account(plan, Account::of(plan, report), Cores::Find)
 }
 
-/// Judges a run that nobody will read about: its anomalies have no cores.
+/// Like [`judge`], but does not minimize counterexamples. For runs that produce no report.
 pub(crate) fn judge_briefly(plan: &Plan, report: Report) -> Judged {
     judge_account(plan, Account::of(plan, report), Cores::Skip)
 }
 
-/// Whether the smallest broken parts of a history are looked for.
+/// Whether to search for minimal counterexamples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cores {
     Find,
     Skip,
 }
 
-/// Judges a run again that was kept in this folder, with the checkers of today. Nothing is
-/// written.
+/// Checks the run saved in `folder` again, using the current checkers. Writes nothing.
 ///
 /// # Errors
-/// If a file of it is missing or damaged.
+/// If one of the run's files is missing or corrupt.
 pub fn judge_kept(plan: &Plan, folder: &Path) -> Result<Judged, KeptError> {
     Ok(judge_account(plan, Account::read(plan, folder)?, Cores::Find))
 }
@@ -312,12 +315,12 @@ const ANSWERED_TWICE: &str = "SQ05";
 /// Functions whose refusals count as results in `stats`, as in Maelstrom's.
 const REFUSALS_COUNT: &[Name] = &[Cow::Borrowed("cas")];
 
-/// What the checkers say.
+/// The results of the checkers.
 struct Promised {
     promises: Vec<(&'static str, Outcome)>,
-    /// What is measured and decides nothing.
+    /// Statistics that do not affect the verdict.
     others: Vec<(&'static str, Outcome)>,
-    /// What was wrong with nodes, where only the whole history tells.
+    /// Findings about nodes that can only be derived from the complete history.
     findings: Vec<(Finding, u64)>,
 }
 
@@ -341,7 +344,7 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
         let options = answer_options(plan, workload, &requests, faults.clone());
         let mut outcome = answers::check(&requests, &options);
         requests::explain_answers(&refused, &mut outcome);
-        // Who asks by hand need not ask for everything.
+        // A run with manual requests need not cover every request type.
         let is_by_hand = plan.knobs.contains_key(ASKS);
         if !is_by_hand || outcome.verdict != Verdict::NotExercised {
             promises.push((ANSWERS, outcome));
@@ -372,17 +375,17 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
     Promised { promises, others, findings }
 }
 
-/// The first row that is true decides:
+/// Returns the verdict of a run. The first matching row applies:
 ///
-/// | what happened | word |
+/// | condition | verdict |
 /// |---|---|
-/// | a promise is broken, or what nodes assert of themselves is false | broken |
+/// | a guarantee is violated, or an assertion in a node failed | broken |
 /// | a node did not start, crashed or violated the protocol; a message storm | node error |
-/// | the run ended before its clients were done | unknown |
-/// | else | the worst of the promises |
+/// | the run ended before its clients finished | unknown |
+/// | otherwise | the worst outcome of any guarantee |
 ///
-/// A node error never hides or excuses a broken promise. If a node cannot take part from the start,
-/// no operation begins, and there is nothing that could break.
+/// A node error never hides or excuses a violation. If a node fails to start, no operation runs, so
+/// no guarantee can be violated.
 fn word(promises: &[(&'static str, Outcome)], findings: &[(Finding, u64)], run: &Account) -> Word {
     let verdict = promises.iter().map(|(_, outcome)| outcome.verdict).max();
     let has = |code: &str| findings.iter().any(|(finding, _)| finding.code == code);
@@ -405,7 +408,7 @@ fn word(promises: &[(&'static str, Outcome)], findings: &[(Finding, u64)], run: 
     }
 }
 
-/// Equal findings of one node become one.
+/// Merges equal findings about the same node and counts them.
 pub(crate) fn group(findings: Vec<(u64, Finding)>) -> Vec<(Finding, u64)> {
     let mut groups: Vec<(Finding, u64)> = Vec::new();
     for (_, finding) in findings {
@@ -420,7 +423,7 @@ pub(crate) fn group(findings: Vec<(u64, Finding)>) -> Vec<(Finding, u64)> {
     groups
 }
 
-/// The history of a run, faults included.
+/// Builds the history of a run, including its faults.
 pub(crate) fn history(plan: &Plan, recorded: &[Recorded], end: &End) -> History {
     let mut history = History::default();
     let mut json = JsonReader::default();
@@ -464,14 +467,14 @@ pub(crate) fn history(plan: &Plan, recorded: &[Recorded], end: &End) -> History 
     history
 }
 
-/// The fields of an event beside its value.
+/// Parses the extra fields of an event.
 fn fields(json: &mut JsonReader, text: Option<&str>) -> Vec<(Name, Value)> {
     let Some(Ok(Value::Map(fields))) = text.map(|text| json.read(text)) else { return Vec::new() };
     let named = |(key, value): &(Value, Value)| Some((name(key.as_text()?), value.clone()));
     fields.iter().filter_map(named).collect()
 }
 
-/// A malformed reply is what the client stumbled over.
+/// Converts a malformed-reply error into a client exception.
 fn exception(error: Option<&Value>) -> Option<Value> {
     let [name, text] = error?.as_list()? else { return None };
     if name.as_text() != Some(errors::MALFORMED_REPLY) {
@@ -481,7 +484,8 @@ fn exception(error: Option<&Value>) -> Option<Value> {
     Some(Value::record([class, ("message", text.clone())]))
 }
 
-/// What Maelstrom's history says when a fault begins or ends, and when that is done.
+/// Returns the values of the two events that Maelstrom records when a fault starts or ends: the
+/// invocation and the completion.
 fn nemesis_values(plan: &Plan, event: usize, begins: bool) -> [Value; 2] {
     let event = &plan.events[event];
     let Some(fault) = faults::find(&event.what) else { return [Value::Nil, Value::Nil] };

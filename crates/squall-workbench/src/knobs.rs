@@ -1,5 +1,5 @@
-//! The knobs of a plan: what the workbench, its nodes and its judge need to know beside what the
-//! engine reads. A knob that is unknown, misspelt or of the wrong kind is an error, never ignored.
+//! The knobs of a plan: settings for the workbench, its nodes and its checkers that the engine does
+//! not read. An unknown, misspelled or mistyped knob is always an error.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +16,15 @@ use crate::run::{RunError, is_program};
 use crate::topology::TOPOLOGIES;
 use crate::workloads::Workload;
 
-/// More clients than this are nobody's intention.
+/// Maximum number of clients. A larger value is almost certainly a mistake.
 const CONCURRENCY_MAX: u64 = 1_000_000;
-/// Each replica keeps the whole map.
+/// Maximum number of `lww-kv` replicas, each of which stores the whole map.
 pub const LWW_REPLICAS_MAX: u64 = 1_000;
 
-/// Upper limits of the numeric options of workloads.
+/// Upper limits for numeric workload options.
 pub const OPTION_LIMITS: &[(&str, u64)] = &[("key_count", 1_000_000), ("max_txn_length", 100_000)];
 
-/// Every knob there is.
+/// All known knobs.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Knobs {
@@ -83,14 +83,14 @@ enum NilRead {
     Any,
 }
 
-/// Whether this workload can be run with the knobs of this plan.
+/// Checks that the plan's knobs are valid for `workload`.
 ///
 /// # Errors
-/// The first knob that is wrong, with what is known.
+/// Fails on the first invalid knob, listing the accepted values.
 pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     let map = plan.knobs.clone().into_iter().collect();
     let knobs: Knobs = serde_json::from_value(serde_json::Value::Object(map))
-        .map_err(|error| RunError::Plan(format!("the plan's knobs: {error}")))?;
+        .map_err(|error| RunError::Plan(format!("invalid knobs in the plan: {error}")))?;
     let wrong = |knob: &str, value: &str, known: &[&str]| {
         let known = known.join(", ");
         RunError::Plan(format!("the plan's knob {knob} is {value:?}, expected one of: {known}"))
@@ -131,21 +131,21 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
         }
     }
     if knobs.concurrency.is_some_and(|n| n == 0 || n > CONCURRENCY_MAX) {
-        let text = format!("the plan's knob concurrency must be from 1 to {CONCURRENCY_MAX}");
+        let text = format!("the plan's knob concurrency must be between 1 and {CONCURRENCY_MAX}");
         return Err(RunError::Plan(text));
     }
     if knobs.lww_replicas.is_some_and(|n| n == 0 || n > LWW_REPLICAS_MAX) {
-        let text = format!("the plan's knob lww_replicas must be from 1 to {LWW_REPLICAS_MAX}");
+        let text = format!("the plan's knob lww_replicas must be between 1 and {LWW_REPLICAS_MAX}");
         return Err(RunError::Plan(text));
     }
     if knobs.availability_ppm.is_some_and(|ppm| ppm > 1_000_000) {
-        let text = "the plan's knob availability_ppm must be from 0 to 1000000".to_owned();
+        let text = "the plan's knob availability_ppm must be between 0 and 1000000".to_owned();
         return Err(RunError::Plan(text));
     }
     for text in &knobs.asserts {
         Assertion::parse(text)
             .and_then(|assertion| assertion.fits(workload))
-            .map_err(|why| RunError::Plan(format!("the plan's knob asserts: {why}")))?;
+            .map_err(|why| RunError::Plan(format!("invalid knob asserts in the plan: {why}")))?;
     }
     ByHand::of(plan).and_then(|by_hand| by_hand.check(plan)).map_err(RunError::Plan)?;
     for event in &plan.events {
@@ -154,7 +154,8 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     Ok(())
 }
 
-/// A name in this list that is no consistency of the workload, and those that are.
+/// Returns the first name in `list` that is not a consistency model of the workload, with the valid
+/// names.
 fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec<&'static str>)> {
     if workload.is_store() {
         return Promise::named(list)
@@ -165,7 +166,8 @@ fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec
     Some((name, Model::all().map(Model::friendly).collect()))
 }
 
-/// Nobody sees what a program writes, syncs or notes.
+/// Rejects triggers on the writes, syncs or notes of an external program, which squall cannot
+/// observe.
 fn check_trigger(plan: &Plan, event: &EventPlan) -> Result<(), RunError> {
     let Some(when) = &event.when else { return Ok(()) };
     if faults::find(&event.what).is_some_and(faults::Fault::tears_writes) {
@@ -183,7 +185,7 @@ fn check_trigger(plan: &Plan, event: &EventPlan) -> Result<(), RunError> {
     }
     let (id, who) = (event.id, named.map_or("every node", String::as_str));
     Err(RunError::Plan(format!(
-        "event {id} of the plan: {who} is a program, of which only messages are seen: \"sent\" and \
-         \"received\""
+        "event {id} of the plan: {who} is an external program, so only the triggers \"sent\" and \
+         \"received\" are supported"
     )))
 }

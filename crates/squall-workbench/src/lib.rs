@@ -1,13 +1,13 @@
-//! A run of the workbench: a workload, nodes, services and faults in one World; what the clients
-//! saw is judged, and the run is kept.
+//! Test runs. A run combines a workload, nodes, services and faults in one World. The history that
+//! the clients observed is then checked, and the run is saved.
 //!
 //! ```text
 //! Settings + seed → plan → World → report → history → verdict → store
 //! ```
 //!
-//! - What clients do is a [`workloads`] entry, what nodes may ask is a [`services`] entry, and
-//!   each workload has correct [`nodes`] of its own.
-//! - A run reads its plan and nothing else, so that a plan file can be run again anywhere.
+//! - [`workloads`] define what clients do, [`services`] are available for nodes to call, and
+//!   [`nodes`] has correct built-in nodes for each workload.
+//! - A run depends only on its plan, so a plan file can be replayed anywhere.
 
 mod run;
 mod settings;

@@ -1,4 +1,4 @@
-//! The liveness promises of a run, and the fault schedule of `--outage`.
+//! The liveness guarantees of a run, and the fault schedule for `--outage`.
 
 use serde_json::{Map, json};
 use squall_check::serving::{self, Outage, Service};
@@ -8,18 +8,18 @@ use squall_world::{EventPlan, Plan, Recorded, RecordedWhat, node_id};
 
 use crate::workloads::{Machine, Workload};
 
-/// The ways in which `--outage` can take a node away.
+/// The kinds of fault that `--outage` can use to take a node down.
 pub const OUTAGE_KINDS: &[&str] = &["partition", "kill"];
-/// The knob with one of [`OUTAGE_KINDS`].
+/// The knob that holds one of [`OUTAGE_KINDS`].
 const OUTAGE: &str = "outage";
-/// The knob with the time that the remaining nodes get to take over.
+/// The knob that holds the time allowed for failover.
 const FAILOVER: &str = "failover_ms";
 
 const SERVES: &str = "most requests succeed while no fault is in force";
 const FAILS_OVER: &str = "the majority makes progress while any one node is away";
 
-/// If the plan asks for outages, gives each node an equal share of the main phase and takes it away
-/// for the last three quarters of that share. The second half of each outage is judged.
+/// If the plan requests outages, gives each node an equal share of the main phase and takes it down
+/// for the last three quarters of that share. The second half of each outage is checked.
 pub(crate) fn schedule_outages(plan: &mut Plan) {
     let Some(kind) = plan.text_knob(OUTAGE).map(str::to_owned) else { return };
     let share_us = plan.phases.main_ms.saturating_mul(1_000) / plan.nodes.len().max(1) as u64;
@@ -39,7 +39,7 @@ pub(crate) fn schedule_outages(plan: &mut Plan) {
     plan.knobs.insert(FAILOVER.to_owned(), json!(for_us / 2_000));
 }
 
-/// The faults of a run that took exactly one node away.
+/// Returns the faults of a run that disabled exactly one node.
 pub(crate) fn outages(plan: &Plan, recorded: &[Recorded]) -> Vec<Outage> {
     if plan.number_knob(FAILOVER).is_none() {
         return Vec::new();
@@ -59,7 +59,7 @@ pub(crate) fn outages(plan: &Plan, recorded: &[Recorded]) -> Vec<Outage> {
     faults.iter().filter(|(_, begins, _)| !begins).filter_map(outage).collect()
 }
 
-/// Judges liveness. The promise about fault-free periods is listed only if it did not hold.
+/// Checks liveness. The guarantee about fault-free periods is listed only if it did not hold.
 pub(crate) fn promises(
     (plan, workload): (&Plan, &Workload),
     history: &History,

@@ -1,4 +1,4 @@
-//! What is drawn and told of the logs of `kafka`, beside the verdict.
+//! Plots and statistics for the logs of the `kafka` workload.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use squall_view::{Curve, Curves, Log, LogLine};
 
 use crate::judge::Judged;
 
-/// Lines over the time of the run, each with the name of its file.
+/// Returns the time-series plots, each with its file name.
 pub(crate) fn curves(course: &Course) -> Vec<(&'static str, Curves)> {
     let unseen = course
         .unseen
         .iter()
         .map(|(key, points)| Curve { name: key.to_edn(), points: points.clone() });
     let unseen = Curves {
-        title: "acknowledged messages that nobody has polled yet".into(),
+        title: "acknowledged messages not yet polled".into(),
         what: "key".into(),
         lines: unseen.collect(),
         are_durations: false,
@@ -33,7 +33,7 @@ pub(crate) fn curves(course: &Course) -> Vec<(&'static str, Curves)> {
     ]
 }
 
-/// How far polls were behind, by whatever names them.
+/// Plots consumer lag, with one curve for each label that `name` returns.
 fn lags(course: &Course, what: &str, name: fn(&Value, &Value) -> String) -> Curves {
     let mut lines: BTreeMap<String, BTreeMap<u64, u64>> = BTreeMap::new();
     for behind in &course.lags {
@@ -46,14 +46,14 @@ fn lags(course: &Course, what: &str, name: fn(&Value, &Value) -> String) -> Curv
         points: points.into_iter().collect(),
     };
     Curves {
-        title: "for how long polls did not know the newest message, in ms".into(),
+        title: "consumer lag behind the newest message, in ms".into(),
         what: what.to_owned(),
         lines: lines.into_iter().map(curve).collect(),
         are_durations: true,
     }
 }
 
-/// How often processes have polled the same message.
+/// Returns how often each message was polled, as EDN.
 pub(crate) fn counts(course: &Course) -> String {
     let number = |(value, count): (&u64, &u64)| (Value::uint(*value), Value::uint(*count));
     let of_key = |(key, messages): (&Value, &BTreeMap<Value, u64>)| {
@@ -67,7 +67,7 @@ pub(crate) fn counts(course: &Course) -> String {
     format!("{}\n", counts.to_edn_pretty().trim_end())
 }
 
-/// The logs about which something is wrong, each with the name of its file.
+/// Returns a diagram of each log that has an anomaly, with its file name.
 pub(crate) fn logs(judged: &Judged) -> Vec<(String, Log)> {
     let suspects = judged.promises.iter().flat_map(|(_, outcome)| kafka::suspects(outcome));
     let picture = |(key, log): (Value, kafka::Log)| {
@@ -76,14 +76,15 @@ pub(crate) fn logs(judged: &Judged) -> Vec<(String, Log)> {
             name: format!("{} process {} {}", op.invoke, op.process.to_edn(), op.f),
             seen: seen.into_iter().map(|it| (it.place, it.value.to_edn(), it.is_sent)).collect(),
         });
-        let title = format!("key {}: who sent and polled what, by offset", key.to_edn());
+        let title = format!("key {}: messages sent and polled, by offset", key.to_edn());
         let log = Log { title, offsets: log.offsets, lines: lines.collect() };
         Some((format!("orders/{name}.svg"), log))
     };
     kafka::logs(&judged.history, suspects).into_iter().filter_map(picture).collect()
 }
 
-/// The name of a file about a key. A key is the client's, and only a plain one becomes a name.
+/// Returns the file name for a key. Keys come from clients, so only short alphanumeric ones are
+/// accepted.
 pub(crate) fn file_name(key: &Value) -> Option<String> {
     let name = key.as_text().map_or_else(|| key.to_edn(), str::to_owned);
     let is_plain = name.chars().all(|char| char.is_ascii_alphanumeric()) && name.len() < 64;

@@ -1,17 +1,17 @@
-//! How fast clients were served: latencies of what succeeded, and how much of that a second had.
+//! Latency and throughput of successful client operations.
 //!
-//! The last questions of a run don't count. They come when the load is over.
+//! Requests in the final phase are excluded, because they are sent after the load has stopped.
 
 use squall_history::{History, Kind, Value};
 use squall_world::Plan;
 
 use crate::results::ratio;
 
-/// Quantiles in percent, by the texts of their keys.
+/// The reported quantiles, as pairs of key and percentage.
 const QUANTILES: [(&str, usize); 4] = [("0.5", 50), ("0.95", 95), ("0.99", 99), ("1", 100)];
 
-/// `:latencies` and `:read-latencies`, quantile to milliseconds, if anything succeeded; `:ok-rate`,
-/// successes per second.
+/// Returns `:ok-rate` in successes per second and, if any operation succeeded, `:latencies` and
+/// `:read-latencies` as maps from quantile to milliseconds.
 pub(crate) fn map(plan: &Plan, history: &History) -> Value {
     let operations = history.operations();
     let under_load = operations.list.iter().filter(|it| !it.invocation.is_final);

@@ -1,8 +1,7 @@
-//! What is drawn and told of a kept run beside its record: pictures, the parts of a history with
-//! several keys, and the proofs of cycles.
+//! Derived files of a saved run: diagrams, per-key histories and explanations of cycles.
 //!
-//! All of it is derived, and written when the run itself is: whatever goes wrong with a file, the
-//! run is kept, its verdict is as it was, and the other files are there.
+//! They are written after the run has been saved. A failure to write one does not affect the saved
+//! run, its verdict or the other files.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -18,7 +17,7 @@ use crate::judge::Judged;
 use crate::store::Kept;
 use crate::{elle, independent, logs};
 
-/// Files that are not there, each with the reason.
+/// The files that could not be written, each with the reason.
 #[derive(Debug)]
 pub struct MissingPictures(Vec<(String, String)>);
 
@@ -26,17 +25,17 @@ impl fmt::Display for MissingPictures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let files: Vec<_> = self.0.iter().map(|(file, _)| file.as_str()).collect();
         let why = self.0.first().map_or("", |(_, why)| why);
-        write!(f, "cannot draw {}: {why}; the run itself is kept whole", files.join(", "))
+        write!(f, "cannot draw {}: {why}; the run itself was saved", files.join(", "))
     }
 }
 
 impl std::error::Error for MissingPictures {}
 
 impl Kept {
-    /// Draws a run that has been finished.
+    /// Writes the diagrams of a finished run.
     ///
     /// # Errors
-    /// Which files are missing.
+    /// Fails with the list of files that could not be written.
     pub fn draw(&self, judged: &Judged) -> Result<(), MissingPictures> {
         let (run, mut missing) = self.read(judged);
         missing.extend(self.draw_all(&run));
@@ -79,8 +78,8 @@ impl Kept {
         if missing.is_empty() { Ok(()) } else { Err(MissingPictures(missing)) }
     }
 
-    /// Reads the run, and draws pages of its messages meanwhile, if there are many. Says which are
-    /// missing, and why.
+    /// Reads the run and, if it has many messages, draws their pages concurrently. Also returns the
+    /// pages that failed, with the reasons.
     fn read<'j>(&self, judged: &'j Judged) -> (Result<Run<'j>, String>, Vec<(String, String)>) {
         let (pages, drawn) = sync_channel::<Page>(1);
         thread::scope(|scope| {
@@ -95,17 +94,17 @@ impl Kept {
             let read = || -> Result<Run<'j>, String> {
                 let file = File::open(self.path.join("trace.jsonl"));
                 let trace = BufReader::with_capacity(1 << 16, file.map_err(|it| it.to_string())?);
-                // Nobody takes them only if the other thread has ended, and it is asked why.
+                // Sending fails only if the drawing thread has ended, which `join` reports below.
                 let each = |page| drop(pages.send(page));
                 Run::read(&judged.history, trace, each).map_err(|error| error.to_string())
             };
             let run = read();
             drop(pages);
-            (run, drawing.join().expect("a page that cannot be drawn is an error"))
+            (run, drawing.join().expect("drawing a page returns errors instead of panicking"))
         })
     }
 
-    /// Draws the pictures that every run has, two at a time. Says which are missing, and why.
+    /// Draws the standard diagrams on two threads. Returns those that failed, with the reasons.
     fn draw_all(&self, run: &Result<Run<'_>, String>) -> Vec<(String, String)> {
         let next = AtomicUsize::new(0);
         let draw = || {
@@ -122,7 +121,9 @@ impl Kept {
         let mut missing = thread::scope(|scope| {
             let other = scope.spawn(draw);
             let mut missing = draw();
-            missing.extend(other.join().expect("a picture that cannot be drawn is an error"));
+            missing.extend(
+                other.join().expect("drawing a diagram returns errors instead of panicking"),
+            );
             missing
         });
         missing.sort();
@@ -133,7 +134,7 @@ impl Kept {
         let path = self.path.join(file);
         let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
         folder.and_then(|()| fs::write(&path, bytes)).map_err(|error| {
-            // Half a picture is none.
+            // Do not leave a partial file behind.
             fs::remove_file(&path).ok();
             error.to_string()
         })

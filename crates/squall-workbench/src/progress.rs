@@ -1,9 +1,8 @@
-//! Whether a run goes on after its faults, to see that the cluster does.
+//! The optional check that a cluster makes progress after its faults have ended.
 
 use squall_world::Plan;
 
-/// Whether workers ask once more when all faults are over and the cluster had time to recover, and
-/// every node must answer then.
+/// Returns whether workers send a final request after recovery, which every node must answer.
 pub(crate) fn shows_progress(plan: &Plan) -> bool {
     plan.knobs.get("progress").and_then(serde_json::Value::as_bool) == Some(true)
 }

@@ -1,9 +1,9 @@
-//! Whether nodes had enough time to recover before the last reads.
+//! Determines whether nodes had enough time to recover before the final reads.
 //!
-//! Nobody can tell what is lost from what has not arrived yet. A right node sends again what was
-//! not acknowledged, often after ever longer pauses: so it may need as long after a fault as the
-//! fault lasted, and if the next one comes earlier, as long as both. What is missing before that
-//! breaks no promise.
+//! Lost data cannot be distinguished from data that is still in transit. A correct node retransmits
+//! unacknowledged messages, often with exponential backoff, so recovery may take as long as the
+//! fault did. If another fault starts in the meantime, it may take as long as both together. Data
+//! that is missing before then is not a violation.
 
 use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
 use squall_history::History;
@@ -11,40 +11,41 @@ use squall_world::Plan;
 
 use crate::account::Account;
 
-/// No node needs more than this after a fault, ns; the default of `--recovery`.
+/// Maximum recovery time after a fault, in ns. Also the default for `--recovery`.
 const RECOVERY_MAX_NS: u64 = 10_000_000_000;
-/// The code of the finding that nodes do not agree in the end.
+/// The finding code for replicas that have not converged by the end of the run.
 pub(crate) const REPLICATED: &str = "replicated";
-/// Nodes may tell each other what is new this seldom, ns.
+/// The longest gossip interval that nodes are assumed to use, in ns.
 const GOSSIP_NS: u64 = 1_000_000_000;
-/// What is new may take this many messages, one after the other, to reach every node.
+/// Maximum number of hops that an update is assumed to need to reach every node.
 const HOPS: u64 = 10;
 
-/// Whether anything is said against this run that more time might have changed.
+/// Returns whether the run has a violation that more recovery time might have prevented.
 pub(crate) fn may_matter(promises: &[(&'static str, Outcome)], run: &Account) -> bool {
     promises.iter().any(|(_, outcome)| outcome.verdict == Verdict::Broken)
         || run.findings.iter().any(|(finding, _)| finding.code == REPLICATED)
 }
 
-/// The name of the figure that says how many seconds of recovery suffice.
+/// The key under which a [`Reason`] records the recovery time needed, in seconds.
 const RECOVERY_S: &str = "recovery_s";
 
-/// How many seconds of recovery suffice for a verdict, if that is what a run lacked.
+/// Returns the recovery time in seconds that a verdict requires, if `reason` is that the run was
+/// too short.
 #[must_use]
 pub fn enough_recovery(reason: &Reason) -> Option<u64> {
     reason.numbers.iter().find(|(name, _)| *name == RECOVERY_S).map(|(_, seconds)| *seconds)
 }
 
-/// How many seconds of recovery suffice for any faults of a run whose clients work for so long.
+/// Returns a recovery time in seconds that suffices for any faults in a main phase of `main_ms`.
 #[must_use]
 pub fn recovery_for(main_ms: u64) -> u64 {
     main_ms.div_ceil(1_000).clamp(GOSSIP_NS / 1_000_000_000, RECOVERY_MAX_NS / 1_000_000_000)
 }
 
-/// Why what is missing in the end of this run may still have been on its way.
+/// Returns a reason if the run ended so early that missing data may still have been in transit.
 pub(crate) fn too_short(plan: &Plan, run: &Account) -> Option<Reason> {
     if plan.nodes.len() > 1 && run.net.servers.msg == 0 && !run.struck.contains_key("kill") {
-        // Nothing is on its way between nodes that say nothing, and none has anything to recall.
+        // If nodes exchange no messages and none was restarted, there is nothing to wait for.
         return None;
     }
     let last_reads = run.history.events.iter().find(|event| event.is_final);
@@ -58,21 +59,22 @@ pub(crate) fn too_short(plan: &Plan, run: &Account) -> Option<Reason> {
     let recovered_ns = recovered(&run.in_force, end_ns);
     let missing_ns = recovered_ns.saturating_sub(end_ns).max(travel_ns.saturating_sub(given_ns));
     (missing_ns > 0).then(|| {
-        // Another run of the same plan may need more than this one did, but never more than this.
+        // Another run of the same plan may need more time, so suggest the upper bound.
         let seconds = (given_ns + missing_ns).div_ceil(1_000_000_000);
         let seconds = seconds.max(recovery_for(plan.phases.main_ms));
         Reason {
             code: ReasonCode::Undecided,
-            text: "the run ended too early: what is missing may still have been on its way".into(),
+            text: "the run ended too early: the missing data may still have been in transit".into(),
             how_to_decide: format!(
-                "give the nodes more time to recover before the last reads: --recovery {seconds}"
+                "give the nodes more time to recover before the final reads: --recovery {seconds}"
             ),
             numbers: vec![(RECOVERY_S, seconds)],
         }
     })
 }
 
-/// When a right node has recovered from all faults that ended before this time.
+/// Returns the time by which a correct node has recovered from all faults that ended before
+/// `end_ns`.
 fn recovered(faults: &[FaultSpan], end_ns: u64) -> u64 {
     let (mut begin_ns, mut over_ns, mut recovered_ns) = (0, 0, 0);
     for fault in faults.iter().filter(|fault| fault.end_ns < end_ns) {
@@ -85,7 +87,7 @@ fn recovered(faults: &[FaultSpan], end_ns: u64) -> u64 {
     recovered_ns
 }
 
-/// The history as if the run had been cut off before its last reads.
+/// Returns the history as if the run had been cut off before its final reads.
 pub(crate) fn without_end(history: &History) -> History {
     let mut history = history.clone();
     history.events.iter_mut().for_each(|event| event.is_final = false);
@@ -93,8 +95,8 @@ pub(crate) fn without_end(history: &History) -> History {
     history
 }
 
-/// Takes back what is said against a run that was too short: `early` is what its promises come to
-/// without its end.
+/// Downgrades violations to `not exercised` for a run that was too short, unless they also appear
+/// in `early`, the outcomes without the final reads.
 pub(crate) fn excuse(
     promises: &mut [(&'static str, Outcome)],
     early: &[(&'static str, Outcome)],

@@ -1,8 +1,8 @@
-//! What became of the requests of clients, where only the whole history tells: requests without an
-//! answer although no fault was in force, and functions that were refused every time.
+//! Findings that require the complete history: requests that got no response while no fault was in
+//! force, and request types that were always refused.
 //!
-//! An operation may take several requests: a client of `kafka` commits what it has polled. Here
-//! each request counts for itself, so that the one that failed is named.
+//! An operation may consist of several requests; for example, a `kafka` client commits what it has
+//! polled. This module treats each request separately, so that it can name the one that failed.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,21 +15,21 @@ use squall_world::Finding;
 use crate::errors::{self, NET_TIMEOUT};
 use crate::workloads::Workload;
 
-/// The field of an event that names the last request of its operation, unless the operation is
-/// called like it.
+/// The event field that names an operation's last request, if that differs from the operation's
+/// name.
 pub(crate) const REQUEST: &str = "request";
-/// The code of findings about requests without an answer.
+/// The finding code for requests that got no response.
 const UNANSWERED: &str = "SQ07";
-/// The code of findings about functions that were refused every time.
+/// The finding code for request types that were always refused.
 const REFUSED: &str = "SQ11";
-/// The code of findings about requests that nodes have refused each other.
+/// The finding code for requests between nodes that were refused.
 pub(crate) const REFUSED_PEER: &str = "SQ14";
-/// The code of exceptions that a node has printed.
+/// The finding code for exceptions printed by a node.
 pub(crate) const EXCEPTION: &str = "SQ12";
-/// Letters of a node's own text in a sentence.
+/// Maximum number of characters quoted from a node's error text.
 const TEXT_MAX: usize = 200;
 
-/// The history with an operation for each request.
+/// Returns a history in which each request is a separate operation.
 pub(crate) fn each<'h>(history: &'h History, workload: &Workload) -> Cow<'h, History> {
     if !history.events.iter().any(|event| last_request(event).is_some()) {
         return Cow::Borrowed(history);
@@ -43,7 +43,7 @@ pub(crate) fn each<'h>(history: &'h History, workload: &Workload) -> Cow<'h, His
         }
         if let (Some(request), Some(&begun)) = (last_request(event), open.get(&event.process)) {
             if is_request(&event.f) {
-                // The first request was answered, or there would be no further one.
+                // The first request succeeded, or there would have been no follow-up.
                 let invocation = Event { f: name(request), ..events[begun].clone() };
                 let first = Event { kind: Kind::Ok, error: None, ..event.clone() };
                 events.extend([first, invocation]);
@@ -69,23 +69,23 @@ fn is_unanswered(operation: &Operation<'_>) -> bool {
 /// The requests to one node that had no reply although no fault was in force.
 #[derive(Default)]
 struct Unanswered<'h> {
-    /// By function: the first one, and how many.
+    /// The first unanswered request and the count, by function.
     functions: BTreeMap<&'h str, (String, u64)>,
-    /// When each of them was made.
+    /// The time at which each request was sent.
     begins_ns: Vec<u64>,
 }
 
-/// What a node has answered.
+/// The times of a node's latest response.
 #[derive(Clone, Copy, Default)]
 struct Answered {
-    /// When the last request was made that it has answered.
+    /// The time at which the last answered request was sent.
     begin_ns: u64,
-    /// When it has answered last.
+    /// The time of the node's latest response.
     end_ns: u64,
 }
 
-/// Requests that had no reply although no fault was in force: then it is the node. A node of
-/// which it is already known that it can say nothing more is left out.
+/// Returns findings for requests that got no reply while no fault was in force, which points to a
+/// bug in the node. Skips nodes that are already known to have stopped responding.
 pub(crate) fn unanswered(
     requests: &History,
     faults: &[FaultSpan],
@@ -127,38 +127,39 @@ pub(crate) fn unanswered(
 }
 
 impl Unanswered<'_> {
-    /// Whether several were made after the last one that the node has answered.
+    /// Returns whether more than one unanswered request was sent after `last_ns`.
     fn is_silent_after(&self, last_ns: u64) -> bool {
         self.begins_ns.iter().filter(|begin_ns| **begin_ns > last_ns).count() > 1
     }
 
-    /// The node has answered nothing any more.
+    /// Returns a finding that the node stopped responding at `last_ns`.
     fn silent_since(self, last_ns: u64, node: &str) -> (Finding, u64) {
         let ms = last_ns / 1_000_000;
         let (seconds, ms) = (ms / 1_000, ms % 1_000);
         let what = format!(
-            "the node has answered nothing since {seconds}.{ms:03} s, and no fault was in force"
+            "the node stopped responding at {seconds}.{ms:03} s, although no fault was in force"
         );
-        let help = "look at what it did then: a handler that waits for ever keeps all others from \
-                    their turn"
-            .to_owned();
+        let help =
+            "check what it was doing at that time: a handler that blocks forever prevents all \
+             others from running"
+                .to_owned();
         let count = self.begins_ns.len() as u64;
         let first = self.functions.into_values().next().map(|(first, _)| first);
         (finding(UNANSWERED, node, (what, help), &first.unwrap_or_default()), count)
     }
 
-    /// A finding for each function.
+    /// Returns a finding for each function.
     fn each(self, answered: &BTreeSet<&str>, node: &str) -> Vec<(Finding, u64)> {
         let finding = |(f, (first, count)): (&str, (String, u64))| {
-            let what = format!("{f} had no reply, and no fault was in force");
+            let what = format!("{f} got no reply, although no fault was in force");
             let help = if answered.contains(f) {
-                "answer every request before its time is up, if only with an error: code 11 says \
-                 that it cannot be done now"
+                "reply to every request before it times out, if necessary with an error: code 11 \
+                 means temporarily unavailable"
                     .to_owned()
             } else {
                 format!(
                     "check that there is a handler for {f}, and that it always replies before the \
-                     time-out (--rpc-timeout)"
+                     timeout (--rpc-timeout)"
                 )
             };
             (finding(UNANSWERED, node, (what, help), &first), count)
@@ -177,15 +178,16 @@ fn finding(
     Finding { code, node, line_no: None, column: None, raw, what, help }
 }
 
-/// What the refusal of a request says about its node.
+/// The interpretation of an error response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
-    /// The state refused: the key does not exist, or has another value, or there is nothing yet.
-    /// That is a right answer.
+    /// A valid result given the current state: the key does not exist, has a different value, or
+    /// nothing is available yet.
     Answer,
-    /// The node may serve the same request later. After faults a right node may say so for a while.
+    /// The node may serve the same request later. A correct node may return this for a while after
+    /// a fault.
     Later,
-    /// The node has a defect.
+    /// The node has a bug.
     Defect,
 }
 
@@ -200,14 +202,16 @@ impl Meaning {
     }
 }
 
-/// Fields of a message beside those of its body.
+/// The fields of a message's envelope.
 const ENVELOPE: [&str; 3] = ["body", "src", "dest"];
 
-/// Compare-and-sets that a right register may all refuse by chance, as it mostly has another value.
+/// Maximum number of compare-and-set requests that may all fail by chance, since a correct register
+/// usually holds a different value.
 const REFUSED_BY_CHANCE_MAX: usize = 50;
 
-/// Functions whose refusals count as answers. One that was only ever refused may not work at all,
-/// unless no refusal says so, and there were few or faults beside them.
+/// Returns the functions whose refusals count as responses. A function that was always refused may
+/// be broken. It is excused only if no error code indicates a bug, and either faults occurred or
+/// the refusals were few.
 pub(crate) fn refusals_count(requests: &History, has_faults: bool) -> Vec<Name> {
     const CAS: &str = "cas";
     let is_refused = |event: &&Event| event.kind == Kind::Fail && event.f == CAS;
@@ -223,32 +227,32 @@ pub(crate) fn refusals_count(requests: &History, has_faults: bool) -> Vec<Name> 
     if is_chance { vec![CAS.into()] } else { Vec::new() }
 }
 
-/// Leaves out exceptions that are told already, as the reason why requests were refused.
+/// Removes exceptions that are already reported as the reason for refused requests.
 pub(crate) fn without_told(findings: &mut Vec<(Finding, u64)>, judged: &[(Finding, u64)]) {
     let is_refusal = |(it, _): &&(Finding, u64)| [REFUSED, REFUSED_PEER].contains(&it.code);
     let refusals = findings.iter().chain(judged).filter(is_refusal);
     let refusals: Vec<String> = refusals.map(|(finding, _)| finding.what.clone()).collect();
     findings.retain(|(finding, _)| {
         let exception = finding.what.split_once(": ").map_or("", |(_, exception)| exception);
-        // The texts of two exceptions may differ in a value: their class says enough.
+        // Compare only the exception class, since the messages may contain different values.
         let class = exception.split(':').next().unwrap_or(exception);
         let is_told = |refusal: &String| !class.is_empty() && refusal.contains(class);
         finding.code != EXCEPTION || !refusals.iter().any(is_told)
     });
 }
 
-/// A function that succeeded not once, and was refused while no fault was in force.
+/// A function that never succeeded, and was refused while no fault was in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refused {
     f: String,
-    /// The most frequent refusal, with its name in histories.
+    /// The most frequent error, and its name in histories.
     refusal: Refusal,
     error: &'static str,
-    /// The first request that each node has refused, and how many.
+    /// The first refused request and the count, by node.
     nodes: BTreeMap<Name, (String, u64)>,
 }
 
-/// The functions that succeeded not once, and were refused while no fault was in force.
+/// Returns the functions that never succeeded, and were refused while no fault was in force.
 pub(crate) fn refused(requests: &History, faults: &[FaultSpan]) -> Vec<Refused> {
     let is_refusal = |error: &Value| error.as_list().is_some();
     if !requests.events.iter().any(|event| event.error.as_ref().is_some_and(is_refusal)) {
@@ -270,7 +274,7 @@ pub(crate) fn refused(requests: &History, faults: &[FaultSpan]) -> Vec<Refused> 
     functions.into_iter().filter_map(|(f, refusals)| Refused::of(f, &refusals)).collect()
 }
 
-/// The code of an error, its name, and the node's own text.
+/// An error's code and name, and the text that the node sent.
 type Error<'h> = (u64, &'static str, &'h str);
 
 impl Refused {
@@ -293,7 +297,7 @@ impl Refused {
         Meaning::of(&self.refusal) == Meaning::Answer
     }
 
-    /// What happened, in one sentence.
+    /// Describes the refusals in one sentence.
     fn what(&self) -> String {
         let (f, text) = (&self.f, &self.refusal.text);
         let error = match self.error {
@@ -308,35 +312,39 @@ impl Refused {
         }
     }
 
-    /// Whether the handler looked for this field, and did not find it.
+    /// Returns whether the handler reported `field` as missing.
     fn is_missing(&self, field: &str) -> bool {
         let text = &self.refusal.text;
         self.refusal.code == code::MALFORMED_REQUEST
             && text.starts_with(&format!("missing field \"{field}\""))
     }
 
-    /// What to do about it.
+    /// Returns a hint on how to fix the handler.
     fn help(&self, workload: &Workload) -> String {
         let f = &self.f;
         if let Some(field) = ENVELOPE.iter().find(|field| self.is_missing(field)) {
             return match *field {
-                "body" => "read the field that you need by its own name, without \"body\" before \
-                           it: Python msg[\"message\"], JavaScript msg.get(\"message\")"
+                "body" => "read the field directly by its name, not through \"body\": Python \
+                     msg[\"message\"], JavaScript msg.get(\"message\")"
                     .to_owned(),
-                _ => format!("{field} is no field of the body: it is msg.{field}"),
+                _ => format!("{field} is not a field of the body; use msg.{field}"),
             };
         }
         match self.refusal.code {
             code::NOT_SUPPORTED => format!("add a handler for {f}; {}", protocol(workload)),
             code::MALFORMED_REQUEST => {
-                format!("compare what the handler of {f} expects with {}", protocol(workload))
+                format!(
+                    "compare the fields that the {f} handler expects with {}",
+                    protocol(workload)
+                )
             }
-            code::CRASH => format!("correct the handler of {f}: the text says where it failed"),
-            _ => format!("look at why the handler of {f} refuses: no fault was in force"),
+            code::CRASH => format!("fix the {f} handler: the error text shows where it failed"),
+            _ => format!("find out why the {f} handler refuses requests when no fault is in force"),
         }
     }
 
-    /// A finding for each node that has refused it, if these are to blame.
+    /// Returns a finding for each node that refused the function, unless the refusals were
+    /// legitimate.
     pub(crate) fn findings(&self, workload: &Workload, has_faults: bool) -> Vec<(Finding, u64)> {
         match Meaning::of(&self.refusal) {
             Meaning::Answer => return Vec::new(),
@@ -351,11 +359,11 @@ impl Refused {
 }
 
 fn protocol(workload: &Workload) -> String {
-    format!("the protocol of {}: {}", workload.name, workload.rpcs)
+    format!("the {} protocol: {}", workload.name, workload.rpcs)
 }
 
-/// Says of a promise that was not exercised which functions have to work first: running longer
-/// would not help.
+/// For a guarantee that was not exercised, names the functions that must be fixed first, since a
+/// longer run would not help.
 pub(crate) fn explain(refused: &[Refused], outcome: &mut Outcome) {
     let mistakes: Vec<&Refused> = refused.iter().filter(|it| !it.is_an_answer()).collect();
     let is_idle = |reason: &&mut Reason| {
@@ -363,12 +371,12 @@ pub(crate) fn explain(refused: &[Refused], outcome: &mut Outcome) {
     };
     if let Some(reason) = outcome.reason.as_mut().filter(is_idle) {
         let names: Vec<&str> = mistakes.iter().map(|it| it.f.as_str()).collect();
-        reason.how_to_decide = format!("correct {} first", names.join(" and "));
+        reason.how_to_decide = format!("fix {} first", names.join(" and "));
     }
 }
 
-/// Takes back that messages were never polled where no poll could be completed: what a client has
-/// polled counts once it is committed, and no commit was ever answered.
+/// Withdraws "never polled" anomalies if no commit was ever answered. A poll completes only once
+/// its offsets are committed, so none could have completed.
 pub(crate) fn excuse_polls(requests: &History, outcome: &mut Outcome) {
     const COMMIT: &str = "commit_offsets";
     const UNSEEN: &str = "unseen";
@@ -383,8 +391,8 @@ pub(crate) fn excuse_polls(requests: &History, outcome: &mut Outcome) {
     }
     let reason = Reason {
         code: ReasonCode::Empty,
-        text: format!("{COMMIT} was never answered, so no poll was completed"),
-        how_to_decide: format!("correct {COMMIT} first"),
+        text: format!("{COMMIT} never got a reply, so no poll completed"),
+        how_to_decide: format!("fix {COMMIT} first"),
         numbers: Vec::new(),
     };
     outcome.verdict = Verdict::NotExercised;
@@ -392,7 +400,7 @@ pub(crate) fn excuse_polls(requests: &History, outcome: &mut Outcome) {
     (outcome.anomalies, outcome.reason) = (Vec::new(), Some(reason));
 }
 
-/// Says of functions that never succeeded why that was.
+/// Adds to the outcome the reason why some functions never succeeded.
 pub(crate) fn explain_answers(refused: &[Refused], outcome: &mut Outcome) {
     if outcome.verdict != Verdict::NotExercised || refused.is_empty() {
         return;

@@ -1,4 +1,4 @@
-//! The result map: Maelstrom's keys, and ours beside them.
+//! The result map, which has Maelstrom's keys and some of squall's own.
 
 use squall_check::text::Advice;
 use squall_check::{FaultSpan, Outcome, Verdict};
@@ -9,33 +9,33 @@ use crate::account::Account;
 use crate::judge::{ANSWERS, Asserted};
 use crate::perf;
 
-/// Last line of a run that held.
+/// Closing line of a run in which all guarantees held.
 const CLOSING_HELD: &str = "Everything looks good! ヽ(‘ー`)ノ";
-/// Last line of a run that broke a promise.
+/// Closing line of a run that violated a guarantee.
 const CLOSING_BROKEN: &str = "Analysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻";
-/// Last line of a run that decides nothing.
+/// Closing line of an inconclusive run.
 const CLOSING_UNKNOWN: &str = "Errors occurred during analysis, but no anomalies found. ಠ~ಠ";
 
-/// Last line of a run in which a node could not take part. Maelstrom has none for that.
+/// Closing line of a run with a node error. Maelstrom has no equivalent.
 const CLOSING_NODE: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
 
-/// The word of a verdict.
+/// The verdict of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Word {
-    /// All promises were checked and exercised, and none is broken.
+    /// All guarantees were checked and exercised, and none was violated.
     Held,
-    /// Too little happened.
+    /// Too little happened to test the guarantees.
     NotExercised,
-    /// A checker ran out of its budget, or the history does not decide.
+    /// A checker ran out of budget, or the history is inconclusive.
     Unknown,
-    /// The node broke the protocol, and no promise was found broken.
+    /// A node violated the protocol, but no guarantee was found to be violated.
     NodeError,
     /// There is a counterexample.
     Broken,
 }
 
 impl Word {
-    /// The word.
+    /// Returns the verdict as it appears in reports.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl Word {
         }
     }
 
-    /// The exit code.
+    /// Returns the exit code for this verdict.
     #[must_use]
     pub const fn exit(self) -> u8 {
         match self {
@@ -58,7 +58,7 @@ impl Word {
         }
     }
 
-    /// The last line that scripts look for.
+    /// Returns the closing line, which scripts look for.
     #[must_use]
     pub const fn closing(self) -> &'static str {
         match self {
@@ -78,7 +78,7 @@ impl Word {
     }
 }
 
-/// Everything the map is made of.
+/// The inputs to the result map.
 pub(crate) struct Parts<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) run: &'a Account,
@@ -87,7 +87,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) findings: &'a [(Finding, u64)],
 }
 
-/// The map of a run, but for the verdict.
+/// Builds the result map of a run, without the verdict.
 pub(crate) fn map(parts: &Parts<'_>) -> Value {
     let mut pairs: Vec<(&str, Value)> = Vec::new();
     for (name, outcome) in parts.others {
@@ -130,7 +130,7 @@ pub(crate) fn map(parts: &Parts<'_>) -> Value {
     Value::record(pairs)
 }
 
-/// Ends the map with the assertions about it and the verdict.
+/// Appends the assertions and the verdict to the result map.
 pub(crate) fn conclude(
     map: Value,
     asserted: &[Asserted],
@@ -159,7 +159,8 @@ pub(crate) fn conclude(
     Value::map(pairs.iter().cloned().chain(last))
 }
 
-/// What struck, and when faults were in force: from, until; nil is the end of the run.
+/// Returns the fault counts and the periods in which faults were in force. An end time of nil means
+/// the end of the run.
 fn faults(run: &Account) -> Value {
     let struck = run.struck.iter().map(|(kind, n)| (Value::str(&**kind), Value::uint(*n)));
     let span = |span: &FaultSpan| {
@@ -175,7 +176,7 @@ fn faults(run: &Account) -> Value {
     Value::record(fields.into_iter().chain(cut))
 }
 
-/// How a run ended, in words.
+/// Describes how a run ended.
 pub(crate) fn end(end: &End) -> String {
     match end {
         End::Done => "done".to_owned(),
@@ -194,7 +195,7 @@ pub(crate) fn end(end: &End) -> String {
     }
 }
 
-/// The end that these words tell.
+/// Parses a description produced by [`end`].
 pub(crate) fn end_of(text: &str) -> Option<End> {
     let plain = [End::Done, End::Quiet, End::EventStorm, End::QueueFull, End::Interrupted];
     if let Some(found) = plain.into_iter().find(|known| end(known) == text) {
@@ -221,7 +222,8 @@ fn promise((name, outcome): &(&'static str, Outcome)) -> Value {
     Value::record(pairs)
 }
 
-/// A finding; those that came of judging are marked, as they are found anew with every judgement.
+/// Converts a finding to a value. Checker findings are marked, because they are recomputed whenever
+/// the run is checked again.
 fn finding((finding, count): &(Finding, u64), is_judged: bool) -> Value {
     let number = |n: Option<u64>| n.map_or(Value::Nil, Value::uint);
     let mark = is_judged.then_some(("judged", Value::Bool(true)));
@@ -261,7 +263,7 @@ fn net(parts: &Parts<'_>) -> Value {
     ])
 }
 
-/// A ratio with six digits; 0 of nothing.
+/// Returns `part / whole` with six decimal places. A `whole` of 0 is treated as 1.
 pub(crate) fn ratio(part: u64, whole: u64) -> Value {
     let millionths = u128::from(part) * 1_000_000 / u128::from(whole.max(1));
     let text = format!("{}.{:06}", millionths / 1_000_000, millionths % 1_000_000);

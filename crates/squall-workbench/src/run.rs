@@ -1,4 +1,4 @@
-//! From a plan to a World, and through it.
+//! Builds a World from a plan and runs it.
 
 use std::any::Any;
 use std::ffi::OsString;
@@ -29,19 +29,18 @@ const LYING_DISK: &str = "lying-disk";
 const NO_CHECKSUMS: &str = "no-checksums";
 const PANIC: &str = "panic";
 
-/// The laws that a run can break on purpose: that nothing leaves before the disk has what it
-/// promises, that the disk has what it says it has, that what is read was written, and that squall
-/// has no defects.
+/// The names of the law-breakers. In order, they send messages before their writes are durable,
+/// make the disk ignore syncs, skip checksums on reads, and make squall itself panic.
 pub const LAW_BREAKERS: &[&str] = &[RELEASE_BEFORE_SYNC, LYING_DISK, NO_CHECKSUMS, PANIC];
 
-/// Why a plan cannot be run.
+/// An error that prevents a plan from running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunError {
-    /// The plan is not one that this program can run: exit 65.
+    /// The plan is invalid or unsupported (exit code 65).
     Plan(String),
-    /// An embedded node refuses its arguments: exit 64.
+    /// A built-in node rejected its arguments (exit code 64).
     Node(String),
-    /// A process could not be prepared: exit 69.
+    /// A process could not be set up (exit code 69).
     Environment(String),
 }
 
@@ -63,21 +62,21 @@ impl From<PlanError> for RunError {
 /// Builds the World of a plan in virtual time.
 ///
 /// # Errors
-/// If the plan names what does not exist.
+/// If the plan refers to something that does not exist.
 pub fn build(plan: &Arc<Plan>) -> Result<World, RunError> {
     build_within(plan, Bounds::WORKBENCH)
 }
 
-/// The same with other bounds.
+/// Like [`build`], but with the given bounds.
 pub(crate) fn build_within(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, RunError> {
     let build = Build::new(plan, bounds)?;
     if has_program(plan) { house::settle(build, plan) } else { build.embedded() }
 }
 
-/// Runs a plan in virtual time; the trace goes to `sink`, if there is one.
+/// Runs a plan in virtual time, writing the trace to `sink` if one is given.
 ///
 /// # Errors
-/// If the plan names what does not exist.
+/// If the plan refers to something that does not exist.
 pub fn run(plan: &Arc<Plan>, sink: Option<Box<dyn Write>>) -> Result<Report, RunError> {
     let mut world = build(plan)?;
     if let Some(sink) = sink {
@@ -86,7 +85,7 @@ pub fn run(plan: &Arc<Plan>, sink: Option<Box<dyn Write>>) -> Result<Report, Run
     Ok(world.run())
 }
 
-/// The first line of a plan's trace.
+/// Returns the header line of a plan's trace.
 #[must_use]
 pub fn header(plan: &Plan) -> Header {
     let member = |(name, role): &(&str, Role)| Member { name: (*name).to_owned(), role: *role };
@@ -106,20 +105,20 @@ pub fn header(plan: &Plan) -> Header {
     }
 }
 
-/// Nodes, services, the source of faults: the order of their ids.
+/// Returns the actors in id order: nodes, services, then the fault injector.
 fn members(plan: &Plan) -> Vec<(&str, Role)> {
     let nodes = plan.nodes.iter().map(|name| (name.as_str(), Role::Node));
     let services = services(plan).map(|service| (service.name, Role::Service));
     nodes.chain(services).chain([("nemesis", Role::Fault)]).collect()
 }
 
-/// The services of a run.
+/// Returns the services available in a run.
 fn services(plan: &Plan) -> impl Iterator<Item = &'static Service> {
     let has_program = has_program(plan);
     SERVICES.iter().filter(move |service| has_program || !service.is_local)
 }
 
-/// A World that is being put together.
+/// A World under construction.
 #[derive(Debug)]
 pub struct Build {
     /// The World.
@@ -129,10 +128,10 @@ pub struct Build {
 }
 
 impl Build {
-    /// A World with its services and clients, and nodes still to come.
+    /// Creates a World with its services and clients, but no nodes yet.
     ///
     /// # Errors
-    /// If the plan names what does not exist.
+    /// If the plan refers to something that does not exist.
     pub fn new(plan: &Arc<Plan>, bounds: Bounds) -> Result<Self, RunError> {
         let workload = check_plan(plan)?;
         let members = members(plan);
@@ -146,7 +145,7 @@ impl Build {
             roster: Arc::new(world.roster()),
             members: nodes.clone().into(),
             rules: rules(plan)?,
-            // Where there are programs, the arguments are theirs.
+            // If there are external programs, the arguments are meant for them.
             args: if has_program(plan) { Vec::new() } else { args(plan) },
         };
         for (at, service) in services(plan).enumerate() {
@@ -167,17 +166,17 @@ impl Build {
         Ok(Self { world, plan: Arc::clone(plan), seat })
     }
 
-    /// Lets all nodes be the plan's embedded node.
+    /// Runs the plan's built-in node as every node, and returns the World.
     ///
     /// # Errors
-    /// If it does not exist, or refuses its arguments.
+    /// If the built-in node does not exist or rejects its arguments.
     pub fn embedded(self) -> Result<World, RunError> {
         let node = embedded(&self.plan)?;
         let host = nodes::host(node, self.plan.generator);
         self.all(host)
     }
 
-    /// Lets every node be what this makes of its seat.
+    /// Creates every node with `host`, and returns the World.
     pub(crate) fn all(
         mut self,
         host: impl Fn(Seat) -> Result<Box<dyn Host>, String>,
@@ -193,10 +192,10 @@ impl Build {
         Ok(self.world)
     }
 
-    /// Lets one node be the plan's embedded node.
+    /// Runs the plan's built-in node as the node at index `at`.
     ///
     /// # Errors
-    /// If it does not exist, or refuses its arguments.
+    /// If the built-in node does not exist or rejects its arguments.
     pub fn settle_embedded(&mut self, at: usize) -> Result<(), RunError> {
         let node = embedded(&self.plan)?;
         self.settle(at, &nodes::host(node, self.plan.generator))
@@ -214,39 +213,39 @@ impl Build {
     }
 }
 
-/// Looks whether a plan's workload and knobs are known here.
+/// Validates a plan's workload and knobs, and returns the workload.
 ///
 /// # Errors
-/// What is not.
+/// If the workload is unknown or a knob is invalid.
 pub fn check_plan(plan: &Plan) -> Result<&'static Workload, RunError> {
     let workload = workloads::find(&plan.workload).ok_or_else(|| {
-        RunError::Plan(format!("the plan's workload {:?} does not exist", plan.workload))
+        RunError::Plan(format!("unknown workload {:?} in the plan", plan.workload))
     })?;
     knobs::check(plan, workload)?;
     Ok(workload)
 }
 
-/// Where the processes of a run live.
+/// The environment for the processes of a run.
 #[derive(Debug)]
 pub struct Habitat {
-    /// Ends what is left if this program disappears.
+    /// Kills the remaining processes if this process dies.
     pub guard: Option<Guard>,
-    /// What else this program may start meanwhile.
+    /// Whether this process may start other child processes during the run.
     pub births: Births,
-    /// Gives each node a directory of its own in here.
+    /// The parent of the nodes' data directories.
     pub data: PathBuf,
-    /// Takes the logs of the nodes.
+    /// The directory for node logs.
     pub logs: PathBuf,
-    /// Whether what nodes print to stderr is shown on ours, too.
+    /// Whether to copy the nodes' stderr to this process's stderr.
     pub shows_stderr: bool,
-    /// Further variables of their environment.
+    /// Additional environment variables.
     pub env: Vec<(OsString, OsString)>,
 }
 
-/// Puts a plan together whose nodes are processes, or some of them.
+/// Builds the World for a plan in which some or all nodes are processes.
 ///
 /// # Errors
-/// If the plan names what does not exist, or a process cannot be prepared.
+/// If the plan refers to something that does not exist, or a process cannot be set up.
 pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Processes), RunError> {
     let build = Build::new(plan, Bounds::WORKBENCH)?;
     let Habitat { guard, births, data, logs, shows_stderr, env } = habitat;
@@ -262,20 +261,20 @@ pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Pro
     Ok((world, processes))
 }
 
-/// Where programs live.
+/// The resources that external programs need in order to run.
 pub(crate) struct Residence<'a> {
     pub processes: &'a Processes,
-    /// Gives each node a directory of its own in here.
+    /// The parent of the nodes' data directories.
     pub data: &'a Path,
-    /// Further variables of their environment.
+    /// Additional environment variables.
     pub env: &'a [(OsString, OsString)],
-    /// Makes what takes the log of a node.
+    /// Creates the log writer for a node.
     pub log: &'a dyn Fn(&str) -> io::Result<Box<dyn Write + Send>>,
-    /// What has to live as long as they do.
+    /// A value that must outlive the processes.
     pub kept: Option<Arc<dyn Any + Send + Sync>>,
 }
 
-/// Lets the nodes of a plan be its programs, and the others its embedded node.
+/// Adds the plan's external programs to the World, and uses its built-in node for all other nodes.
 pub(crate) fn settle_programs(
     mut build: Build,
     plan: &Arc<Plan>,
@@ -314,7 +313,7 @@ pub(crate) fn settle_programs(
     Ok(build.world)
 }
 
-/// How to start a node, if it is a program.
+/// Returns the process specification of a node, or `None` for a built-in node.
 fn spec_of(plan: &Plan, name: &str, residence: &Residence<'_>) -> Option<ProcessSpec> {
     Some(ProcessSpec {
         program: program_of(plan, name)?.into(),
@@ -326,21 +325,22 @@ fn spec_of(plan: &Plan, name: &str, residence: &Residence<'_>) -> Option<Process
     })
 }
 
-/// Whether somebody has said that the programs keep no time by themselves.
+/// Returns whether the user has guaranteed that the programs do not use their own clocks.
 pub(crate) fn is_vouched_for(plan: &Plan) -> bool {
     plan.knobs.get(VOUCHED) == Some(&true.into())
 }
 
-/// The knob of plans with `--clock virtual`.
+/// The knob set by `--clock virtual`.
 pub(crate) const VOUCHED: &str = "vouched";
 
-/// Tells a program of the service `timer`: other harnesses take it ill if they are asked for it.
+/// Returns the environment variable that announces the `timer` service. Other harnesses reject
+/// requests to that service.
 #[must_use]
 pub fn timer_is_here() -> (OsString, OsString) {
     ("SQUALL_TIMER".into(), "1".into())
 }
 
-/// A log that is shown on stderr as it is written, each line with the name of its node.
+/// A log writer that also copies each line to stderr, prefixed with the node's name.
 struct Both {
     log: File,
     name: String,
@@ -368,7 +368,7 @@ impl Both {
 impl Write for Both {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.log.write(bytes)?;
-        // The log is what counts; nobody may be listening to the rest.
+        // Only the log file matters; stderr may be closed.
         io::stderr().write_all(&self.named(&bytes[..count])).ok();
         Ok(count)
     }
@@ -378,7 +378,7 @@ impl Write for Both {
     }
 }
 
-/// The embedded node of a plan.
+/// Returns the built-in node that a plan selects.
 fn embedded(plan: &Plan) -> Result<&'static Embedded, RunError> {
     let mut nodes = nodes::of_workload(&plan.workload);
     let found = match plan.text_knob("impl") {
@@ -387,23 +387,23 @@ fn embedded(plan: &Plan) -> Result<&'static Embedded, RunError> {
     };
     found.ok_or_else(|| {
         let name = plan.text_knob("impl").unwrap_or("any");
-        RunError::Plan(format!("{} has no embedded node {name}", plan.workload))
+        RunError::Plan(format!("{} has no built-in node {name}", plan.workload))
     })
 }
 
-/// Whether a node of the plan is a program.
+/// Returns whether any node in the plan is an external program.
 #[must_use]
 pub fn has_program(plan: &Plan) -> bool {
     let bins = plan.knobs.get("bins").and_then(serde_json::Value::as_object);
     plan.text_knob("bin").is_some() || bins.is_some_and(|bins| !bins.is_empty())
 }
 
-/// Whether this node is a program.
+/// Returns whether `node` is an external program.
 pub(crate) fn is_program(plan: &Plan, node: &str) -> bool {
     program_of(plan, node).is_some()
 }
 
-/// The program of a node, if it is not embedded.
+/// Returns the path of a node's program, or `None` for a built-in node.
 fn program_of<'p>(plan: &'p Plan, node: &str) -> Option<&'p str> {
     let own = plan.knobs.get("bins").and_then(|bins| bins[node].as_str());
     own.or_else(|| plan.text_knob("bin"))
@@ -420,12 +420,12 @@ fn rules(plan: &Plan) -> Result<Rules, RunError> {
     match plan.law_breaker.as_deref() {
         None | Some(PANIC) => {}
         Some(RELEASE_BEFORE_SYNC) => rules.release_before_sync = true,
-        // Not the node's rules: its disk breaks them.
+        // These affect the disk rather than the node's rules.
         Some(LYING_DISK | NO_CHECKSUMS) => {}
         Some(other) => {
             let known = LAW_BREAKERS.join(", ");
             return Err(RunError::Plan(format!(
-                "the law-breaker {other:?} does not exist; known: {known}"
+                "unknown law-breaker {other:?}; expected one of: {known}"
             )));
         }
     }

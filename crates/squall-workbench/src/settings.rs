@@ -1,4 +1,4 @@
-//! What a user asks of a run. Parsed and checked once, at the edge; never again.
+//! The user's settings for a run. They are parsed and validated once, on input.
 
 use std::path::PathBuf;
 
@@ -12,87 +12,89 @@ use crate::nodes::Embedded;
 use crate::topology::{TOPOLOGIES, Topology};
 use crate::workloads::{self, Workload};
 
-/// A test, without its seed.
+/// The configuration of a test, without its seed.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What the clients do.
+    /// The workload that the clients run.
     pub workload: &'static Workload,
     /// Names of the nodes, in order.
     pub nodes: Vec<String>,
-    /// What a node is, where nothing else is said.
+    /// The default implementation for all nodes.
     pub node: NodeChoice,
-    /// What single nodes are, by name.
+    /// Programs that override the default for individual nodes, by node name.
     pub mixed: Vec<(String, PathBuf)>,
-    /// Arguments of the nodes.
+    /// Arguments passed to the nodes.
     pub args: Vec<String>,
-    /// Operations per second over all clients, in millionths.
+    /// Operations per second across all clients, in millionths.
     pub rate_millionths: u64,
-    /// Length of the main phase, ms.
+    /// Length of the main phase in ms.
     pub time_limit_ms: u64,
-    /// Time to recover before the final phase, ms.
+    /// Recovery time before the final phase, in ms.
     pub recovery_ms: u64,
-    /// Mean one-way delay between servers, ms.
+    /// Mean one-way latency between servers, in ms.
     pub latency_ms: u64,
-    /// Shape of its distribution.
+    /// Shape of the latency distribution.
     pub dist: Shape,
-    /// Kinds of faults.
+    /// The kinds of fault to inject.
     pub faults: Vec<&'static Fault>,
-    /// Mean time between the begins and ends of faults, ms; or [`Settings::NO_FAULT_INTERVAL`].
+    /// Mean time between starting and ending faults in ms, or [`Settings::NO_FAULT_INTERVAL`].
     pub fault_interval_ms: u64,
-    /// What the workload says about neighbours.
+    /// The topology that the workload sends to the nodes.
     pub topology: &'static Topology,
     /// Number of clients.
     pub concurrency: u64,
-    /// Which share of the operations must succeed.
+    /// The fraction of operations that must succeed.
     pub availability: Target,
-    /// What is promised about figures.
+    /// Assertions about the run's metrics.
     pub asserts: Vec<Assertion>,
     /// Knobs that only this workload reads; see [`Workload::options`].
     pub options: Vec<(&'static str, Value)>,
-    /// Whether a read of null says that nothing was written; else it says nothing.
+    /// Whether a read of null means that the key was never written. Otherwise such a read carries
+    /// no information.
     pub nil_read_is_initial: bool,
-    /// How long a node may take over `init`, ms.
+    /// Timeout for `init`, in ms.
     pub init_timeout_ms: u64,
-    /// How long an operation may take, ms; `None`: as the workload says.
+    /// Timeout for a request in ms, or `None` for the workload's default.
     pub rpc_timeout_ms: Option<u64>,
-    /// How often a client asks again after a time-out: the same request, with the same id, at the
-    /// next node.
+    /// Number of retries after a timeout. Each sends the same request with the same id to the next
+    /// node.
     pub retries: u64,
-    /// How many replicas the service `lww-kv` has; `None`: as many as usual.
+    /// Number of replicas in the `lww-kv` service, or `None` for the default.
     pub lww_replicas: Option<u64>,
-    /// A law that the run breaks on purpose.
+    /// The simulator guarantee that the run deliberately violates, if any.
     pub law_breaker: Option<String>,
     /// Working directory of node processes.
     pub node_cwd: Option<PathBuf>,
 }
 
-/// What a node is.
+/// The implementation of a node.
 #[derive(Clone, Debug)]
 pub enum NodeChoice {
-    /// One of ours, inside this process.
+    /// A built-in node that runs in this process.
     Embedded(&'static Embedded),
-    /// A program, resolved to a path.
+    /// An external program, resolved to a path.
     Program(PathBuf),
-    /// One that the caller brings along, inside this process; see [`Trial`](crate::Trial).
+    /// A caller-supplied node that runs in this process; see [`Trial`](crate::Trial).
     Own,
 }
 
 impl Settings {
-    /// No interval is given: faults of many lengths, with calm phases between them, fill the run.
+    /// Selects the default schedule: faults of varying length, separated by calm periods.
     pub const NO_FAULT_INTERVAL: u64 = 0;
 
-    /// A short test of an embedded node, without faults: five nodes, 20 operations a second for
-    /// 10 s.
+    /// Returns the settings for a short, fault-free test of a built-in node: five nodes and 20
+    /// operations per second for 10 s.
     ///
     /// # Panics
-    /// If the node belongs to no workload; all of [`crate::nodes::NODES`] do.
+    /// If the node's workload does not exist, which is never the case for [`crate::nodes::NODES`].
     #[must_use]
     pub fn embedded(node: &'static Embedded) -> Self {
-        let workload = workloads::find(node.workload).expect("a node of a workload");
+        let workload = workloads::find(node.workload).expect("every built-in node has a workload");
         Self::short(workload, NodeChoice::Embedded(node))
     }
 
-    /// A short test of any node, without faults: five nodes, 20 operations a second for 10 s.
+    /// Returns the settings for a short, fault-free test: five nodes and 20 operations per second
+    /// for 10 s.
     pub(crate) fn short(workload: &'static Workload, node: NodeChoice) -> Self {
         Self {
             workload,
@@ -122,13 +124,14 @@ impl Settings {
         }
     }
 
-    /// Whether a node is a program: then the run is in real time.
+    /// Returns whether any node is an external program, in which case the run uses real time by
+    /// default.
     #[must_use]
     pub fn has_program(&self) -> bool {
         matches!(self.node, NodeChoice::Program(_)) || !self.mixed.is_empty()
     }
 
-    /// How long a client waits for an answer, ms.
+    /// Returns how long a client waits for a response, in ms.
     #[must_use]
     pub fn rpc_timeout(&self) -> u64 {
         let usual = self.workload.timeout_ms.map_or(5_000, |timeout| timeout(self.latency_ms));

@@ -1,7 +1,7 @@
-//! Where runs are kept: `store/<workload>/<time>/`, with links to the latest.
+//! The run directory. Runs are saved in `store/<workload>/<time>/`, with links to the latest one.
 //!
-//! A run's folder gets its links only when everything in it has been written, so that `latest`
-//! never names half a run.
+//! The links are updated only after a run has been written completely, so `latest` never points to
+//! a partial run.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -14,18 +14,18 @@ use squall_world::Plan;
 
 use crate::judge::Judged;
 
-/// The folder of all runs.
+/// The directory that holds all saved runs.
 #[derive(Clone, Debug)]
 pub struct Store {
     root: PathBuf,
 }
 
-/// Why a run could not be kept.
+/// An error that prevented a run from being saved.
 #[derive(Debug)]
 pub enum StoreError {
-    /// A folder or file cannot be made: exit 73.
+    /// A directory or file could not be created (exit code 73).
     Create(PathBuf, io::Error),
-    /// Writing failed, perhaps since the disk is full: exit 74.
+    /// A write failed, possibly because the disk is full (exit code 74).
     Write(PathBuf, io::Error),
 }
 
@@ -35,13 +35,13 @@ impl fmt::Display for StoreError {
             Self::Create(path, error) => {
                 write!(
                     f,
-                    "cannot create {}: {error}; choose another folder with --store",
+                    "cannot create {}: {error}; choose another directory with --store",
                     path.display()
                 )
             }
             Self::Write(path, error) => write!(
                 f,
-                "cannot write {}: {error}; the run was not kept, and latest is as it was",
+                "cannot write {}: {error}; the run was not saved, and latest is unchanged",
                 path.display()
             ),
         }
@@ -50,26 +50,27 @@ impl fmt::Display for StoreError {
 
 impl std::error::Error for StoreError {}
 
-/// The folder of one run.
+/// The directory of one saved run.
 #[derive(Debug)]
 pub struct Kept {
     root: PathBuf,
     pub(crate) workload: String,
-    /// The folder.
+    /// The path of the directory.
     pub path: PathBuf,
 }
 
 impl Store {
-    /// A store in this folder, which need not exist yet.
+    /// Creates a store at `root`, which need not exist yet.
     #[must_use]
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
 
-    /// Makes the folder of a new run. `stamp` is its name; a number is added if it is taken.
+    /// Creates the directory for a new run. It is named `stamp`, with a numeric suffix if that name
+    /// is taken.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If the directory cannot be created.
     pub fn begin(&self, workload: &str, stamp: &str) -> Result<Kept, StoreError> {
         let parent = self.root.join(workload);
         fs::create_dir_all(&parent).map_err(|error| StoreError::Create(parent.clone(), error))?;
@@ -91,38 +92,38 @@ impl Store {
 }
 
 impl Kept {
-    /// A file for the trace.
+    /// Creates the trace file.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If the file cannot be created.
     pub fn trace(&self) -> Result<Box<dyn Write>, StoreError> {
         let path = self.path.join("trace.jsonl");
         let file = File::create(&path).map_err(|error| StoreError::Create(path, error))?;
         Ok(Box::new(BufWriter::with_capacity(1 << 16, file)))
     }
 
-    /// The folder for the logs of nodes; made when first asked for.
+    /// Returns the directory for node logs, creating it if necessary.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If the directory cannot be created.
     pub fn node_logs(&self) -> Result<PathBuf, StoreError> {
         let path = self.path.join("node-logs");
         fs::create_dir_all(&path).map_err(|error| StoreError::Create(path.clone(), error))?;
         Ok(path)
     }
 
-    /// Writes the plan, so that the run can be repeated whatever becomes of it.
+    /// Writes the plan, so that the run can be replayed however it ends.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn plan(&self, plan: &Plan) -> Result<(), StoreError> {
         self.write("plan.json", &plan.text())
     }
 
-    /// Writes history and results, ends the trace with the verdict, and sets the links.
+    /// Writes the history and results, appends the verdict to the trace, and updates the links.
     ///
     /// # Errors
-    /// If something cannot be written; the links are then left as they were.
+    /// If a file cannot be written. The links are then left unchanged.
     pub fn finish(&self, judged: &Judged) -> Result<(), StoreError> {
         let history = &judged.history;
         thread::scope(|scope| {
@@ -142,7 +143,7 @@ impl Kept {
             .map_err(|error| StoreError::Write(path, error))
     }
 
-    /// Removes what was written of a run that could not be kept.
+    /// Removes the files of a run that could not be saved.
     pub fn abandon(&self) {
         fs::remove_dir_all(&self.path).ok();
     }
@@ -169,10 +170,10 @@ impl Kept {
     }
 }
 
-/// Writes the results of a run into its folder.
+/// Writes the results of a run to its directory.
 ///
 /// # Errors
-/// If they cannot be written.
+/// If a file cannot be written.
 pub fn write_results(folder: &Path, judged: &Judged) -> Result<(), StoreError> {
     let edn = judged.results.to_edn_pretty();
     write(folder, "results.edn", &format!("{}\n", edn.trim_end()))?;
@@ -184,7 +185,7 @@ fn write(folder: &Path, name: &str, text: &str) -> Result<(), StoreError> {
     fs::write(&path, text).map_err(|error| StoreError::Write(path, error))
 }
 
-/// Lets `link` name `target`, at once: there is no moment without it.
+/// Atomically points `link` at `target`.
 #[cfg(unix)]
 fn point(link: &Path, target: &Path) -> io::Result<()> {
     let mut fresh = link.as_os_str().to_owned();
@@ -196,7 +197,7 @@ fn point(link: &Path, target: &Path) -> io::Result<()> {
     })
 }
 
-/// Where there are no links, a file names the run.
+/// On platforms without symbolic links, writes the target's path to a regular file.
 #[cfg(not(unix))]
 fn point(link: &Path, target: &Path) -> io::Result<()> {
     fs::write(link, target.to_string_lossy().as_bytes())

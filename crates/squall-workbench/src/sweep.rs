@@ -1,4 +1,4 @@
-//! Many seeds of one test.
+//! Sweeps, which run one test with many seeds.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,7 +17,7 @@ use crate::results::Word;
 use crate::run::{RunError, run};
 use crate::settings::Settings;
 
-/// The end of one seed.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// The seed.
@@ -26,25 +26,25 @@ pub struct Row {
     pub word: Word,
     /// The rolling hash of all events.
     pub hash: u64,
-    /// The figures that the run has, by name, as the texts of numbers.
+    /// The run's metrics by name, formatted as numbers.
     pub figures: BTreeMap<&'static str, String>,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
-    /// Goals and places of nodes, with how often they were met.
+    /// The nodes' coverage goals, with the number of times each was reached.
     pub goals: BTreeMap<String, u64>,
     /// The first anomaly or finding, in one sentence.
     pub why: Option<String>,
-    /// The assertions about figures, judged.
+    /// The metric assertions, with their outcomes.
     pub asserted: Vec<Asserted>,
-    /// For every [`TWICE_EVERY`]th seed: whether two more runs of it were the same.
+    /// For every [`TWICE_EVERY`]th seed, whether two more runs of it were identical.
     pub twin: Option<Result<(), Divergence>>,
 }
 
-/// Of so many seeds of a sweep, one is run twice more and compared event by event.
+/// One seed in this many is run twice more, and the two runs are compared event by event.
 pub const TWICE_EVERY: u64 = 50;
 
 impl Row {
-    /// The line of `sweep.jsonl`.
+    /// Formats the row as a line of `sweep.jsonl`.
     #[must_use]
     pub fn line(&self) -> String {
         let figures = self.figures.iter().map(|(name, text)| format!("\"{name}\":{text}"));
@@ -61,18 +61,18 @@ impl Row {
 /// Counts over all seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Seeds by verdict.
+    /// Number of seeds per verdict.
     pub words: BTreeMap<Word, u64>,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
-    /// Goals and places of nodes, with in how many seeds they were met.
+    /// The nodes' coverage goals, with the number of seeds that reached each.
     pub goals: BTreeMap<String, u64>,
-    /// Seeds that were run twice, and those of them whose two runs differed.
+    /// Number of seeds that were run twice, and how many of them diverged.
     pub twins: (u64, u64),
 }
 
 impl Summary {
-    /// Takes in one seed.
+    /// Adds the result of one seed.
     pub fn add(&mut self, row: &Row) {
         *self.words.entry(row.word).or_insert(0) += 1;
         for (kind, count) in &row.faults {
@@ -87,20 +87,20 @@ impl Summary {
         }
     }
 
-    /// Seeds with this verdict.
+    /// Returns the number of seeds with the verdict `word`.
     #[must_use]
     pub fn count(&self, word: Word) -> u64 {
         self.words.get(&word).copied().unwrap_or(0)
     }
 
-    /// All seeds.
+    /// Returns the total number of seeds.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.words.values().sum()
     }
 
-    /// The verdict of the sweep: the worst one, but a few seeds in which too little happened
-    /// (3 in 100) do not spoil the rest.
+    /// Returns the worst verdict of any seed, except that up to 3% of seeds may be `not exercised`
+    /// without affecting the result.
     #[must_use]
     pub fn word(&self) -> Word {
         let worst = self.words.keys().max().copied().unwrap_or(Word::NotExercised);
@@ -112,8 +112,8 @@ impl Summary {
     }
 }
 
-/// Runs and judges all seeds on so many threads, and hands out their rows in the order of the
-/// seeds. The rows do not depend on how many threads there are. `stop` ends it early.
+/// Runs and checks all seeds on `jobs` threads, and passes their rows to `each` in seed order. The
+/// rows do not depend on the number of threads. Setting `stop` ends the sweep early.
 ///
 /// # Errors
 /// If a plan cannot be run.
@@ -127,7 +127,7 @@ pub fn sweep(
     sweep_plans(&|seed| plan(settings, seed), seeds, jobs, stop, each)
 }
 
-/// The same for the plans that somebody makes of these seeds.
+/// Like [`sweep`], but calls `make` to generate the plan for each seed.
 ///
 /// # Errors
 /// If a plan cannot be run.
@@ -143,8 +143,8 @@ pub fn sweep_plans(
     in_order(seeds, jobs, stop, job, |_, row| each(row))
 }
 
-/// Runs every seed twice on so many threads, and compares event by event; hands out hashes and
-/// differences as [`sweep`] does its rows.
+/// Runs every seed twice on `jobs` threads and compares the runs event by event. Passes each hash
+/// or divergence to `each` in seed order, like [`sweep`].
 ///
 /// # Errors
 /// If a plan cannot be run.
@@ -158,7 +158,7 @@ pub fn sweep_twice(
     sweep_plans_twice(&|seed| plan(settings, seed), seeds, jobs, stop, each)
 }
 
-/// The same for the plans that somebody makes of these seeds.
+/// Like [`sweep_twice`], but calls `make` to generate the plan for each seed.
 ///
 /// # Errors
 /// If a plan cannot be run.
@@ -173,9 +173,9 @@ pub fn sweep_plans_twice(
     in_order(seeds, jobs, stop, job, each)
 }
 
-/// Does a job for each seed on so many threads and hands out what they give in the order of the
-/// seeds. Each job has one thread; what it gives does not depend on how many there are. `stop`
-/// ends it early: then what is handed out is that of the first so many seeds.
+/// Runs `job` for each seed on `jobs` threads, and passes the results to `each` in seed order. Each
+/// job is single-threaded, so its result does not depend on the number of threads. If `stop` is
+/// set, only a prefix of the seeds is reported.
 fn in_order<T: Send>(
     seeds: Range<u64>,
     jobs: usize,
@@ -223,7 +223,7 @@ fn in_order<T: Send>(
     })
 }
 
-/// Runs and judges one seed.
+/// Runs and checks one seed.
 fn row(plan: Plan, is_doubled: bool) -> Result<Row, RunError> {
     let seed = plan.seed;
     let plan = Arc::new(plan);

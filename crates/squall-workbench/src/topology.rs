@@ -1,17 +1,17 @@
-//! Which node is told to talk to which, as Maelstrom draws it.
+//! Network topologies, which assign neighbors to each node as Maelstrom does.
 
 use squall_node::quoted;
 
-/// A shape.
+/// A network topology.
 #[derive(Clone, Copy, Debug)]
 pub struct Topology {
-    /// Its name on the command line.
+    /// The topology's name on the command line.
     pub name: &'static str,
-    /// The neighbours of a node among so many.
+    /// Returns the neighbors of `node` in a cluster of `count` nodes.
     pub neighbours: fn(node: usize, count: usize) -> Vec<usize>,
 }
 
-/// Every shape.
+/// All topologies.
 pub const TOPOLOGIES: &[Topology] = &[
     Topology { name: "grid", neighbours: grid },
     Topology { name: "line", neighbours: line },
@@ -22,13 +22,14 @@ pub const TOPOLOGIES: &[Topology] = &[
     Topology { name: "tree4", neighbours: tree::<4> },
 ];
 
-/// The shape of this name.
+/// Returns the topology called `name`.
 #[must_use]
 pub(crate) fn find(name: &str) -> Option<&'static Topology> {
     TOPOLOGIES.iter().find(|topology| topology.name == name)
 }
 
-/// Row by row in a square that is just large enough; below, above, right, left.
+/// Arranges the nodes row by row in the smallest square that fits. Neighbors are listed as below,
+/// above, right, left.
 #[must_use]
 pub(crate) fn grid(node: usize, count: usize) -> Vec<usize> {
     let side = (1..).find(|side| side * side >= count).unwrap_or(1);
@@ -49,7 +50,7 @@ fn total(node: usize, count: usize) -> Vec<usize> {
     (0..count).filter(|&other| other != node).collect()
 }
 
-/// A heap over the list of nodes, the first one its root; parent first, then children.
+/// Arranges the nodes as a heap rooted at the first node. The parent is listed before the children.
 fn tree<const BRANCHES: usize>(node: usize, count: usize) -> Vec<usize> {
     let parent = node.checked_sub(1).map(|above| above / BRANCHES);
     let first = node * BRANCHES + 1;
@@ -57,7 +58,7 @@ fn tree<const BRANCHES: usize>(node: usize, count: usize) -> Vec<usize> {
     parent.into_iter().chain(children).collect()
 }
 
-/// The whole topology as JSON: `{"n0":["n1"],…}`.
+/// Formats the whole topology as JSON: `{"n0":["n1"],…}`.
 #[must_use]
 pub(crate) fn json(nodes: &[String], neighbours: fn(usize, usize) -> Vec<usize>) -> String {
     let row = |(at, node): (usize, &String)| {

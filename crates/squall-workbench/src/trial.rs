@@ -1,4 +1,4 @@
-//! A test of your own node, from your own `cargo test`.
+//! Tests your own node from `cargo test`.
 
 use std::fmt;
 use std::ops::Range;
@@ -20,8 +20,8 @@ use crate::settings::{NodeChoice, Settings};
 use crate::sweep::{Summary, TWICE_EVERY};
 use crate::workloads::{self, WORKLOADS};
 
-/// A workload against a node that you bring along: a cluster of it in virtual time, under faults,
-/// judged as by `squall test`.
+/// A test that runs a workload against a cluster of your own nodes, in virtual time and under
+/// faults, and checks it as `squall test` does.
 ///
 /// ```
 /// use serde_json::json;
@@ -50,19 +50,20 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// Five nodes of this kind, 20 operations a second for 10 s, without faults. The node is made
-    /// anew whenever it starts; what it has on disk is still there.
+    /// Creates a fault-free test with five nodes and 20 operations per second for 10 s. `node` is
+    /// called each time a node starts, and the node's disk persists across restarts.
     ///
     /// # Panics
-    /// If there is no such workload.
+    /// If the workload does not exist.
     #[must_use]
     pub fn new<N: Node + 'static>(
         workload: &str,
         node: impl Fn() -> N + Send + Sync + 'static,
     ) -> Self {
         let names = || WORKLOADS.iter().map(|workload| workload.name).collect::<Vec<_>>();
-        let workload = workloads::find(workload)
-            .unwrap_or_else(|| panic!("there is no workload {workload:?}, only {:?}", names()));
+        let workload = workloads::find(workload).unwrap_or_else(|| {
+            panic!("unknown workload {workload:?}; expected one of {:?}", names())
+        });
         let factory = Arc::new(node);
         Self {
             settings: Settings::short(workload, NodeChoice::Own),
@@ -70,7 +71,7 @@ impl Trial {
         }
     }
 
-    /// So many nodes, and as many clients as the workload has by default.
+    /// Sets the number of nodes, and resets the number of clients to the workload's default.
     #[must_use]
     pub fn nodes(self, count: usize) -> Self {
         self.with(|settings| {
@@ -79,26 +80,27 @@ impl Trial {
         })
     }
 
-    /// These faults, with commas, one a second: the names of `squall test --nemesis`.
+    /// Injects about one fault per second. `names` is a comma-separated list, as for `squall test
+    /// --nemesis`.
     ///
     /// # Panics
-    /// If there is no such fault.
+    /// If a fault name is unknown.
     #[must_use]
     pub fn nemesis(self, names: &str) -> Self {
         let known = || FAULTS.iter().map(|fault| fault.name).collect::<Vec<_>>();
         let faults = faults::find_all(names)
-            .unwrap_or_else(|name| panic!("there is no fault {name:?}, only {:?}", known()));
+            .unwrap_or_else(|name| panic!("unknown fault {name:?}; expected one of {:?}", known()));
         self.with(|settings| settings.faults = faults)
     }
 
-    /// Anything else that can be said of a test.
+    /// Changes any other setting of the test.
     #[must_use]
     pub fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         change(&mut self.settings);
         self
     }
 
-    /// Runs the test with one seed: the same seed, the same run.
+    /// Runs the test with one seed. The same seed always produces the same run.
     ///
     /// # Errors
     /// If the settings contradict each other.
@@ -107,12 +109,13 @@ impl Trial {
         Ok(judge(&plan, self.build(&plan)?.run()))
     }
 
-    /// Runs the test with each of these seeds, and with every [`TWICE_EVERY`]th of them twice more.
+    /// Runs the test with each seed, and runs every [`TWICE_EVERY`]th seed twice more to check
+    /// determinism.
     ///
     /// # Panics
-    /// At the first that does not hold, with what clients saw; if two runs of a seed differ, with
-    /// the first message that does; or in the end, if too little happened in more than 3 % of them
-    /// to say anything.
+    /// Panics at the first seed that fails, showing what the clients observed, or whose runs
+    /// diverge, showing the first difference. Also panics if more than 3% of the seeds were not
+    /// exercised.
     #[track_caller]
     pub fn assert_held(&self, seeds: Range<u64>) {
         let mut summary = Summary::default();
@@ -130,7 +133,7 @@ impl Trial {
         let total = summary.total();
         assert!(
             summary.word() == Word::Held,
-            "too little happened in {idle} of {total} seeds to say anything"
+            "too little happened in {idle} of {total} seeds to reach a verdict"
         );
     }
 
@@ -155,7 +158,7 @@ impl fmt::Debug for Trial {
     }
 }
 
-/// Why a run did not hold, as the message of a panic.
+/// Formats the panic message for a failed run.
 fn told(seed: u64, judged: &Judged) -> String {
     let why = judged.why().map_or_else(String::new, |why| format!(": {why}"));
     let mut lines = vec![format!("{} with seed {seed}{why}", judged.word.as_str())];

@@ -1,4 +1,4 @@
-//! What nodes say to each other, by a short run without faults.
+//! Observes the messages between nodes in a short, fault-free run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -9,30 +9,32 @@ use squall_world::{Plan, Report};
 
 use crate::run::{RunError, build, header};
 
-/// So many names are enough to aim at.
+/// Maximum number of message types collected as fault triggers.
 const WORDS_MAX: usize = 64;
-/// A leader that is heard sooner, ns, was not elected but known from the start.
+/// Minimum duration of an election, in ns. A leader that appears sooner must have been fixed from
+/// the start.
 const ELECTION_NS_MIN: u64 = 50_000_000;
 
-/// What the nodes of a cluster say to each other while nothing disturbs them.
+/// A summary of the traffic between nodes in a fault-free run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Talk {
-    /// The names of their messages.
+    /// The message types that were seen.
     pub words: Vec<String>,
-    /// How others recognise a leader, if the nodes elect one.
+    /// The message that identifies a leader, if the nodes elect one.
     pub leader: Option<LeaderSign>,
 }
 
-/// A message that one node alone sends, and sends to all others.
+/// A message type that exactly one node sends, and that all others receive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderSign {
-    /// Its name.
+    /// The message type.
     pub word: String,
-    /// When it was first sent, µs after the start: about one election time-out.
+    /// The time at which it was first sent, in µs since the start. This is about one election
+    /// timeout.
     pub elected_us: u64,
 }
 
-/// Runs a plan in virtual time, and gives the names of the messages that its nodes sent each other.
+/// Runs a plan in virtual time, and returns the types of the messages that its nodes exchanged.
 ///
 /// # Errors
 /// If the plan cannot be run.
@@ -40,7 +42,7 @@ pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
     listen(plan).map(|(report, talk)| (report, talk.words))
 }
 
-/// Runs a plan in virtual time, and tells what its nodes said to each other.
+/// Runs a plan in virtual time, and returns a summary of the traffic between its nodes.
 ///
 /// # Errors
 /// If the plan cannot be run.
@@ -59,7 +61,7 @@ fn talk(words: &BTreeMap<String, Uses>, nodes_count: usize) -> Talk {
         let is_of_one = uses.from.len() == 1 && uses.to.len() + 1 == nodes_count;
         is_of_one && uses.first_ns >= ELECTION_NS_MIN
     };
-    // A leader says more than a candidate.
+    // A leader sends more messages than a candidate.
     let signs = words.iter().filter(|(_, uses)| is_sign(uses));
     let sign = signs.max_by_key(|(_, uses)| uses.count);
     Talk {
@@ -71,7 +73,7 @@ fn talk(words: &BTreeMap<String, Uses>, nodes_count: usize) -> Talk {
     }
 }
 
-/// Who said a word to whom.
+/// The senders and receivers of one message type.
 #[derive(Debug, Default)]
 struct Uses {
     count: u64,
@@ -80,7 +82,7 @@ struct Uses {
     to: BTreeSet<String>,
 }
 
-/// Takes a trace, and keeps the names.
+/// A trace writer that collects message types.
 #[derive(Default)]
 struct Heard {
     nodes: Vec<String>,
@@ -112,7 +114,7 @@ impl Write for Heard {
             self.line.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
                 let whole = std::mem::take(&mut self.line);
-                // The first line is none of these.
+                // The header does not parse as an event and is skipped.
                 if let Ok(line) = serde_json::from_slice(&whole) {
                     self.hear(&line);
                 }

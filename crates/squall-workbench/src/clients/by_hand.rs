@@ -1,8 +1,8 @@
-//! What people do by hand while a run goes on: they ask a node something, change the load, and say
-//! when the clients are to ask for the last time.
+//! Manual actions during a run: sending a request to a node, changing the load, and ending the main
+//! phase.
 //!
-//! It is in the knobs of the plan, with times from the begin of the main phase. Until its moment it
-//! changes nothing in the run, so a plan can be edited while its run goes on.
+//! The actions are stored in the plan's knobs, with times relative to the start of the main phase.
+//! An action has no effect until it is due, so a plan can be extended while it is running.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -13,60 +13,62 @@ use super::{Clients, Due, Phase, Worker};
 use crate::workloads::{Turn, by_hand};
 
 const DOMAIN_HAND: u64 = 0x6861_6e64_0000_0001;
-/// Slots and tokens from here on belong to nobody else.
+/// Slots and tokens from this value up are reserved for manual actions.
 const HAND: u64 = 1 << 48;
 
-/// The knobs that have it.
+/// Names of the knobs that hold manual actions.
 pub(crate) const ASKS: &str = "asks";
 pub(crate) const LOADS: &str = "loads";
 const FINISH: &str = "finish_us";
 
-/// A request that somebody makes by hand.
+/// A manual request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Asked {
-    /// When, µs after the begin of the main phase.
+    /// The time in µs since the start of the main phase.
     pub at_us: u64,
-    /// The node that is asked.
+    /// The node that receives the request.
     pub node: String,
-    /// What for: see [`functions_by_hand`](crate::functions_by_hand).
+    /// The function to call; see [`functions_by_hand`](crate::functions_by_hand).
     pub f: String,
-    /// Keys and values. Those that are no JSON are texts.
+    /// The arguments. Any that are not valid JSON are treated as strings.
     #[serde(default)]
     pub args: Vec<String>,
 }
 
-/// A change of the load.
+/// A change in the request rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Load {
-    /// When, µs after the begin of the main phase.
+    /// The time in µs since the start of the main phase.
     pub at_us: u64,
-    /// From then on gaps between operations are uniform from 0 to this, ns. 0: there are none.
+    /// The new upper bound for the uniformly distributed gap between operations, in ns. 0 stops the
+    /// load.
     pub gap_max_ns: u64,
 }
 
-/// All that is done by hand in a run, beside faults and edits of messages.
+/// All manual actions in a run, other than faults and message edits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ByHand {
-    /// Requests, by time. `None`: nobody can ask, and a workload has all values for itself.
+    /// Manual requests in chronological order. `None` disables them, so the workload need not
+    /// reserve any values for them.
     pub asks: Option<Vec<Asked>>,
-    /// Changes of the load, by time.
+    /// Load changes in chronological order.
     pub loads: Vec<Load>,
-    /// When the main phase ends, µs after its begin, if that is before its time is over.
+    /// If the main phase ends early, its length in µs.
     pub finish_us: Option<u64>,
 }
 
 impl ByHand {
-    /// What the knobs of a plan say.
+    /// Reads the manual actions from the knobs of a plan.
     ///
     /// # Errors
-    /// Which of them is wrong.
+    /// Fails if one of the knobs is malformed.
     pub fn of(plan: &Plan) -> Result<Self, String> {
         fn read<T: for<'d> Deserialize<'d>>(plan: &Plan, knob: &str) -> Result<Option<T>, String> {
             let value = plan.knobs.get(knob).cloned();
             let read = value.map(serde_json::from_value).transpose();
-            read.map_err(|error| format!("the plan's knob {knob}: {error}"))
+            read.map_err(|error| format!("invalid knob {knob} in the plan: {error}"))
         }
         Ok(Self {
             asks: read(plan, ASKS)?,
@@ -75,7 +77,7 @@ impl ByHand {
         })
     }
 
-    /// Writes it into the knobs of a plan.
+    /// Writes the manual actions to the knobs of a plan.
     pub fn put(&self, plan: &mut Plan) {
         let Self { asks, loads, finish_us } = self;
         let all = [
@@ -89,21 +91,21 @@ impl ByHand {
         }
     }
 
-    /// Looks whether it can be done.
+    /// Checks that every manual request is valid for the plan's nodes and workload.
     pub(crate) fn check(&self, plan: &Plan) -> Result<(), String> {
         for Asked { node, f, args, .. } in self.asks.iter().flatten() {
             if !plan.nodes.contains(node) {
-                return Err(format!("the plan's knob {ASKS}: there is no node {node}"));
+                return Err(format!("invalid knob {ASKS} in the plan: unknown node {node}"));
             }
             by_hand::request(&plan.workload, f, args)
-                .map_err(|why| format!("the plan's knob {ASKS}: {why}"))?;
+                .map_err(|why| format!("invalid knob {ASKS} in the plan: {why}"))?;
         }
         Ok(())
     }
 }
 
 impl Clients {
-    /// The main phase has begun: everything that is done by hand gets its time.
+    /// Schedules all manual actions. Called when the main phase starts.
     pub(super) fn expect_hands(&mut self, at: Moment, out: &mut Outputs) {
         self.main_at = at.now;
         let by_hand = std::mem::take(&mut self.by_hand);
@@ -111,7 +113,7 @@ impl Clients {
         self.by_hand = by_hand;
     }
 
-    /// The plan has become longer.
+    /// Schedules the manual actions that were added to a running plan.
     pub(super) fn amended(&mut self, at: Moment, by_hand: ByHand, out: &mut Outputs) {
         if self.phase == Phase::Main {
             self.expect_more(at, &by_hand, out);
@@ -119,7 +121,7 @@ impl Clients {
         self.by_hand = by_hand;
     }
 
-    /// Arms what is not armed yet.
+    /// Arms timers for the actions that are not scheduled yet.
     fn expect_more(&mut self, at: Moment, by_hand: &ByHand, out: &mut Outputs) {
         let known = &self.by_hand;
         let (asks, loads) = (known.asks.as_ref().map_or(0, Vec::len), known.loads.len());
@@ -150,7 +152,7 @@ impl Clients {
         out.list.push(Output::Wake { actor: self.first, token: Token(token), after, lineage });
     }
 
-    /// Somebody asks a node by hand: one of its own clients does so, which are free or new.
+    /// Sends a manual request, from an idle manual worker for that node or from a new one.
     pub(super) fn asked(&mut self, at: Moment, nth: usize, out: &mut Outputs) {
         let ask = self.by_hand.asks.as_ref().and_then(|asks| asks.get(nth)).cloned();
         let Some(Asked { node, f, args, .. }) = ask.filter(|_| self.phase == Phase::Main) else {
@@ -174,13 +176,13 @@ impl Clients {
         self.invoke(at, turn, request, out);
     }
 
-    /// The number of the next client of people.
+    /// Returns the process number for the next manual client.
     pub(super) fn next_hand(&mut self) -> i64 {
         self.hands += 1;
         -self.hands
     }
 
-    /// Somebody changes the load.
+    /// Applies a manual load change.
     pub(super) fn load_changes(&mut self, at: Moment, nth: usize, out: &mut Outputs) {
         let Some(load) = self.by_hand.loads.get(nth) else { return };
         self.gap_max_ns = load.gap_max_ns;
@@ -191,17 +193,16 @@ impl Clients {
     }
 }
 
-/// What can be asked of this workload by hand: names of functions, each with those of its
-/// arguments.
+/// Returns the functions of `workload` that can be called manually, each with its argument names.
 #[must_use]
 pub fn functions_by_hand(workload: &str) -> &'static [(&'static str, &'static [&'static str])] {
     by_hand::functions(workload)
 }
 
-/// Looks whether somebody can ask for this by hand.
+/// Checks that a manual request is valid for `workload`.
 ///
 /// # Errors
-/// What is wrong, and how it is asked for.
+/// Fails with a message that describes the problem and the correct usage.
 pub fn check_by_hand(workload: &str, f: &str, args: &[String]) -> Result<(), String> {
     by_hand::request(workload, f, args).map(drop)
 }

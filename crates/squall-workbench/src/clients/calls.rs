@@ -1,4 +1,4 @@
-//! Requests, answers, and what they mean for an operation.
+//! Client requests and responses, and how they determine the outcome of an operation.
 
 use squall_node::{ActorId, Bytes, Duration, Form, Lineage, Moment, Outgoing, draw_key, quoted};
 use squall_world::{Envelope, Finding, Op, Output, Outputs, Stage};
@@ -11,7 +11,7 @@ use crate::requests::REQUEST;
 use crate::workloads::{CRASH, Request, Turn, shown};
 
 impl Clients {
-    /// Sends a request from a client that has none open.
+    /// Sends a request from a client that has none pending.
     pub(super) fn ask(
         &mut self,
         at: Moment,
@@ -38,7 +38,7 @@ impl Clients {
         self.calls.insert(client, call);
     }
 
-    /// A worker begins an operation.
+    /// Starts an operation on a worker.
     pub(super) fn invoke(&mut self, at: Moment, turn: Turn, request: Request, out: &mut Outputs) {
         let client = match self.workers[turn.worker].client {
             Some(client) => client,
@@ -61,7 +61,7 @@ impl Clients {
         self.ask(at, client, call, (lineage, self.timeouts.rpc), out);
     }
 
-    /// Tells the history about the operation of a call.
+    /// Records an event of the call's operation in the history.
     fn tell(
         &mut self,
         client: ActorId,
@@ -92,7 +92,7 @@ impl Clients {
         }));
     }
 
-    /// A message for a client: the answer to its request, or something else.
+    /// Handles a message to a client, which may or may not be the response to its request.
     pub(super) fn message(
         &mut self,
         at: Moment,
@@ -138,7 +138,7 @@ impl Clients {
         }
     }
 
-    /// An operation needs a further request.
+    /// Continues an operation with a follow-up request.
     fn go_on(
         &mut self,
         at: Moment,
@@ -172,7 +172,7 @@ impl Clients {
         }
         if name != "init_ok" {
             let what = format!("init was answered with {name:?} instead of \"init_ok\"");
-            let help = "answer init with {\"type\":\"init_ok\",\"in_reply_to\":1}";
+            let help = "reply to init with {\"type\":\"init_ok\",\"in_reply_to\":1}";
             self.setup_failed(node, ("SQ03", what, help), call, out);
             return;
         }
@@ -191,7 +191,7 @@ impl Clients {
         let expected = format!("{}_ok", call.request.f);
         if name != expected {
             let what = format!("{} was answered with {name:?}", call.request.f);
-            let help = format!("answer it with {{\"type\":\"{expected}\",\"in_reply_to\":1}}");
+            let help = format!("reply with {{\"type\":\"{expected}\",\"in_reply_to\":1}}");
             self.setup_failed(call.node, ("SQ03", what, &help), call, out);
             return;
         }
@@ -201,7 +201,7 @@ impl Clients {
         }
     }
 
-    /// What an answer says about its operation.
+    /// Classifies a response as successful, an error or malformed.
     fn judge(&self, call: &Call, body: &Body<'_>, name: &str) -> Answer {
         if let Some(id) = body.field("msg_id")
             && !crate::workloads::is_integer(id.get())
@@ -239,7 +239,7 @@ impl Clients {
                 self.end(at, (client, worker), Stage::Ok, out);
             }
             Answer::Error(error) => {
-                // What one attempt was refused another one may have done.
+                // Even if this attempt was refused, an earlier one may have taken effect.
                 let is_last_word = call.repeats == 0 || error.refusal.is_of_the_state();
                 let is_definite = error.refusal.is_definite() && error.wrong.is_none();
                 let is_definite = is_definite && is_last_word;
@@ -259,7 +259,7 @@ impl Clients {
         }
     }
 
-    /// A request has had its time.
+    /// Handles a request timeout.
     pub(super) fn timeout(&mut self, at: Moment, client: ActorId, msg_id: u64, out: &mut Outputs) {
         let is_open = self.calls.get(&client).is_some_and(|call| call.msg_id == msg_id);
         if !is_open {
@@ -268,7 +268,7 @@ impl Clients {
         }
         let Some(call) = self.calls.get(&client).cloned() else { return };
         match call.purpose {
-            // Whoever was paused has had no time, and gets it anew.
+            // A node that was paused had no chance to respond, so restart its timeout.
             Purpose::Init | Purpose::InitAgain if self.paused.contains_key(&call.node) => {
                 self.paused.retain(|node, is_paused| *node != call.node || *is_paused);
                 let due = Due::Timeout(client, msg_id);
@@ -277,10 +277,8 @@ impl Clients {
             Purpose::Init | Purpose::InitAgain => self.no_init(client, call.node, out),
             Purpose::Setup => {
                 let what = format!("no answer to {} within 5 s", call.request.f);
-                let help = format!(
-                    "answer it with {{\"type\":\"{}_ok\",\"in_reply_to\":1}}",
-                    call.request.f
-                );
+                let help =
+                    format!("reply with {{\"type\":\"{}_ok\",\"in_reply_to\":1}}", call.request.f);
                 self.setup_failed(call.node, ("SQ03", what, &help), &call, out);
             }
             Purpose::Work(_) if call.repeats < self.retries_of(call.request.f) => {
@@ -296,13 +294,13 @@ impl Clients {
         }
     }
 
-    /// How often such a request is made again.
+    /// Returns the maximum number of retries for a request of type `f`.
     fn retries_of(&self, f: &str) -> u64 {
         let may_repeat = self.machine.may_repeat(f) || recognise_repetitions(&self.plan);
         self.plan.number_knob("retries").filter(|_| may_repeat).unwrap_or(0)
     }
 
-    /// Asks the next node for the same: it may know what the first one could not tell.
+    /// Retries the request on the next node, which may be able to respond.
     fn ask_again(&mut self, at: Moment, client: ActorId, call: Call, out: &mut Outputs) {
         let place = self.nodes.iter().position(|&node| node == call.node).unwrap_or(0);
         let node = self.nodes[(place + 1) % self.nodes.len()];
@@ -311,8 +309,8 @@ impl Clients {
         self.ask(at, client, call, (at.lineage.child(0), self.timeouts.rpc), out);
     }
 
-    /// What becomes of an operation that did not succeed. One without an effect has certainly
-    /// not happened.
+    /// Returns the outcome of an unsuccessful operation. An operation without side effects always
+    /// counts as failed.
     fn stage_of_failure(&self, call: &Call, is_definite: bool) -> Stage {
         let asked = call.first.as_ref().map_or(call.request.f, |first| first.0.f);
         let function = self.workload.functions.iter().find(|f| f.name == asked);
@@ -321,7 +319,8 @@ impl Clients {
         if is_definite || is_idempotent { Stage::Fail } else { Stage::Info }
     }
 
-    /// An operation has ended; its worker is free, perhaps as another process.
+    /// Ends an operation and frees its worker. After an unknown outcome, the worker continues as a
+    /// new process.
     fn end(
         &mut self,
         at: Moment,
@@ -348,7 +347,7 @@ impl Clients {
         self.freed(at, out);
     }
 
-    /// A message that answers nothing that is open.
+    /// Handles a message that does not match a pending request.
     fn nobody_asked(
         &self,
         client: ActorId,
@@ -372,9 +371,9 @@ impl Clients {
             Some(id) if past.answered.contains(&id) => (
                 "SQ05",
                 format!("request {id} was answered twice; the second answer was ignored"),
-                "answer every request exactly once".to_owned(),
+                "reply to every request exactly once".to_owned(),
             ),
-            // The answer to a request that has timed out.
+            // A late response to a request that has timed out.
             Some(id) if (1..=past.asked).contains(&id) => return,
             Some(id) => (
                 "SQ04",
@@ -399,7 +398,7 @@ impl Clients {
         self.find(envelope.src, finding, out);
     }
 
-    /// What was asked and what came, side by side.
+    /// Reports a malformed response together with its request.
     fn malformed(&self, call: &Call, envelope: &Envelope, what: String, out: &mut Outputs) {
         let asked = call.request.body(call.msg_id);
         let finding = Finding {
@@ -407,16 +406,16 @@ impl Clients {
             node: self.node_name(call.node).to_owned(),
             line_no: None,
             column: None,
-            raw: format!("request {}\nanswer  {}", shown(&asked), shown_body(envelope)),
+            raw: format!("request {}\nreply   {}", shown(&asked), shown_body(envelope)),
             what: format!("wrong answer to {}: {what}", call.request.f),
-            help: format!("the protocol of {}: {}", self.workload.name, self.workload.rpcs),
+            help: format!("the {} protocol: {}", self.workload.name, self.workload.rpcs),
         };
         self.find(call.node, finding, out);
     }
 
     fn wrong_code(&self, call: &Call, what: String, out: &mut Outputs) {
-        let help = "definite errors (the operation did not happen): 1 10 11 12 14 20 21 22 30; \
-                    indefinite: 0, 13, and your own codes from 1000 on";
+        let help = "use a definite error code if the operation did not happen (1 10 11 12 14 20 \
+             21 22 30), otherwise an indefinite one (0, 13, or a custom code from 1000 up)";
         self.call_finding(call, "SQ10", what, help.to_owned(), out);
     }
 
@@ -441,14 +440,14 @@ impl Clients {
     }
 }
 
-/// The fields of an event, with the last request of its operation.
+/// Adds the name of the operation's last request to the fields of an event.
 fn with_request(request: &str, fields: Option<String>) -> String {
     let rest = fields.as_deref().and_then(|fields| fields.strip_prefix('{')).unwrap_or("}");
     let comma = if rest == "}" { "" } else { "," };
     format!("{{\"{REQUEST}\":{}{comma}{rest}", quoted(request))
 }
 
-/// Without the id: equal findings are told once.
+/// The hint omits the message id so that equal findings can be merged.
 const EXPECTED: &str = "set in_reply_to to the msg_id of the request";
 
 fn open(waits: Option<(ActorId, u64)>) -> String {
@@ -459,7 +458,7 @@ fn shown_body(envelope: &Envelope) -> String {
     shown(&String::from_utf8_lossy(&envelope.body))
 }
 
-/// What an answer says.
+/// The classification of a response.
 enum Answer {
     Ok(String),
     Error(errors::Error),

@@ -1,9 +1,9 @@
-//! All clients of a run, as one host of the World.
+//! All clients of a run, implemented as a single host in the World.
 //!
-//! The host leads the run through its phases: every node gets `init`, then what the workload
-//! wants it to know; operation slots come at their gaps; the cluster heals and recovers; every
-//! worker asks once more. It is plain data and draws by the number of the slot, so that a run can
-//! be cloned and a slot left out without disturbing the others.
+//! The host drives the run through its phases: every node receives `init` and the workload's setup
+//! request, operations start at their slots, the cluster heals and recovers, and every worker sends
+//! its final requests. The host is plain data and its random draws are keyed by slot number, so a
+//! run can be cloned, and a slot can be omitted without affecting the others.
 
 mod by_hand;
 mod calls;
@@ -28,17 +28,17 @@ const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
 const PURPOSE_KIND: u64 = 0;
 const PURPOSE_GAP: u64 = 1;
 
-/// Time-outs of the clients.
+/// Client timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timeouts {
-    /// Until a node must have answered `init`.
+    /// Time allowed for a node to respond to `init`.
     pub(crate) init: Duration,
-    /// Until an operation counts as unknown.
+    /// Time after which the outcome of an operation is considered unknown.
     pub(crate) rpc: Duration,
 }
 
 impl Timeouts {
-    /// Those of a plan.
+    /// Returns the timeouts configured in a plan.
     pub(crate) fn of(plan: &Plan) -> Self {
         let ms =
             |knob: &str, usual: u64| Duration::from_millis(plan.number_knob(knob).unwrap_or(usual));
@@ -46,14 +46,14 @@ impl Timeouts {
     }
 }
 
-/// How long after its input was closed a silent node may still say what it kept back.
+/// Time allowed for an unresponsive node to flush its output after its input is closed.
 const LAST_WORDS: Duration = Duration::from_millis(300);
-/// A worker asks nothing further in the final phase when it has heard nothing new for so long.
+/// In the final phase, a worker gives up after this long without progress.
 const FINAL_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a node may take over its `topology`.
+/// Time allowed for a node to respond to `topology`.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The host of all clients.
+/// The host that runs all clients.
 pub(crate) struct Clients {
     plan: Arc<Plan>,
     workload: &'static Workload,
@@ -62,13 +62,13 @@ pub(crate) struct Clients {
     nodes: Vec<ActorId>,
     phase: Phase,
 
-    /// What people do by hand, and when the times of that began.
+    /// The manual actions, and the start of the main phase, from which their times are measured.
     by_hand: ByHand,
     main_at: Instant,
-    /// How many clients people have had. They are numbered downwards from -1.
+    /// Number of manual clients so far. They are numbered downward from -1.
     hands: i64,
 
-    /// The first client: it is there in every run.
+    /// The first client, which exists in every run.
     first: ActorId,
     next_actor: u32,
     next_name: u64,
@@ -78,27 +78,27 @@ pub(crate) struct Clients {
     pasts: BTreeMap<ActorId, Past>,
 
     workers: Vec<Worker>,
-    /// So many of them do what the workload says; the others are those of people.
+    /// Number of workers that run the workload. The rest send manual requests.
     regular_workers: usize,
     starts: BTreeMap<ActorId, u64>,
-    /// Clients whose node did not answer `init` in time; it may still have its last words.
+    /// Clients whose `init` timed out. Their node may still flush a buffered response.
     silent: BTreeSet<ActorId>,
-    /// Nodes that have ended by themselves.
+    /// Nodes that exited on their own.
     gone: BTreeSet<ActorId>,
-    /// Nodes that were killed and have not said yet that they are back.
+    /// Nodes that were killed and have not yet responded to a new `init`.
     down: BTreeSet<ActorId>,
-    /// Nodes that were paused since they were told who they are, and whether they still are.
+    /// Nodes that have been paused since they were sent `init`, and whether they are still paused.
     paused: BTreeMap<ActorId, bool>,
-    /// The greatest gap between two slots, ns; 0 once there are no more.
+    /// The maximum gap between two slots in ns, or 0 if the load has stopped.
     gap_max_ns: u64,
-    /// The slot that comes next, and the token of its timer.
+    /// The next slot and the token of its timer.
     next_slot: Option<(u64, u64)>,
-    /// When that timer is due.
+    /// The time at which the next slot is due.
     slot_due: Instant,
-    /// How late the last one came, by the machine's clock. The next gap is shorter by that, so
-    /// that the rate is the one that was asked for.
+    /// How late the previous slot fired on the wall clock. The next gap is shortened by this amount
+    /// to maintain the requested rate.
     slot_delay: Duration,
-    /// A slot that waits for a worker.
+    /// A slot that is waiting for an idle worker.
     waiting: Option<u64>,
     pending_setup: usize,
 }
@@ -108,61 +108,62 @@ enum Phase {
     Init,
     Setup,
     Main,
-    /// The time is over, operations are still open.
+    /// The time limit has been reached, but some operations are still pending.
     Ending,
     Heal,
     Final,
     Done,
 }
 
-/// What a timer of the clients is for.
+/// The purpose of a client timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     Slot(u64),
-    /// Somebody asks by hand.
+    /// A manual request is due.
     Asked(usize),
-    /// Somebody changes the load.
+    /// A manual load change is due.
     Load(usize),
     MainOver,
     Recovered,
-    /// A worker asks further in the final phase.
+    /// A worker's next request in the final phase is due.
     Further(usize),
-    /// A request has had its time.
+    /// A request has timed out.
     Timeout(ActorId, u64),
-    /// A node whose input was closed has had its time. The client is that of its `init`.
+    /// The grace period of a node whose input was closed has expired. Holds the client that sent
+    /// its `init`.
     LastWords(ActorId),
 }
 
-/// A request that waits for its answer.
+/// A pending request.
 #[derive(Clone, Debug)]
 struct Call {
     node: ActorId,
     msg_id: u64,
     request: Request,
     purpose: Purpose,
-    /// How often it was asked again.
+    /// Number of retries so far.
     repeats: u64,
-    /// The first request of its operation and what came of it, if this is a further one.
+    /// For a follow-up request, the operation's first request and its result.
     first: Option<Box<(Request, String)>>,
 }
 
-/// What a client has asked and heard so far.
+/// A client's past requests and responses.
 #[derive(Clone, Debug, Default)]
 struct Past {
-    /// The id of its last request; the first one has 1.
+    /// The id of the latest request. Ids start at 1.
     asked: u64,
-    /// Requests that were asked more than once: they may be answered as often.
+    /// Requests that were retried, and may therefore get several responses.
     repeated: BTreeSet<u64>,
     /// Ids of the requests that were answered.
     answered: BTreeSet<u64>,
-    /// The last answer, with the id of its request: somebody may answer again.
+    /// The latest response and the id of its request, for reporting duplicate responses.
     last_answer: Option<(u64, Bytes)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
     Init,
-    /// `init` of a node that has started again.
+    /// The `init` request to a restarted node.
     InitAgain,
     Setup,
     Work(usize),
@@ -171,16 +172,16 @@ enum Purpose {
 #[derive(Clone, Debug)]
 struct Worker {
     process: i64,
-    /// The node that people ask by it, if it is theirs.
+    /// For a manual worker, the index of the node that it sends requests to.
     hand: Option<usize>,
     client: Option<ActorId>,
     msg_ids: u64,
     is_busy: bool,
     is_final: bool,
     has_finished: bool,
-    /// What it asks next in the final phase.
+    /// The worker's next request in the final phase.
     further: Option<Request>,
-    /// When it last heard something new in the final phase, or entered that.
+    /// The time at which the worker entered the final phase or last made progress in it.
     progressed_at: Instant,
 }
 
@@ -200,13 +201,13 @@ impl Worker {
     }
 }
 
-/// The generator of a slot's kind, key and value.
+/// Returns the random number generator for a slot's operation type, key and value.
 #[must_use]
 pub(crate) fn slot_random(seed: u64, slot: u64) -> Random {
     Random::new(draw_key(seed, DOMAIN_SLOT, slot, PURPOSE_KIND))
 }
 
-/// The time from the slot before to this one.
+/// Returns the time between the previous slot and `slot`.
 #[must_use]
 pub(crate) fn slot_gap(seed: u64, slot: u64, gap_max_ns: u64) -> Duration {
     let mut random = Random::new(word(draw_key(seed, DOMAIN_SLOT, slot, PURPOSE_GAP), 0, 0));
@@ -214,7 +215,7 @@ pub(crate) fn slot_gap(seed: u64, slot: u64, gap_max_ns: u64) -> Duration {
 }
 
 impl Clients {
-    /// The clients of a plan. `first` is the first id that no other actor has.
+    /// Creates the clients of a plan. `first` is the lowest unused actor id.
     pub(crate) fn new(
         plan: &Arc<Plan>,
         workload: &'static Workload,
@@ -256,7 +257,7 @@ impl Clients {
         }
     }
 
-    /// A new client.
+    /// Creates a client.
     fn open(&mut self, out: &mut Outputs) -> ActorId {
         let actor = ActorId(self.next_actor);
         let name = format!("c{}", self.next_name);
@@ -277,7 +278,7 @@ impl Clients {
         self.tokens += 1;
         self.due.insert(self.tokens, due);
         let name = out.observing().then(|| due.name());
-        // Timers of clients belong to no single actor; any of theirs will do.
+        // Client timers do not belong to a particular client, so any client id will do.
         let actor = ActorId(self.next_actor.saturating_sub(1));
         let lineage = lineage.child(self.tokens);
         out.list.push(Output::Arm { actor, token: Token(self.tokens), after, lineage, name });
@@ -346,7 +347,7 @@ impl Host for Clients {
 
     fn amend(&mut self, at: Moment, plan: &Arc<Plan>, out: &mut Outputs) {
         self.plan = Arc::clone(plan);
-        // What is wrong with its knobs was told when it was looked at.
+        // Errors in the knobs were already reported when the plan was validated.
         if let Ok(by_hand) = ByHand::of(plan) {
             self.amended(at, by_hand, out);
         }

@@ -1,4 +1,4 @@
-//! How the clients lead a run from `init` to its last operation.
+//! The phases of a run, from `init` to the last operation.
 
 use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, quoted};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
@@ -11,25 +11,26 @@ use crate::progress::shows_progress;
 use crate::workloads::{Request, Turn};
 
 impl Clients {
-    /// Nodes have been started: each is told who it is.
+    /// Sends `init` to every node once they have all been started.
     pub(super) fn begin(&mut self, at: Moment, out: &mut Outputs) {
         self.pending_setup = self.nodes.len();
         for node in self.nodes.clone() {
             self.init(at, node, Purpose::Init, out);
         }
-        // Some may have ended before they were told anything.
+        // Some nodes may have exited before they were sent `init`.
         for node in self.gone.clone() {
             self.exited(node, out);
         }
     }
 
-    /// Tells a node who it is and who the others are.
+    /// Sends `init` to a node, with its own id and those of all nodes.
     pub(super) fn init(&mut self, at: Moment, node: ActorId, purpose: Purpose, out: &mut Outputs) {
         let client = self.open(out);
         let ids: Vec<_> = self.plan.nodes.iter().map(|name| quoted(name)).collect();
         let me = quoted(self.node_name(node));
         let all = ids.join(",");
-        // Exactly as long as need be: there may be thousands of nodes, and of these.
+        // Allocate the exact size: there may be thousands of these strings, each listing thousands
+        // of nodes.
         let fields = ["\"node_id\":", &me, ",\"node_ids\":[", &all, "]"].concat();
         let request = Request { f: "init", value: String::new(), fields };
         let life = self.starts.entry(node).or_insert(0);
@@ -39,7 +40,7 @@ impl Clients {
         self.ask(at, client, call, (Lineage(key), self.timeouts.init), out);
     }
 
-    /// Every node knows who it is; now it learns what the workload wants it to know.
+    /// Sends the workload's setup request to every node. Called once all have responded to `init`.
     pub(super) fn setup(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Setup;
         self.pending_setup = 0;
@@ -57,7 +58,7 @@ impl Clients {
         }
     }
 
-    /// Operations and faults begin.
+    /// Starts the main phase, in which operations and faults occur.
     pub(super) fn work(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Main;
         out.list.push(Output::Phase(Told::Main));
@@ -84,11 +85,11 @@ impl Clients {
         }
     }
 
-    /// A timer is due.
+    /// Handles an expired timer.
     pub(super) fn timer(&mut self, at: Moment, due: Due, out: &mut Outputs) {
         match due {
-            // The next operation, by the worker whose turn it is or the next free one. If none
-            // is free, the slot waits; there is no burst to catch up.
+            // Start the next operation on the worker whose turn it is, or on the next idle one. If
+            // all are busy the slot waits, and there is no catch-up burst afterwards.
             Due::Slot(slot) if self.phase == Phase::Main => {
                 self.next_slot = None;
                 self.slot_delay = at.now.since(self.slot_due);
@@ -133,7 +134,7 @@ impl Clients {
         self.arm_slot(at, slot + 1, out);
     }
 
-    /// The node that a worker asks.
+    /// Returns the node that a worker sends its requests to.
     pub(super) fn node_of(&self, worker: usize) -> ActorId {
         self.nodes[self.workers[worker].hand.unwrap_or(worker % self.nodes.len())]
     }
@@ -143,7 +144,7 @@ impl Clients {
         Turn { slot, worker, process: self.workers[worker].process, is_down }
     }
 
-    /// A worker is free again.
+    /// Advances the current phase after a worker has become idle.
     pub(super) fn freed(&mut self, at: Moment, out: &mut Outputs) {
         match self.phase {
             Phase::Main => {
@@ -159,7 +160,7 @@ impl Clients {
         }
     }
 
-    /// Once no operation is open, faults end and the cluster gets time to recover.
+    /// Once no operation is pending, ends all faults and gives the cluster time to recover.
     fn maybe_heal(&mut self, out: &mut Outputs) {
         if self.workers.iter().any(|worker| worker.is_busy) {
             return;
@@ -175,7 +176,7 @@ impl Clients {
         self.arm(length, Due::Recovered, root, out);
     }
 
-    /// Every worker asks once more.
+    /// Starts the final phase, in which every worker sends a final request.
     fn ask_last(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Final;
         out.list.push(Output::Phase(Told::Final));
@@ -193,7 +194,8 @@ impl Clients {
         }
     }
 
-    /// A worker has ended one of its last operations: it may have more to ask.
+    /// Schedules a worker's next request, if any, after it completes an operation in the final
+    /// phase.
     pub(super) fn ended_last(&mut self, at: Moment, worker: usize, out: &mut Outputs) {
         let slot = self.plan.ops.to + worker as u64;
         let turn = self.turn_of(worker, slot);
@@ -226,16 +228,16 @@ impl Clients {
         out.list.push(Output::Done);
     }
 
-    /// A node did not answer `init` in time: its input is closed, to see whether it kept its
-    /// answer back.
+    /// Handles an `init` timeout by closing the node's input, which reveals whether the response
+    /// was stuck in a buffer.
     pub(super) fn no_init(&mut self, client: ActorId, node: ActorId, out: &mut Outputs) {
         self.silent.insert(client);
         out.list.push(Output::CloseInput { node });
         self.arm(LAST_WORDS, Due::LastWords(client), Lineage::default(), out);
     }
 
-    /// A fault has ended a life of a node: what that life was still to say, nobody waits for.
-    /// Faults begin with the main phase, so this is never the first life's `init`.
+    /// Marks a killed node as down and stops waiting for its setup response. Faults start in the
+    /// main phase, so this never cancels a node's first `init`.
     pub(super) fn killed(&mut self, node: ActorId, out: &mut Outputs) {
         self.down.insert(node);
         if let Some((client, _)) = self.setup_call(node) {
@@ -243,7 +245,7 @@ impl Clients {
         }
     }
 
-    /// A request to this node that is no operation, and is still open.
+    /// Returns the pending `init` or setup request to `node`, if any.
     fn setup_call(&self, node: ActorId) -> Option<(ActorId, Call)> {
         let is_waited_for =
             |call: &Call| call.node == node && !matches!(call.purpose, Purpose::Work(_));
@@ -251,20 +253,20 @@ impl Clients {
         found.map(|(client, call)| (*client, call.clone()))
     }
 
-    /// A node has ended by itself. If it was still to be told who it is, nobody has to wait for
-    /// what it will never say.
+    /// Handles a node that exited on its own. A pending `init` or setup request fails immediately
+    /// instead of timing out.
     pub(super) fn exited(&mut self, node: ActorId, out: &mut Outputs) {
         self.gone.insert(node);
         let Some((client, call)) = self.setup_call(node) else { return };
         if self.silent.contains(&client) {
-            // It read the end of its input, and had kept nothing back.
+            // The node reached the end of its input without flushing a response.
             self.silent_to_the_end(client, out);
             return;
         }
         self.calls.remove(&client);
         let f = call.request.f;
         let what = format!("no answer to {f}: the process had already ended");
-        let help = "find out first why it ended";
+        let help = "first find out why the process exited";
         self.setup_failed(node, ("SQ03", what, help), &call, out);
     }
 
@@ -276,12 +278,12 @@ impl Clients {
         let Some(call) = self.calls.remove(&client) else { return };
         let node = call.node;
         let what = format!("no init_ok within {} s", seconds(self.timeouts.init));
-        let help = "answer {\"type\":\"init\"} with {\"type\":\"init_ok\",\"in_reply_to\":1}, \
-                    and flush after every line";
+        let help = "reply to {\"type\":\"init\"} with {\"type\":\"init_ok\",\"in_reply_to\":1}, \
+             and flush after every line";
         self.setup_failed(node, ("SQ03", what, help), &call, out);
     }
 
-    /// A node did not answer `init` in time, because it has not read it yet: it is still starting.
+    /// Reports that `init` timed out because the node is still starting and has not read it yet.
     pub(super) fn not_reading(&mut self, node: ActorId, out: &mut Outputs) {
         let is_its = |client: &&ActorId| self.calls.get(client).is_some_and(|it| it.node == node);
         let Some(client) = self.silent.iter().find(is_its).copied() else { return };
@@ -293,26 +295,26 @@ impl Clients {
         self.setup_failed(node, ("SQ03", what, help), &call, out);
     }
 
-    /// A node cannot take part, and the finding is told already. Before the first operation that
-    /// is the end of the run.
+    /// Ends the run if a node misaddressed a message before the first operation. The finding has
+    /// already been reported.
     pub(super) fn misaddressed(&mut self, out: &mut Outputs) {
         if matches!(self.phase, Phase::Init | Phase::Setup) {
             self.finish(out);
         }
     }
 
-    /// The answer to `init` came only when the input had been closed.
+    /// Reports that a node responded to `init` only after its input was closed.
     pub(super) fn kept_back(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
         let what = "the answer to init came only when the node's input was closed".to_owned();
-        let help = "there are two usual causes. The node reads all lines before it answers the \
-                    first one: handle each as it comes (Python: for line in sys.stdin, not \
-                    readlines()). Or its answers are not flushed: do so after every line (Python \
-                    print(..., flush=True), Go w.Flush(), Java System.out.flush(), Rust \
-                    stdout().flush(), C++ std::flush)";
+        let help = "there are two common causes. Either the node reads all its input before it \
+             replies: handle each line as it arrives (Python: for line in sys.stdin, not \
+             readlines()). Or it does not flush its output: flush after every line (Python \
+             print(..., flush=True), Go w.Flush(), Java System.out.flush(), Rust \
+             stdout().flush(), C++ std::flush)";
         self.setup_failed(node, ("SQ02", what, help), call, out);
     }
 
-    /// A node cannot take part. Before the first operation that is the end of the run.
+    /// Reports that a node failed to initialize. Before the first operation, this ends the run.
     pub(super) fn setup_failed(
         &mut self,
         node: ActorId,
@@ -337,7 +339,7 @@ impl Clients {
     }
 }
 
-/// A time-out as its flag has it: seconds, with a fraction if need be.
+/// Formats a timeout as on the command line: in seconds, with a fraction if needed.
 fn seconds(time: Duration) -> String {
     let ms = time.as_millis();
     let text = format!("{}.{:03}", ms / 1_000, ms % 1_000);

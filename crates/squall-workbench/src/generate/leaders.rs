@@ -1,14 +1,14 @@
-//! A storm that strikes leaders: each is isolated soon after it was elected.
+//! A fault schedule that isolates each leader soon after its election.
 //!
-//! - Every node has faults of its own, which wait until others have heard it lead. So the leader is
-//!   struck, whichever node that is, and its successor after it.
-//! - If nodes are not killed, each is struck twice. An isolated leader keeps what no other node
-//!   has, returns, and is struck again as soon as it has spread that: its successor may replace it
-//!   (Raft §5.4.2, figure 8).
-//! - If they are, each is struck once, and all others restart at that moment. Whoever voted for it
-//!   must remember that when the former leader asks for a vote in the same term (Raft §5.2).
+//! - Every node has its own faults, which are triggered when others receive its messages as leader.
+//!   The schedule thus hits whichever node is elected, and then its successor.
+//! - Without kills, each node is isolated twice. An isolated leader holds entries that no other
+//!   node has. It returns, replicates them and is isolated again, so that its successor may
+//!   overwrite them (Raft §5.4.2, figure 8).
+//! - With kills, each node is isolated once, and all others restart at that moment. They must still
+//!   remember their votes when the former leader requests a vote in the same term (Raft §5.2).
 //!
-//! The storm takes the first half of the run.
+//! The schedule covers the first half of the run.
 
 use serde_json::json;
 use squall_node::{Random, draw_key};
@@ -20,21 +20,23 @@ use crate::words::LeaderSign;
 
 const DOMAIN_LEADERS: u64 = 0x6c65_6164_0000_0001;
 
-/// The storm takes as long as so many elections, at least.
+/// Minimum length of the schedule, in election timeouts.
 const STORM_ELECTIONS: u64 = 6;
-/// How long a leader is isolated, in hundredths of an election. Its successor is elected meanwhile.
+/// How long a leader is isolated, as a percentage of the election timeout. A successor is elected
+/// in the meantime.
 const ISOLATED_PERCENT: [u64; 2] = [200, 300];
-/// The same if the others restart. Most return before their successor's voters lose patience, and
-/// one stays away for longer: if it has led, there is time to lead instead of it.
+/// Isolation times when the other nodes restart. Most leaders return before their successor's
+/// voters time out. One stays away longer, so that another node has time to replace it.
 const RETURNS_PERCENT: [u64; 2] = [130, 200];
 const STAYS_AWAY_PERCENT: [u64; 2] = [300, 500];
-/// A restart takes no time, so that no message is missed, µs.
+/// Downtime of a restart in µs, short enough that no message is missed.
 const RESTART_US: u64 = 1_000;
-/// A leader is struck so long after it was heard, µs, and after the answers have come. Then hardly
-/// any request has reached it.
+/// Delay in µs between the responses to a leader's message and its isolation. Few client requests
+/// reach the leader in that time.
 const HEARD_US: [u64; 2] = [1_000, 10_000];
 
-/// Every other seed has this storm in the first half of the run, instead of what `usual` has there.
+/// For half of all seeds, replaces the faults that `usual` has in the first half of the run with
+/// faults that target leaders.
 pub(super) fn strike_leaders(
     settings: &Settings,
     seed: u64,
@@ -74,7 +76,7 @@ struct Storm<'s> {
 }
 
 impl Storm<'_> {
-    /// Isolates a node soon after others have heard it lead for the n-th time.
+    /// Isolates `node` soon after the `nth` delivery of a message that it sent as leader.
     fn isolate(&mut self, node: &str, nth: u64, [least, most]: [u64; 2]) {
         let percent = self.random.range(least..most + 1);
         let answers_us = self.settings.latency_ms.saturating_mul(2_000);
@@ -91,7 +93,7 @@ impl Storm<'_> {
         });
     }
 
-    /// Restarts all other nodes when the last fault begins.
+    /// Restarts all nodes except `node` when the most recently added fault begins.
     fn restart_others(&mut self, node: &str) {
         let Some(last) = self.events.last().cloned() else { return };
         let words = json!({ "kind": "others", "nodes": self.others(node), "power": true });
@@ -101,9 +103,10 @@ impl Storm<'_> {
         self.events.push(event);
     }
 
-    /// How often others have heard a leader that was isolated and leads again, once it has spread
-    /// what it has: all of them at first, and all but the next leader when it returns, when it is
-    /// elected, and when it sends its entries. Any of the last two will do.
+    /// Returns how many of a leader's messages have been delivered once it is reelected and has
+    /// replicated its entries. All other nodes receive its first message. All but the next leader
+    /// receive one when it returns, one when it is elected and one with its entries. Either of the
+    /// last two works as a trigger.
     fn heard_again(&mut self) -> u64 {
         let others_count = self.settings.nodes.len() as u64 - 1;
         others_count + self.random.range(2..4) * (others_count - 1)

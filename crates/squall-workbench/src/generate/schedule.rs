@@ -1,12 +1,12 @@
-//! The schedule of faults when no interval is given: storms, with a calm phase before each.
+//! The default fault schedule: bursts of faults, each preceded by a calm period.
 //!
-//! - Every run has several storms, however short it is.
-//! - Lengths range from less than an election time-out to well above the time-outs of clients.
-//! - A storm is one fault, or several that overlap.
-//! - A fault leaves at least one node that can serve clients, if the cluster is large enough. The
-//!   exception is a loss of power everywhere, which is over at once.
-//! - Nodes take turns: the next fault disables those that worked longest. One of them is the
-//!   leader, if there is one; a node that has just returned seldom is.
+//! - Every run has several bursts, however short it is.
+//! - Their lengths range from less than an election timeout to well above the client timeout.
+//! - A burst is one fault, or several that overlap.
+//! - If the cluster is large enough, a fault leaves at least one node able to serve clients. The
+//!   exception is a cluster-wide power loss, which is brief.
+//! - Nodes take turns: each fault disables the nodes that have been healthy longest. The leader is
+//!   likely to be among them, since a node that has just returned is seldom the leader.
 
 use serde_json::{Map, Value};
 use squall_node::{Random, draw_key, hash_text};
@@ -19,19 +19,20 @@ use crate::settings::Settings;
 const DOMAIN_STORM: u64 = 0x7374_6f72_6d00_0001;
 const DOMAIN_TURNS: u64 = 0x7475_726e_7300_0001;
 
-/// A storm takes at most this part of the run, and a calm phase half of that: so every run has at
-/// least three storms.
+/// A burst lasts at most 1/`STORM_PART` of the run and a calm period half as long, so every run has
+/// at least three bursts.
 const STORM_PART: u64 = 5;
-/// The shortest and the longest storm, ms, if the length of the run allows them.
+/// Minimum and maximum length of a burst in ms, if the run is long enough.
 const STORM_MS: [u64; 2] = [250, 10_000];
-/// The same for calm phases.
+/// Minimum and maximum length of a calm period, in ms.
 const CALM_MS: [u64; 2] = [125, 5_000];
-/// An election takes several messages: the shortest storm lasts as long as this many of them.
+/// Minimum length of a burst in message latencies, since an election takes several messages.
 const STORM_MESSAGES: u64 = 10;
-/// How long a loss of power everywhere may take, µs: half of it waiting for its trigger.
+/// Maximum length of a cluster-wide power loss in µs. Half of this is spent waiting for its
+/// trigger.
 const BLACKOUT_US: u64 = 400_000;
 
-/// The faults of a run, by begin.
+/// Returns the faults of a run, sorted by start time.
 pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Vec<EventPlan> {
     let mut turns = Turns::new(settings, seed);
     let mut events: Vec<EventPlan> = Vec::new();
@@ -53,8 +54,8 @@ pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Ve
     events
 }
 
-/// Every other kill waits until one of its nodes has promised something. A quarter of all are a
-/// loss of power everywhere: only that shows what no disk has.
+/// Makes half of all kills wait until a target has sent an acknowledgment. A quarter of all kills
+/// become a cluster-wide power loss, the only fault that exposes data that is on no disk.
 fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(4) == 0 {
         strike_all(settings, event);
@@ -65,8 +66,8 @@ fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     }
 }
 
-/// Lets a fault begin when a node says a certain word to another one. A kill takes either of the
-/// two, and half of them are over at once: what counts then is what the node has forgotten.
+/// Triggers a fault on a randomly chosen message type between nodes. A kill targets the sender or
+/// the receiver. Half of these kills restart the node at once, to test what it has forgotten.
 fn wait_for_word(words: &[String], event: &mut EventPlan, random: &mut Random) {
     let sent = random.pick(words).cloned();
     let struck: Vec<String> = targets(&event.words).map(str::to_owned).collect();
@@ -79,7 +80,7 @@ fn wait_for_word(words: &[String], event: &mut EventPlan, random: &mut Random) {
     }
 }
 
-/// When a fault is in force.
+/// A fault and the period in which it is in force.
 #[derive(Clone, Copy, Debug)]
 struct Strike {
     fault: &'static Fault,
@@ -87,7 +88,7 @@ struct Strike {
     for_us: u64,
 }
 
-/// All faults of all storms, by begin.
+/// Returns the faults of all bursts, sorted by start time.
 fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
     let storm = Lengths::of(settings, STORM_PART, STORM_MS, STORM_MESSAGES);
@@ -103,13 +104,13 @@ fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
         }
         let for_us = storm.draw(&mut random).min(end_us - at_us);
         now_us = at_us + for_us;
-        // Each kind comes once before one comes again.
+        // Use every kind once before repeating any.
         let turn = nth % kinds.len();
         if turn == 0 {
             random.shuffle(&mut kinds);
         }
         strikes.push(Strike { fault: kinds[turn], at_us, for_us });
-        // Half of the storms have a second kind, a quarter a third one, and so on.
+        // Half of the bursts include a second kind of fault, a quarter a third kind, and so on.
         let mut others = kinds.clone();
         others.remove(turn);
         random.shuffle(&mut others);
@@ -124,15 +125,16 @@ fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
     strikes
 }
 
-/// The lengths of storms or calm phases: as many between a half and the whole of the longest as
-/// between a quarter and a half of it, and so on.
+/// The distribution of burst or calm lengths. It is roughly log-uniform: each halving of the
+/// maximum length is equally likely.
 struct Lengths {
     longest_us: u64,
     halvings: u64,
 }
 
 impl Lengths {
-    /// At most this part of the run; else between these two, ms, and as long as so many messages.
+    /// Returns lengths of at most 1/`part` of the run. Within that limit, they lie between
+    /// `least_ms` and `most_ms` and cover at least `messages` message latencies.
     fn of(settings: &Settings, part: u64, [least_ms, most_ms]: [u64; 2], messages: u64) -> Self {
         let least_ms = least_ms.max(messages.saturating_mul(settings.latency_ms));
         let run_us = settings.time_limit_ms.saturating_mul(1_000);
@@ -148,10 +150,10 @@ impl Lengths {
     }
 }
 
-/// Whose turn it is to be disabled.
+/// The order in which nodes are disabled.
 struct Turns<'s> {
     nodes: &'s [String],
-    /// All nodes; first those that worked longest.
+    /// All nodes, starting with those that have been healthy longest.
     queue: Vec<String>,
 }
 
@@ -162,7 +164,7 @@ impl<'s> Turns<'s> {
         Self { nodes: &settings.nodes, queue }
     }
 
-    /// The words of an event. What happens is drawn first, and then whom it strikes.
+    /// Draws the parameters of a fault: first its shape, then the nodes that it affects.
     fn draw(&mut self, fault: &Fault, random: &mut Random) -> Map<String, Value> {
         let of = |name: &str| node_id(self.nodes, name);
         let mut shape = random.clone();
@@ -176,7 +178,7 @@ impl<'s> Turns<'s> {
                 break;
             }
         }
-        // The same draws with the nodes in another order strike others in the same way.
+        // Repeating the draws with the nodes reordered gives the same fault on different nodes.
         let struck: Vec<String> = self.queue.drain(..disabled.len()).collect();
         let (mut first, mut rest) = (struck.iter(), self.queue.iter());
         let is_struck = |at: usize| disabled.iter().any(|id| id.index() == at);

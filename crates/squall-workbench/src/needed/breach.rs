@@ -1,4 +1,4 @@
-//! How a run is broken: what stays the same while its plan becomes smaller.
+//! The violation that must be preserved while a plan is minimized.
 
 use squall_check::{Anomaly, Outcome, Verdict};
 use squall_world::{Expectation, Plan};
@@ -7,20 +7,20 @@ use crate::judge::Judged;
 use crate::recovery::REPLICATED;
 use crate::results::Word;
 
-/// The way in which a run is broken.
+/// The kind of violation in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Breach {
-    /// A promise to clients, and the class of the gravest anomaly, if it has one.
+    /// A guarantee to clients, with the class of its most severe anomaly, if any.
     Promise(&'static str, Option<&'static str>),
-    /// What nodes assert of themselves, by code and name.
+    /// An assertion in a node, identified by code and name.
     Finding(&'static str, String),
-    /// An assertion about a figure.
+    /// A metric assertion.
     Assertion(String),
 }
 
 impl Breach {
-    /// The promise that the plan expects to be broken, else the first that is; if all promises to
-    /// clients are kept, what nodes or the user assert.
+    /// Returns the violated guarantee that the plan expects, or else the first violated one. If all
+    /// guarantees held, returns a failed node or metric assertion.
     pub(super) fn of(plan: &Plan, judged: &Judged) -> Option<Self> {
         if judged.word != Word::Broken {
             return None;
@@ -36,7 +36,8 @@ impl Breach {
             return Some(Self::Promise(name, class));
         }
         let own = judged.findings.iter().find_map(|(finding, _)| match finding.code {
-            // The name of the assertion; the sentence has numbers and nodes.
+            // Use the assertion's name, since its message contains numbers and node names that
+            // vary.
             "always" => Some(Self::Finding("always", finding.raw.clone())),
             REPLICATED => Some(Self::Finding(REPLICATED, finding.what.clone())),
             _ => None,
@@ -47,7 +48,7 @@ impl Breach {
         })
     }
 
-    /// Whether this run is broken in this way, too.
+    /// Returns whether `judged` has the same violation.
     pub(super) fn is_in(&self, judged: &Judged) -> bool {
         judged.word == Word::Broken
             && match self {
@@ -68,7 +69,7 @@ impl Breach {
             }
     }
 
-    /// What a plan expects that is broken in this way.
+    /// Returns the expectation for a plan that produces this violation.
     pub(super) fn expectation(&self) -> Expectation {
         let promise = match self {
             Self::Promise(name, _) => Some((*name).to_owned()),
@@ -77,7 +78,7 @@ impl Breach {
         Expectation { verdict: Word::Broken.as_str().to_owned(), promise }
     }
 
-    /// The anomalies of this way in a run.
+    /// Returns the anomalies in `judged` that belong to this violation.
     pub(super) fn anomalies<'j>(&self, judged: &'j Judged) -> impl Iterator<Item = &'j Anomaly> {
         let (promise, class) = match self {
             Self::Promise(name, class) => (judged.outcome(name), *class),

@@ -1,9 +1,9 @@
-//! What was needed to break a promise: a plan is made smaller until every fault, edit and operation
-//! that is left is necessary.
+//! Plan minimization: shrinks a failing plan until every remaining fault, edit and operation is
+//! needed to reproduce the violation.
 //!
-//! A smaller plan counts if it is broken in the same way ([`Breach`]). Parts are left out all at
-//! once, then in halves, and at last one by one, until none can go ([`passes`]). Every candidate is
-//! a run without a trace ([`trials`]). Budgets are counted in runs and events, never in time, so
+//! A smaller plan is accepted if it has the same violation ([`Breach`]). Parts are removed all at
+//! once, then in halves, and finally one by one, until none can be removed ([`passes`]). Each
+//! candidate runs without a trace ([`trials`]). Budgets count runs and events rather than time, so
 //! the result is the same on every machine.
 
 mod breach;
@@ -26,109 +26,111 @@ use crate::in_force;
 use crate::judge::Judged;
 use crate::run::{RunError, has_program};
 
-/// What of a plan is needed to break the same promise in the same way.
+/// The parts of a plan that are needed to reproduce a violation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Needed {
-    /// The smallest plan that was found. It expects to be broken.
+    /// The smallest plan found. Its expected verdict is `broken`.
     pub plan: Plan,
-    /// All faults of the original plan, in its order.
+    /// All faults of the original plan, in order.
     pub faults: Vec<NeededFault>,
-    /// For each edit of the original plan, in its order: whether it is needed.
+    /// Whether each edit of the original plan is needed, in order.
     pub edits: Vec<bool>,
-    /// The operations of the clients.
+    /// The number of client operations needed.
     pub operations: NeededOperations,
-    /// Whether each part that is left is necessary: without any one of them, the rest does not
-    /// break the promise in this way. `false`: the search has ended at a bound of its [`Effort`].
+    /// Whether removing any single remaining part makes the violation disappear. `false` if the
+    /// search stopped at a limit of its [`Effort`].
     pub is_minimal: bool,
-    /// How many plans were run.
+    /// Number of plans that were run.
     pub runs: u32,
 }
 
-/// How many operations were needed.
+/// Operation counts before and after minimization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NeededOperations {
-    /// Those of the original run that could have been left out.
+    /// Number of removable operations in the original run.
     pub all: usize,
-    /// Those of them that are in the smallest plan.
+    /// Number of operations that remain in the smallest plan.
     pub needed: usize,
-    /// Whether the requests of the final phase are needed, too. If so, `all` is without them.
+    /// Whether the requests of the final phase are also needed. If so, `all` excludes them.
     pub has_final: bool,
 }
 
 /// A fault, and whether it was needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NeededFault {
-    /// Its id in the plan.
+    /// The fault's id in the plan.
     pub id: u64,
-    /// What it does, and to whom: `power loss n1 n2`. In the smallest plan that may be fewer nodes.
+    /// The fault and its targets, such as `power loss n1 n2`. In the smallest plan it may have
+    /// fewer targets.
     pub text: String,
-    /// Whether it is in the smallest plan.
+    /// Whether the fault is in the smallest plan.
     pub is_needed: bool,
 }
 
 impl Needed {
-    /// The faults that are in the smallest plan.
+    /// Returns the faults that remain in the smallest plan.
     pub fn kept(&self) -> impl Iterator<Item = &NeededFault> {
         self.faults.iter().filter(|fault| fault.is_needed)
     }
 }
 
-/// What may be left out or changed.
+/// The parts of a plan that minimization may remove or change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// Faults and edits; all else stays as it was.
+    /// Only faults and edits.
     Faults,
-    /// Also operations, the length of the phases, and single numbers.
+    /// Faults, edits, operations, phase lengths and individual numbers.
     Everything,
 }
 
-/// What is tried, and how much of it. At a bound the best plan so far is the result.
+/// The scope and budget of a search. When the budget runs out, the best plan so far is returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Effort {
-    /// What may be left out.
+    /// The parts that may be removed.
     pub scope: Scope,
-    /// Maximum plans that are run.
+    /// Maximum number of plans to run.
     pub runs_max: u32,
-    /// Maximum events of all these runs together.
+    /// Maximum total number of events across all runs.
     pub events_max: u64,
 }
 
 impl Effort {
-    /// An event takes so many times longer if a program handles it.
+    /// How many times slower an event is when an external program handles it.
     const TIMES_PROGRAM: u64 = 16;
 
-    /// How long a search may take, where nodes are programs: some of them are slow to start.
+    /// Returns the time limit for a search with external programs, some of which start slowly.
     const fn time_of_programs(self) -> Duration {
         Duration::from_secs(2 + self.events_max / 60_000)
     }
 
-    /// As much time, where nodes are programs.
+    /// Scales the event budget down so that a search with external programs takes about as long.
     const fn of_programs(self) -> Self {
         Self { events_max: self.events_max / Self::TIMES_PROGRAM, ..self }
     }
 
-    /// For a report that somebody waits for: most runs take less than a second.
+    /// A small budget for interactive reports. Most searches take less than a second.
     pub const BRIEF: Self = Self { scope: Scope::Everything, runs_max: 500, events_max: 1_000_000 };
-    /// For somebody who has asked for the smallest plan.
+    /// A large budget, for when the user explicitly requests minimization.
     pub const THOROUGH: Self =
         Self { scope: Scope::Everything, runs_max: 5_000, events_max: 50_000_000 };
-    /// Which faults were needed, and nothing else: for a plan whose faults were chosen by hand.
-    /// These are few, so few runs tell, and the runs may be longer.
+    /// A budget for minimizing only the faults of a plan, when they were chosen manually. There are
+    /// few such faults, so fewer runs are needed and each may be longer.
     pub const FAULTS: Self = Self { scope: Scope::Faults, runs_max: 500, events_max: 5_000_000 };
 }
 
-/// Why nobody can tell what was needed.
+/// An error that prevents a plan from being minimized.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NeededError {
-    /// No promise is broken.
+    /// No guarantee was violated.
     NotBroken,
-    /// A node is a program, so no two runs are the same.
+    /// A node is an external program, so runs are not deterministic.
     Program,
-    /// Another run of the plan is not broken in this way. Its nodes may not be those of the plan.
+    /// Rerunning the plan did not reproduce the violation. The original run may have used different
+    /// nodes.
     NotRepeated,
     /// Too few runs of this length fit into [`Effort::events_max`].
     TooLong,
-    /// The search was stopped before it began.
+    /// The search was interrupted before it started.
     Stopped,
     /// The plan cannot be run.
     Run(RunError),
@@ -137,11 +139,12 @@ pub enum NeededError {
 impl fmt::Display for NeededError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NotBroken => "no promise is broken, so nothing was needed to break one",
+            Self::NotBroken => "no guarantee was violated, so there is nothing to minimize",
             Self::Program => {
-                "a node is a program: no two runs are the same, so the plan cannot be made smaller"
+                "cannot minimize the plan: a node is an external program, so runs are not \
+                 repeatable"
             }
-            Self::NotRepeated => "another run of the same plan does not break the same promise",
+            Self::NotRepeated => "rerunning the plan did not reproduce the violation",
             Self::TooLong => "the run has too many events to be repeated many times",
             Self::Stopped => "interrupted",
             Self::Run(error) => return error.fmt(f),
@@ -151,12 +154,11 @@ impl fmt::Display for NeededError {
 
 impl std::error::Error for NeededError {}
 
-/// Makes a plan of embedded nodes smaller as long as it is broken like this run of it. The promise
-/// that the plan expects to be broken comes first, then the first one that is. `stop` ends the
-/// search early.
+/// Minimizes a plan with built-in nodes while preserving the violation in `judged`. Prefers the
+/// violation that the plan expects, or else the first one. Setting `stop` ends the search early.
 ///
 /// # Errors
-/// If the run has broken no promise, or cannot be repeated.
+/// If the run violated no guarantee, or cannot be reproduced.
 pub fn needed(
     plan: &Arc<Plan>,
     judged: &Judged,
@@ -180,7 +182,7 @@ pub fn needed(
 }
 
 impl NeededOperations {
-    /// Those of the original run, and of that of the smallest plan.
+    /// Counts the operations in the original and the minimized history.
     fn between(original: &History, smallest: &History) -> Self {
         let count = |history: &History, is_final: bool| {
             let begun = history.events.iter().filter(|event| event.kind == Kind::Invoke);
@@ -192,7 +194,7 @@ impl NeededOperations {
     }
 }
 
-/// All faults of a plan, in its order, and whether they are in a smaller plan that came of it.
+/// Returns all faults of `original` in order, noting whether each remains in `smallest`.
 #[must_use]
 pub fn needed_faults(original: &Plan, smallest: &Plan) -> Vec<NeededFault> {
     let fault = |(at, event): (usize, &EventPlan)| {
@@ -207,7 +209,7 @@ pub fn needed_faults(original: &Plan, smallest: &Plan) -> Vec<NeededFault> {
 }
 
 impl Needed {
-    /// What has become of a plan after so many runs.
+    /// Builds the result by comparing the minimized plan with the original.
     fn between(
         original: &Plan,
         plan: Plan,
@@ -215,7 +217,7 @@ impl Needed {
         (runs, is_minimal): (u32, bool),
     ) -> Self {
         let faults = needed_faults(original, &plan);
-        // Edits have no id, and keep their order.
+        // Edits have no ids, but their order is preserved.
         let mut left = plan.edits.iter().peekable();
         let edits = original.edits.iter().map(|edit| left.next_if_eq(&edit).is_some()).collect();
         Self { plan, faults, edits, operations, is_minimal, runs }

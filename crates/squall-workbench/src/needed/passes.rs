@@ -1,4 +1,4 @@
-//! What is left out or made simpler, in which order.
+//! The minimization passes and their order.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::clients::{ASKS, LOADS};
 use crate::judge::Judged;
 use crate::workloads;
 
-/// Faults and edits only.
+/// Minimizes only faults and edits.
 pub(super) fn faults(trials: &mut Trials<'_>) {
     until_nothing_changes(trials, |trials| {
         events(trials);
@@ -20,7 +20,7 @@ pub(super) fn faults(trials: &mut Trials<'_>) {
     });
 }
 
-/// All that can be smaller. What makes every further run shorter comes first.
+/// Runs all passes, starting with those that make later runs shorter.
 pub(super) fn everything(trials: &mut Trials<'_>, judged: &Judged) {
     proof(trials, judged);
     last_requests(trials);
@@ -34,7 +34,7 @@ pub(super) fn everything(trials: &mut Trials<'_>, judged: &Judged) {
         targets(trials);
     });
     numbers(trials);
-    // Of what was necessary at exact times, some may not be at round ones.
+    // Some parts that were needed before the times were rounded may now be removable.
     until_nothing_changes(trials, |trials| {
         events(trials);
         edits(trials);
@@ -43,7 +43,8 @@ pub(super) fn everything(trials: &mut Trials<'_>, judged: &Judged) {
     });
 }
 
-/// A part may be necessary only because of another one that has gone since.
+/// Repeats `pass` until the plan stops changing, since removing one part can make another
+/// unnecessary.
 fn until_nothing_changes(trials: &mut Trials<'_>, pass: impl Fn(&mut Trials<'_>)) {
     loop {
         let before = trials.plan().digest();
@@ -54,8 +55,8 @@ fn until_nothing_changes(trials: &mut Trials<'_>, pass: impl Fn(&mut Trials<'_>)
     }
 }
 
-/// Leaves out as many items as it can: all, halves, quarters and so on, then single ones until each
-/// is necessary. `is_enough` says whether the rest does.
+/// Removes as many items as possible: all at once, then halves, quarters and so on, down to single
+/// items. `is_enough` returns whether the remaining items still cause the violation.
 fn fewest<T: Clone>(mut items: Vec<T>, mut is_enough: impl FnMut(&[T]) -> bool) -> Vec<T> {
     if items.is_empty() || is_enough(&[]) {
         return Vec::new();
@@ -89,12 +90,13 @@ fn edits(trials: &mut Trials<'_>) {
     fewest(all, |rest| trials.adopts(|plan| plan.edits = rest.to_vec()));
 }
 
-/// Tries the operations that prove the anomaly, and no others. `judged` is the run of the plan.
+/// Tries a plan with only the operations that prove the anomaly. `judged` is the run of the current
+/// plan.
 fn proof(trials: &mut Trials<'_>, judged: &Judged) {
     let events = judged.history.events.iter();
     let is_slot =
         |event: &&Event| event.kind == Kind::Invoke && event.process.is_client() && !event.is_final;
-    // Slots are used in their order, so the n-th operation is that of the n-th slot, or nearly.
+    // Slots are used in order, so the n-th operation roughly corresponds to the n-th slot.
     let invoked: Vec<u64> = events.filter(is_slot).map(|event| event.index).collect();
     let slots = slots(trials.plan());
     let slot = |op: &OpRef| slots.get(invoked.binary_search(&op.invoke).ok()?).copied();
@@ -107,8 +109,8 @@ fn proof(trials: &mut Trials<'_>, judged: &Judged) {
     }
 }
 
-/// Further requests after all faults, and the time before them, are needed only if one of these
-/// shows what is wrong.
+/// Removes the final requests and shortens the recovery time, unless they are needed to expose the
+/// violation.
 fn last_requests(trials: &mut Trials<'_>) {
     let is_asked = |plan: &Plan| plan.knobs.get("progress") == Some(&Value::Bool(true));
     if is_asked(trials.plan()) {
@@ -122,14 +124,14 @@ fn last_requests(trials: &mut Trials<'_>) {
     }
 }
 
-/// Ends the main phase soon after what is wrong has happened.
+/// Ends the main phase soon after the violation.
 fn main_phase(trials: &mut Trials<'_>) {
     if let Some(ms) = last_operation_ms(trials)
         && ms < trials.plan().phases.main_ms
     {
         trials.adopts(|plan| plan.phases.main_ms = ms);
     }
-    // Between these two it becomes too short.
+    // Binary search for the shortest length that still reproduces the violation.
     let (mut short, mut long) = (0, trials.plan().phases.main_ms);
     while long - short > (long / 8).max(1) {
         let ms = short.midpoint(long);
@@ -140,7 +142,7 @@ fn main_phase(trials: &mut Trials<'_>) {
     }
 }
 
-/// When the operations of the anomaly that ended first were over, ms after the start.
+/// Returns when the operations of the earliest anomaly had all completed, in ms since the start.
 fn last_operation_ms(trials: &Trials<'_>) -> Option<u64> {
     let events = &trials.judged().history.events;
     let ended = |index: u64| events.iter().find(|event| event.index == index);
@@ -152,7 +154,7 @@ fn last_operation_ms(trials: &Trials<'_>) -> Option<u64> {
     ends.min().map(|ns| ns / 1_000_000 + 1)
 }
 
-/// The operation slots that a plan uses.
+/// Returns the operation slots that a plan uses.
 fn slots(plan: &Plan) -> Vec<u64> {
     (plan.ops.from..plan.ops.to).filter(|slot| plan.ops.has(*slot)).collect()
 }
@@ -160,7 +162,7 @@ fn slots(plan: &Plan) -> Vec<u64> {
 fn operations(trials: &mut Trials<'_>) {
     let all = slots(trials.plan());
     let left = fewest(all, |rest| trials.adopts(|plan| use_only(&mut plan.ops, rest)));
-    // The draws of the last requests count from the last slot.
+    // The random draws of the final requests are keyed relative to the last slot.
     if let Some(last) = left.last() {
         trials.adopts(|plan| {
             plan.ops.to = last + 1;
@@ -169,7 +171,7 @@ fn operations(trials: &mut Trials<'_>) {
     }
 }
 
-/// Requests that somebody has made by hand, and changes of the load.
+/// Minimizes manual requests and load changes.
 fn by_hand(trials: &mut Trials<'_>) {
     for knob in [ASKS, LOADS] {
         if let Some(Value::Array(all)) = trials.plan().knobs.get(knob).cloned() {
@@ -189,7 +191,7 @@ fn use_only(ops: &mut OpsPlan, slots: &[u64]) {
     }
 }
 
-/// A fault that strikes fewer nodes, and no more than it must, is easier to follow.
+/// Reduces the targets and severity of each fault, which makes the run easier to follow.
 fn targets(trials: &mut Trials<'_>) {
     for at in 0..trials.plan().events.len() {
         let word =
@@ -218,7 +220,7 @@ fn numbers(trials: &mut Trials<'_>) {
     round(trials, |plan| Some(&mut plan.phases.main_ms));
 }
 
-/// Steps of a rounded number.
+/// Rounding steps, from coarsest to finest.
 const ROUND: [u64; 6] = [1_000_000, 100_000, 10_000, 1_000, 100, 10];
 
 fn round(trials: &mut Trials<'_>, number: impl Fn(&mut Plan) -> Option<&mut u64>) {
@@ -229,7 +231,7 @@ fn round(trials: &mut Trials<'_>, number: impl Fn(&mut Plan) -> Option<&mut u64>
             return;
         }
         let up = exact.next_multiple_of(step);
-        // What is rounded to nothing would be gone.
+        // Never round to zero, which would remove the fault or phase.
         for rounded in [up - step, up].into_iter().filter(|rounded| *rounded > 0) {
             let is_adopted = trials.adopts(|plan| {
                 if let Some(number) = number(plan) {

@@ -1,4 +1,4 @@
-//! Candidates for a smaller plan, each run once.
+//! Runs candidate plans during minimization, each at most once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,35 +12,35 @@ use super::{Effort, Needed, NeededError, NeededOperations};
 use crate::judge::{Judged, judge_briefly};
 use crate::run::{RunError, build_within, has_program};
 
-/// A candidate may have so many times the events of the original: one that needs more, such as a
-/// storm of messages, is not simpler.
+/// Maximum events of a candidate, as a multiple of the original's. A candidate that needs more, for
+/// example because of a message storm, is not simpler.
 const EVENTS_TIMES_MAX: u64 = 4;
-/// At least so many runs like the original must fit into the budget.
+/// Minimum number of runs of the original size that must fit in the budget.
 const RUNS_LEAST: u64 = 8;
 
-/// The smallest plan so far, and what was tried.
+/// The state of a search: the smallest plan so far and the candidates already tried.
 pub(super) struct Trials<'a> {
     breach: Breach,
     effort: Effort,
     stop: &'a AtomicBool,
     best: Arc<Plan>,
-    /// How the best one ended.
+    /// The result of the best plan's run.
     judged: Judged,
-    /// By the digest of a plan: whether it is broken in the same way.
+    /// Whether each candidate reproduced the violation, by plan digest.
     known: BTreeMap<u64, bool>,
-    /// Maximum events of one candidate.
+    /// Maximum number of events per candidate.
     events_max: u64,
     runs: u32,
-    /// Events of all runs.
+    /// Total number of events across all runs.
     events: u64,
-    /// Whether a candidate was left out because of a bound.
+    /// Whether a candidate was skipped because a limit was reached.
     is_cut: bool,
-    /// Where nodes are programs: when it began, and how long it may take.
+    /// The search's start time and time limit, if any node is an external program.
     time: Option<(Instant, Duration)>,
 }
 
 impl<'a> Trials<'a> {
-    /// Runs the original again.
+    /// Starts a search by rerunning the original plan.
     pub(super) fn begin(
         plan: &Arc<Plan>,
         breach: Breach,
@@ -71,28 +71,29 @@ impl<'a> Trials<'a> {
         })
     }
 
-    /// The smallest plan so far.
+    /// Returns the smallest plan so far.
     pub(super) fn plan(&self) -> &Plan {
         &self.best
     }
 
-    /// How its run ended.
+    /// Returns the result of the smallest plan's run.
     pub(super) fn judged(&self) -> &Judged {
         &self.judged
     }
 
-    /// How all of them are broken.
+    /// Returns the violation that every accepted plan must reproduce.
     pub(super) fn breach(&self) -> &Breach {
         &self.breach
     }
 
-    /// Changes the best plan, if it is then still broken in the same way. Whether it is.
+    /// Applies `change` to the best plan if the result still reproduces the violation. Returns
+    /// whether it does.
     pub(super) fn adopts(&mut self, change: impl FnOnce(&mut Plan)) -> bool {
         let mut plan = Plan::clone(&self.best);
         change(&mut plan);
         let digest = plan.digest();
         if let Some(is_broken) = self.known.get(&digest) {
-            // A plan that is broken and not the best one was larger than it.
+            // Any other known plan that reproduces the violation is larger than the best one.
             return *is_broken && digest == self.best.digest();
         }
         if self.is_over() {
@@ -103,7 +104,7 @@ impl<'a> Trials<'a> {
         let events_max = self.events_max.min(self.effort.events_max - self.events);
         let ended = run(&plan, events_max);
         self.runs += 1;
-        // A change can make a plan that no program here can run.
+        // A change can make the plan invalid.
         let Ok((judged, events)) = ended else { return false };
         self.events += events;
         let is_broken = events <= events_max && self.breach.is_in(&judged);
@@ -121,7 +122,7 @@ impl<'a> Trials<'a> {
             || self.stop.load(Ordering::Relaxed)
     }
 
-    /// What was found for this plan, whose run ended so.
+    /// Ends the search and returns its result. `judged` is the run of `original`.
     pub(super) fn end(self, original: &Plan, judged: &Judged) -> Needed {
         let operations = NeededOperations::between(&judged.history, &self.judged.history);
         let expect = Some(self.breach.expectation());
@@ -130,13 +131,13 @@ impl<'a> Trials<'a> {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "programs take the time of the machine")]
+#[allow(clippy::disallowed_methods, reason = "external programs run on the wall clock")]
 fn now() -> Instant {
     Instant::now()
 }
 
-/// Runs a plan without a trace, and judges it. With how many events it had: more than the maximum
-/// if it was cut off.
+/// Runs and checks a plan without a trace. Also returns its number of events, which exceeds
+/// `events_max` if the run was cut off.
 fn run(plan: &Arc<Plan>, events_max: u64) -> Result<(Judged, u64), RunError> {
     let bounds = Bounds { events_max, ..Bounds::WORKBENCH };
     let report = build_within(plan, bounds)?.run();

@@ -1,13 +1,14 @@
-//! `abd`: a register on a majority of nodes (Attiya, Bar-Noy, Dolev, JACM 1995; with many
-//! writers: Lynch and Shvartsman 1997).
+//! `abd`: a quorum register (Attiya, Bar-Noy and Dolev, JACM 1995; multi-writer version by Lynch
+//! and Shvartsman, 1997).
 //!
-//! - *Write*: ask a majority for their tags, take a larger one, store value and tag at a
-//!   majority.
-//! - *Read*: ask a majority, take the value of the largest tag, store it at a majority (the
-//!   *write-back*: without it a later read may miss what this one saw), answer.
-//! - A replica keeps the largest tag it has seen and its value, durably before it says so.
+//! - *Write*: query a majority for their tags, choose a larger tag, and store the value and tag on
+//!   a majority.
+//! - *Read*: query a majority, take the value with the largest tag, store it on a majority, and
+//!   respond. Without this *write-back*, a later read could miss the value.
+//! - A replica stores the largest tag it has seen and its value, and makes them durable before it
+//!   acknowledges them.
 //!
-//! It has no compare-and-set: a register of this kind cannot have one without consensus.
+//! There is no compare-and-set, because that would require consensus.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,59 +21,60 @@ use squall_node::{
 
 use super::{decode, kv};
 
-/// How the node behaves.
+/// Options for the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Whether a read stores what it is about to answer. Without it the register is broken.
+    /// Whether a read writes its result back before responding. Without this, the register is not
+    /// linearizable.
     pub write_back: bool,
 }
 
 impl Options {
-    /// Reads the arguments: `--no-write-back`.
+    /// Parses the arguments. The only option is `--no-write-back`.
     ///
     /// # Errors
-    /// If there are others.
+    /// If any other argument is given.
     pub fn parse(args: &[String]) -> Result<Self, String> {
         match args.iter().find(|arg| *arg != "--no-write-back") {
             None => Ok(Self { write_back: args.is_empty() }),
-            Some(arg) => Err(format!("abd knows --no-write-back only, got {arg:?}")),
+            Some(arg) => Err(format!("abd accepts only --no-write-back, got {arg:?}")),
         }
     }
 }
 
-/// Orders the writes of one key: by counter, then by who wrote, in which life.
+/// Orders the writes to a key by counter, then by writer, then by the writer's incarnation.
 ///
-/// A node gives out every counter once per life, so no two writes have the same tag.
+/// A node uses each counter value once per incarnation, so no two writes have the same tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
 pub struct Tag(pub u64, pub u32, pub u32);
 
-/// What clients and replicas say. Keys and values are JSON texts.
+/// Messages exchanged with clients and replicas. Keys and values are JSON text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A word of the workload.
+    /// A client request or response.
     Kv(kv::Message),
-    /// Which value do you have?
+    /// Requests a replica's value for a key.
     Query {
         /// The key.
         key: String,
     },
-    /// This one; `null` with the smallest tag if none was ever stored.
+    /// A replica's value, or `null` with the smallest tag if the key was never written.
     Held {
-        /// Its tag.
+        /// The value's tag.
         tag: Tag,
         /// The value.
         value: String,
     },
-    /// Keep this one if it is newer than yours.
+    /// Asks a replica to store a value if it is newer than the current one.
     Store {
         /// The key.
         key: String,
-        /// Its tag.
+        /// The value's tag.
         tag: Tag,
         /// The value.
         value: String,
     },
-    /// It is stored, or something newer is.
+    /// Acknowledges that the value, or a newer one, is stored.
     Stored,
 }
 
@@ -137,19 +139,19 @@ impl Wire for Message {
     }
 }
 
-/// What a replica holds, with what its disk holds.
+/// The in-memory state of a replica, which mirrors its disk.
 #[derive(Clone, Debug, Default)]
 pub struct Replica {
     values: BTreeMap<String, (Tag, String)>,
-    /// The largest counter that this life has given out.
+    /// The largest counter issued in this incarnation.
     issued: u64,
 }
 
-/// The log of a replica: one record for each store, `term` being unused.
+/// The name of a replica's log, which has one record per stored value. `term` is unused.
 pub const LOG: &str = "stores";
 
 impl Replica {
-    /// Takes in a record of the log.
+    /// Replays a log record.
     pub fn load(&mut self, payload: &[u8]) {
         if let Ok(Message::Store { key, tag, value }) =
             Message::decode("store", Form::Json, payload)
@@ -158,7 +160,7 @@ impl Replica {
         }
     }
 
-    /// The value of a key, with its tag.
+    /// Returns the value and tag of a key.
     #[must_use]
     pub fn held(&self, key: &str) -> Message {
         let held = self.values.get(key).cloned();
@@ -166,20 +168,20 @@ impl Replica {
         Message::Held { tag, value }
     }
 
-    /// Whether this tag is newer than what is held.
+    /// Returns whether `tag` is newer than the tag stored for `key`.
     #[must_use]
     pub fn is_news(&self, key: &str, tag: Tag) -> bool {
         self.values.get(key).is_none_or(|(held, _)| *held < tag)
     }
 
-    /// Keeps a value if it is newer.
+    /// Stores a value if it is newer than the current one.
     pub fn keep(&mut self, key: String, tag: Tag, value: String) {
         if self.is_news(&key, tag) {
             self.values.insert(key, (tag, value));
         }
     }
 
-    /// The largest tag and its value among the answers and what this node holds itself.
+    /// Returns the largest tag and its value, among the responses and this replica's own state.
     #[must_use]
     pub fn latest(&self, key: &str, answers: &[(ActorId, Message)]) -> (Tag, String) {
         let held = |message: &Message| match message {
@@ -190,7 +192,8 @@ impl Replica {
         answers.chain(held(&self.held(key))).max().unwrap_or_default()
     }
 
-    /// Whether the answers are not all of this tag: a write is under way, or has stopped half way.
+    /// Returns whether any response has a different tag, which means that a write is in progress or
+    /// was interrupted.
     #[must_use]
     pub fn is_half_done(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
         answers
@@ -198,51 +201,51 @@ impl Replica {
             .any(|(_, answer)| matches!(answer, Message::Held { tag: t, .. } if *t != tag))
     }
 
-    /// How many keys have a value here.
+    /// Returns the number of keys stored on this replica.
     #[must_use]
     pub fn keys(&self) -> usize {
         self.values.len()
     }
 
-    /// A tag above this one that no other write has.
+    /// Returns a unique tag that is greater than `latest`.
     pub fn next_tag(&mut self, latest: Tag, me: ActorId, life: u32) -> Tag {
         self.issued = self.issued.max(latest.0) + 1;
         Tag(self.issued, me.0, life)
     }
 }
 
-/// The node in handler style.
+/// The ABD node, written in handler style.
 #[derive(Clone, Debug)]
 pub struct Abd {
     options: Options,
     replica: Replica,
 }
 
-/// A request on its way through the two rounds.
+/// The round that a pending request is in.
 #[derive(Clone, Debug)]
 pub enum Round {
-    /// A majority is asked what it holds.
+    /// The first round, which queries a majority.
     Asked(Sender, Job),
-    /// A majority is told to store; then this is answered.
+    /// The second round, which stores the value on a majority. Holds the response to send
+    /// afterwards.
     Stored(Sender, kv::Message),
 }
 
-/// What the client wants.
+/// The operation that a client requested.
 #[derive(Clone, Debug)]
 pub enum Job {
-    /// The value of a key.
+    /// Reads a key.
     Read(String),
-    /// A key to have a value.
+    /// Writes a value to a key.
     Write(String, String),
 }
 
-/// The goal of all tests of reads: what is written back is not everywhere already.
+/// The coverage goal for reads: a read encounters a write that has not reached every replica.
 pub const HALF_DONE: &str = "a read met a write that was not everywhere";
 
-/// How long a round waits for an answer before it asks the silent ones again: four times in the
-/// first second, which is how long clients of a fast network wait, then ever less often. How slow
-/// the links are the node cannot know, and an answer that comes late counts: in all it waits for
-/// minutes, longer than any client.
+/// The retry policy for a round. It retries four times in the first second, the client timeout on a
+/// fast network, and then backs off. The node cannot know the link latency, and late responses
+/// still count, so in total it waits for minutes, longer than any client.
 pub const POLICY: Policy = Policy {
     timeout: Duration::from_millis(250),
     retries: 20,
@@ -252,10 +255,10 @@ pub const POLICY: Policy = Policy {
 };
 
 impl Abd {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are unknown arguments.
+    /// If an argument is unknown.
     pub fn new(args: &[String]) -> Result<Self, String> {
         let options = Options::parse(args)?;
         Ok(Self { options, replica: Replica::default() })
@@ -266,7 +269,7 @@ impl Abd {
         ctx.call_quorum(&members, message, Need::Majority(members.clone()), POLICY, round);
     }
 
-    /// Stores what is newer, durably before anybody is told.
+    /// Stores a value if it is newer. The write is durable before any reply is sent.
     fn store(&mut self, ctx: &mut Ctx<'_, Self>, message: &Message) -> bool {
         let Message::Store { key, tag, value } = message else { return false };
         if !self.replica.is_news(key, *tag) {
@@ -283,7 +286,7 @@ impl Abd {
 
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
-            // A client asks: first see what a majority holds.
+            // A client request starts by querying a majority.
             Message::Kv(kv::Message::Read { key }) => {
                 let query = Message::Query { key: key.clone() };
                 Self::ask(ctx, &query, Round::Asked(from, Job::Read(key)));
@@ -295,9 +298,9 @@ impl Abd {
             Message::Kv(_) => {
                 ctx.refuse(from, code::NOT_SUPPORTED, "this register can read and write only");
             }
-            // Another node asks what this replica holds.
+            // Another node is querying this replica.
             Message::Query { key } => ctx.reply(from, &self.replica.held(&key)),
-            // Another node wants a value to be kept.
+            // Another node is replicating a value.
             Message::Store { .. } => {
                 if self.store(ctx, &body) {
                     ctx.reply(from, &Message::Stored);
@@ -316,7 +319,7 @@ impl Abd {
             return;
         }
         match round {
-            // A majority has told what it holds.
+            // A majority has responded to the query.
             Round::Asked(client, Job::Read(key)) => {
                 let (tag, value) = self.replica.latest(&key, &end.answers);
                 let answer = kv::Message::ReadOk { value: value.clone() };
@@ -333,7 +336,7 @@ impl Abd {
                 let store = Message::Store { key, tag, value };
                 self.spread(ctx, store, (client, kv::Message::WriteOk));
             }
-            // A majority has stored it: no later read can miss it.
+            // A majority has stored the value, so no later read can miss it.
             Round::Stored(client, answer) => ctx.reply(client, &Message::Kv(answer)),
         }
     }
@@ -359,11 +362,11 @@ impl Node for Abd {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // A life begins: what was stored is still held.
+            // Restore the stored values from the log.
             Input::Start => {
                 let replica = &mut self.replica;
                 let read = ctx.disk().read_all(LOG, |record| replica.load(record.payload));
-                // Whoever comes up with less than it has promised to hold must not.
+                // A node must not start without the data that it has acknowledged.
                 if let Err(error) = read {
                     ctx.halt(format!("the log of stores cannot be read: {error}"));
                 }

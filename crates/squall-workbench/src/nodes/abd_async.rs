@@ -1,4 +1,4 @@
-//! The quorum register of [`super::abd`] in async style. It says the same messages.
+//! The quorum register of [`super::abd`], written in async style. It uses the same messages.
 
 use squall_node::task::{AsyncNode, Cx};
 use squall_node::{Need, QuorumOutcome, QuorumResult, Sender, View, Wire, code};
@@ -15,16 +15,16 @@ pub struct Abd {
 }
 
 impl Abd {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are unknown arguments.
+    /// If an argument is unknown.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { options: Options::parse(args)?, replica: Replica::default(), life: 0 })
     }
 }
 
-/// Why a request ends early.
+/// The error code and text of a failed request.
 struct Refused(u64, &'static str);
 
 const NO_MAJORITY: Refused = Refused(code::TIMEOUT, "no majority answered");
@@ -37,7 +37,7 @@ async fn ask(cx: &Cx<Abd>, message: Message) -> Result<QuorumOutcome<Message>, R
     if outcome.result == QuorumResult::Reached { Ok(outcome) } else { Err(NO_MAJORITY) }
 }
 
-/// Stores what is newer, durably before anybody is told.
+/// Stores a value if it is newer. The write is durable before any reply is sent.
 async fn store(cx: &Cx<Abd>, message: &Message) -> Result<(), Refused> {
     let Message::Store { key, tag, value } = message else { return Err(DISK_FULL) };
     if !cx.with(|abd| abd.replica.is_news(key, *tag)) {
@@ -89,7 +89,7 @@ impl AsyncNode for Abd {
             Ok(records) => {
                 cx.with(|abd| records.iter().for_each(|record| abd.replica.load(&record.payload)));
             }
-            // Whoever comes up with less than it has promised to hold must not.
+            // A node must not start without the data that it has acknowledged.
             Err(error) => cx.halt(format!("the log of stores cannot be read: {error}")),
         }
     }

@@ -1,19 +1,19 @@
-//! `broadcast`: a star, because two hops and few messages beat any mesh.
+//! `broadcast`: a star topology, which needs only two hops and fewer messages than a mesh.
 //!
-//! - Every node keeps what it knows in a log, durably before it acknowledges it.
-//! - Every node has an *outbox*: the values that it must bring to others, in order. A client's
-//!   value goes into the outbox of its node; everything that is new to the *hub*, the first node
-//!   of the cluster, goes into the outbox of the hub.
-//! - A node pushes its outbox to the hub. The hub pushes its own to everybody, in batches.
-//! - A push is acknowledged once it is durable. What is not acknowledged in time is pushed again,
-//!   ever more slowly, as one batch.
-//! - While the hub does not answer, a node pushes its outbox to everybody itself.
-//! - After a restart the outbox is everything in the log: a former life may not have brought it
-//!   home, and who has it already does not mind.
+//! - Every node logs each value durably before it acknowledges it.
+//! - Every node has an *outbox*, an ordered list of the values that it must deliver. A client's
+//!   value enters the outbox of the node that received it. The *hub*, the first node of the
+//!   cluster, adds every new value to its outbox.
+//! - A node pushes its outbox to the hub. The hub pushes its own to all nodes, in batches.
+//! - A push is acknowledged once it is durable. Unacknowledged values are resent as one batch, with
+//!   exponential backoff.
+//! - While the hub is unresponsive, a node pushes its outbox directly to all peers.
+//! - After a restart, the outbox is the whole log: the previous incarnation may not have delivered
+//!   everything, and duplicates are harmless.
 //!
-//! The `topology` of the workload is acknowledged and not used.
+//! The workload's `topology` message is acknowledged but ignored.
 //!
-//! The same node is `g-set`: what is broadcast is added there, and all of it is the set.
+//! The same node implements `g-set`, where adding an element is a broadcast.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,50 +28,50 @@ use squall_node::{
 use super::decode;
 use super::rules::{Rule, Rules};
 
-/// How long the hub gathers values before it pushes them. With 25 nodes a push costs 48 messages,
-/// acknowledgements included; see the figures of the scorecard for what this buys.
+/// How long the hub batches values before it pushes them. With 25 nodes a push costs 48 messages,
+/// including acknowledgments; the scorecard shows the savings.
 const GATHER: Duration = Duration::from_millis(100);
-/// How long a push may take before it counts as lost, at first.
+/// Initial timeout for a push.
 const PATIENCE_MIN: Duration = Duration::from_millis(600);
-/// The longest wait for one push.
+/// Maximum timeout for a push.
 const PATIENCE_MAX: Duration = Duration::from_secs(4);
-/// So many values travel in one push; the rest follows with the next.
+/// Maximum number of values per push. The rest are sent in the next one.
 const PUSH_VALUES_MAX: usize = 20_000;
 const LOG: &str = "values";
 
 const PUSH_AGAIN: Rule = Rule {
     name: "push-again",
-    without: "a push that is not acknowledged counts as done",
+    without: "an unacknowledged push is never retried",
     anomaly: "not-converged",
     flags: "--nemesis partition",
 };
 const BRING_ON: Rule = Rule {
     name: "bring-on",
-    without: "the hub keeps for itself what other nodes tell it",
+    without: "the hub does not forward values from other nodes",
     anomaly: "not-converged",
     flags: "",
 };
 const DURABLE: Rule = Rule {
     name: "durable",
-    without: "values are in memory only",
+    without: "values are stored only in memory",
     anomaly: "lost",
     flags: "--nemesis kill",
 };
 const ONCE: Rule = Rule {
     name: "once",
-    without: "an answer also has what is still on its way to others",
+    without: "a read also returns the values in the outbox, duplicating them",
     anomaly: "duplicated",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[PUSH_AGAIN, BRING_ON, DURABLE, ONCE];
 
-/// The node.
+/// The broadcast node.
 #[derive(Clone, Debug)]
 pub struct Broadcast {
     rules: Rules,
-    /// The key of all values in an answer.
+    /// The field of a read response that holds the values.
     key: &'static str,
     known: BTreeSet<i64>,
     outbox: Vec<(i64, Option<ActorId>)>,
@@ -80,53 +80,53 @@ pub struct Broadcast {
     is_gathering: bool,
 }
 
-/// How far a peer has got with the outbox.
+/// A peer's progress through the outbox.
 ///
 /// - `acked <= sent <= outbox.len()`.
-/// - What lies below `acked` is known to be durable there.
+/// - All entries below `acked` are known to be durable on the peer.
 #[derive(Clone, Debug)]
 struct Peer {
     acked: usize,
     sent: usize,
     open: u32,
-    /// It has left a push unanswered: from now on one push at a time, from `acked` on.
+    /// Whether a push has timed out. If so, pushes restart from `acked` and are sent one at a time.
     is_silent: bool,
     patience: Duration,
-    /// Pushes that were acknowledged before earlier ones were.
+    /// Pushes that were acknowledged out of order.
     early: BTreeMap<usize, usize>,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A client tells a value.
+    /// A client's request to broadcast a value.
     Broadcast(i64),
-    /// It is durable here.
+    /// Acknowledges that the value is durable on this node.
     BroadcastOk,
-    /// A client adds a value to the set.
+    /// A client's request to add a value to the set.
     Add(i64),
-    /// It is durable here.
+    /// Acknowledges that the addition is durable on this node.
     AddOk,
-    /// A client asks for all values.
+    /// A client's request for all values.
     Read,
-    /// Here they are.
+    /// The response to a read.
     ReadOk {
         /// The values.
         values: Vec<i64>,
-        /// Under this key.
+        /// The name of the JSON field that holds the values.
         key: &'static str,
     },
-    /// The workload tells who the neighbours are.
+    /// The workload's announcement of each node's neighbors.
     Topology,
-    /// It was heard.
+    /// Acknowledges the topology.
     TopologyOk,
-    /// A node tells another some values.
+    /// Values pushed from one node to another.
     Gossip(Vec<i64>),
-    /// They are durable here.
+    /// Acknowledges that the pushed values are durable.
     GossipOk,
 }
 
-/// A push on its way.
+/// A push in flight.
 #[derive(Clone, Debug)]
 pub struct Push {
     to: ActorId,
@@ -135,15 +135,15 @@ pub struct Push {
     at: Instant,
 }
 
-/// The hub has gathered long enough.
+/// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Gathered;
 
 impl Broadcast {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self {
             rules: Rules::read(args, RULES)?,
@@ -156,10 +156,10 @@ impl Broadcast {
         })
     }
 
-    /// The same node for `g-set`.
+    /// Creates the node for the `g-set` workload.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn set(args: &[String]) -> Result<Self, String> {
         Ok(Self { key: "value", ..Self::new(args)? })
     }
@@ -167,7 +167,7 @@ impl Broadcast {
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let known = &mut self.known;
         let read = ctx.disk().read_all(LOG, |record| known.extend(unpack(record.payload)));
-        // Whoever comes up with less than it has promised to hold must not.
+        // A node must not start without the data that it has acknowledged.
         if let Err(error) = read {
             return ctx.halt(format!("the log of values cannot be read: {error}"));
         }
@@ -185,7 +185,7 @@ impl Broadcast {
         self.push_soon(ctx);
     }
 
-    /// Takes in what is new, durably; false if the disk is full.
+    /// Logs and stores any new values. Returns `false` if the disk is full.
     fn learn(&mut self, ctx: &mut Ctx<'_, Self>, values: &[i64], from: Option<ActorId>) -> bool {
         let news: Vec<i64> =
             values.iter().copied().filter(|value| !self.known.contains(value)).collect();
@@ -196,7 +196,8 @@ impl Broadcast {
             return false;
         }
         self.known.extend(&news);
-        // What a client told must be brought on, and what is news to the hub is news to most.
+        // Values from clients must be forwarded, and values that are new to the hub are new to most
+        // nodes.
         let brings_on = self.hub == Some(ctx.me()) && self.rules.keep(&BRING_ON);
         if from.is_none() || brings_on {
             self.outbox.extend(news.iter().map(|&value| (value, from)));
@@ -205,7 +206,7 @@ impl Broadcast {
         true
     }
 
-    /// Whoever pushes to many gathers first, so that one push carries many values.
+    /// Pushes immediately to the hub, but batches first when pushing to all peers.
     fn push_soon(&mut self, ctx: &mut Ctx<'_, Self>) {
         if !self.pushes_to_all(ctx) {
             self.push(ctx);
@@ -220,7 +221,7 @@ impl Broadcast {
         self.hub == Some(ctx.me()) || hub.is_some_and(|hub| hub.is_silent)
     }
 
-    /// Pushes to everybody who is to be pushed to and lacks something.
+    /// Pushes outstanding values to the hub or, if necessary, to all peers.
     fn push(&mut self, ctx: &mut Ctx<'_, Self>) {
         let to_all = self.pushes_to_all(ctx);
         for peer in self.peers.keys().copied().collect::<Vec<_>>() {
@@ -242,7 +243,7 @@ impl Broadcast {
             batch.iter().filter(|(_, source)| *source != Some(to)).map(|(v, _)| *v).collect();
         peer.sent = upto;
         if values.is_empty() {
-            // Nothing but what the peer said itself.
+            // All these values came from the peer itself.
             peer.acknowledge(from, upto);
             return;
         }
@@ -251,7 +252,7 @@ impl Broadcast {
         ctx.call(to, &Message::Gossip(values), Policy::once(peer.patience), push);
     }
 
-    /// A push has ended.
+    /// Handles the acknowledgment or failure of a push.
     fn pushed(&mut self, ctx: &mut Ctx<'_, Self>, push: &Push, outcome: &Outcome<Message>) {
         let is_hub = self.hub == Some(push.to);
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
@@ -272,7 +273,7 @@ impl Broadcast {
         }
     }
 
-    /// The hub does not answer: what it has not acknowledged goes to everybody.
+    /// Sends the values that the unresponsive hub has not acknowledged directly to all peers.
     fn go_direct(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.reached("the hub was silent");
         let home = self.hub.and_then(|hub| self.peers.get(&hub)).map_or(0, |hub| hub.acked);
@@ -286,7 +287,6 @@ impl Broadcast {
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         let full = "the disk is full";
         match body {
-            // A client tells a value.
             Message::Broadcast(value) | Message::Add(value) => {
                 if self.learn(ctx, &[value], None) {
                     let is_set = matches!(body, Message::Add(_));
@@ -296,8 +296,8 @@ impl Broadcast {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, full);
                 }
             }
-            // A client asks. The answer waits until all of it is durable: what a client has
-            // seen must not be forgotten.
+            // The response is held until all values are durable, because a value that a client has
+            // seen must not be lost.
             Message::Read => {
                 let mut values: Vec<i64> = self.known.iter().copied().collect();
                 if !self.rules.keep(&ONCE) {
@@ -306,7 +306,8 @@ impl Broadcast {
                 ctx.reply(from, &Message::ReadOk { values, key: self.key });
             }
             Message::Topology => ctx.reply(from, &Message::TopologyOk),
-            // A node tells values: a client's if this is the hub, everybody's if that is.
+            // The hub receives values from one node's clients; other nodes receive everyone's
+            // values from the hub.
             Message::Gossip(values) => {
                 if self.learn(ctx, &values, Some(from.actor)) {
                     ctx.reply(from, &Message::GossipOk);
@@ -324,7 +325,7 @@ impl Broadcast {
 }
 
 impl Peer {
-    /// A part of the outbox is durable there.
+    /// Records that a range of the outbox is durable on the peer.
     fn acknowledge(&mut self, from: usize, upto: usize) {
         self.early.insert(from, upto);
         while let Some((&from, &upto)) = self.early.first_key_value() {
@@ -337,7 +338,7 @@ impl Peer {
         self.sent = self.sent.max(self.acked);
     }
 
-    /// A push was not acknowledged: begin again behind what was.
+    /// Rewinds to the last acknowledged position after a failed push, and backs off.
     fn fall_back(&mut self) {
         self.is_silent = true;
         self.early.clear();
@@ -378,7 +379,7 @@ impl Node for Broadcast {
     }
 }
 
-/// Values as bytes: eight for each, the lowest first.
+/// Encodes values as 8 little-endian bytes each.
 fn pack(values: &[i64]) -> Vec<u8> {
     values.iter().flat_map(|value| value.to_le_bytes()).collect()
 }
@@ -444,7 +445,7 @@ impl Wire for Message {
     }
 }
 
-/// Appends a key and its numbers.
+/// Appends a JSON field that holds a number or a list of numbers.
 fn list(body: &mut String, key: &str, values: &[i64], is_list: bool) {
     let brackets = if is_list { ["[", "]"] } else { ["", ""] };
     body.push_str(&format!(",\"{key}\":{}", brackets[0]));

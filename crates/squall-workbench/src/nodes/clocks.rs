@@ -1,9 +1,9 @@
-//! `clocks`: logical clocks, which tell what led to what.
+//! `clocks`: logical clocks, which track causality.
 //!
-//! - *Numbers* (Lamport 1978): each event is counted. A letter carries the number of its sending,
-//!   and whoever gets it counts on from there.
-//! - *Vectors* (Fidge 1988, Mattern 1988): a number for each node. Each counts its own events, and
-//!   takes the greater one of all others from every letter.
+//! - *Lamport clocks* (Lamport 1978): every event increments a counter. A letter carries the
+//!   sender's counter, and the receiver advances its own counter past it.
+//! - *Vector clocks* (Fidge 1988, Mattern 1988): one counter per node. A node counts its own
+//!   events, and takes the element-wise maximum with the vector in every letter.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -16,54 +16,54 @@ use super::rules::{Rule, Rules};
 
 const MERGE: Rule = Rule {
     name: "merge",
-    without: "the clock of a letter is ignored",
+    without: "the timestamp on a letter is ignored",
     anomaly: "effect-before-cause",
     flags: "",
 };
 const COUNT: Rule = Rule {
     name: "count",
-    without: "getting a letter is not counted",
+    without: "receiving a letter does not advance the clock",
     anomaly: "effect-before-cause",
     flags: "",
 };
 const OWN: Rule = Rule {
     name: "own",
-    without: "all nodes count their events as those of the first one",
+    without: "all nodes increment the first node's counter",
     anomaly: "false-order",
     flags: "",
 };
 
-/// What can be left away, of numbers and of vectors.
+/// The rules that can be disabled, for Lamport clocks and for vector clocks.
 pub(super) const RULES: &[Rule] = &[MERGE, COUNT];
 pub(super) const RULES_OF_VECTORS: &[Rule] = &[MERGE, COUNT, OWN];
 
-/// A vector by the names of nodes. Numbers are vectors of one entry, which has no name.
+/// A vector clock, keyed by node name. A Lamport clock is a single entry with an empty name.
 type Clock = BTreeMap<String, u64>;
 
-/// A node that sends letters and keeps a diary, in memory.
+/// A node that sends letters and records its events in an in-memory diary.
 #[derive(Clone, Debug)]
 pub struct Clocks {
     rules: Rules,
     has_vectors: bool,
     clock: Clock,
-    /// What was sent and got, as JSON.
+    /// The send and receive events, as JSON.
     diary: Vec<String>,
 }
 
 impl Clocks {
-    /// A node with numbers.
+    /// Creates a node with a Lamport clock.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         let rules = Rules::read(args, RULES)?;
         Ok(Self { rules, has_vectors: false, clock: Clock::new(), diary: Vec::new() })
     }
 
-    /// A node with vectors.
+    /// Creates a node with a vector clock.
     ///
     /// # Errors
-    /// As [`Clocks::new`].
+    /// See [`Clocks::new`].
     pub fn vectors(args: &[String]) -> Result<Self, String> {
         let rules = Rules::read(args, RULES_OF_VECTORS)?;
         Ok(Self { rules, has_vectors: true, clock: Clock::new(), diary: Vec::new() })
@@ -80,7 +80,7 @@ impl Clocks {
     }
 }
 
-/// A number, or a map from names to numbers, as JSON.
+/// Formats a clock as JSON: a number, or a map from node names to numbers.
 fn stamp(clock: &Clock) -> String {
     if let Some(number) = clock.get("") {
         return number.to_string();
@@ -89,27 +89,27 @@ fn stamp(clock: &Clock) -> String {
     format!("{{{}}}", numbers.collect::<Vec<_>>().join(","))
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A client has a letter sent.
+    /// A client's request to send a letter.
     Post {
-        /// Who gets it.
+        /// The recipient.
         to: String,
-        /// Its number.
+        /// The letter's number.
         letter: u64,
     },
-    /// It is on its way.
+    /// Acknowledges that the letter was sent.
     PostOk,
-    /// A client wants to see the diary.
+    /// A client's request for the diary.
     Diary,
-    /// Here it is, as JSON.
+    /// The diary, as JSON.
     DiaryOk(String),
-    /// A letter, with the clock of whoever has sent it.
+    /// A letter from another node.
     Letter {
-        /// Its number.
+        /// The letter's number.
         letter: u64,
-        /// When it was sent.
+        /// The sender's clock at the time of sending.
         clock: Clock,
     },
 }
@@ -122,7 +122,6 @@ impl Node for Clocks {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Input::Message { from, body } = input else { return };
         match body {
-            // A client has a letter sent.
             Message::Post { to, letter } => {
                 let Some(to) = ctx.actor(&to) else {
                     return ctx.refuse(from, code::NODE_NOT_FOUND, format!("who is {to}?"));
@@ -132,7 +131,6 @@ impl Node for Clocks {
                 ctx.send(to, &Message::Letter { letter, clock: self.clock.clone() });
                 ctx.reply(from, &Message::PostOk);
             }
-            // Another node has sent one.
             Message::Letter { letter, clock } => {
                 for (node, number) in clock.into_iter().filter(|_| self.rules.keep(&MERGE)) {
                     let known = self.clock.entry(node).or_default();
@@ -180,7 +178,8 @@ impl Wire for Message {
             Self::Post { to, letter } => format!(",\"to\":{},\"letter\":{letter}", quoted(to)),
             Self::DiaryOk(events) => format!(",\"events\":{events}"),
             Self::Letter { letter, clock } => {
-                let clock = serde_json::to_string(clock).expect("names and numbers");
+                let clock = serde_json::to_string(clock)
+                    .expect("a map of strings to numbers serializes to JSON");
                 format!(",\"letter\":{letter},\"clock\":{clock}")
             }
             Self::PostOk | Self::Diary => String::new(),

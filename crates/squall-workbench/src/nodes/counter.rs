@@ -1,12 +1,12 @@
-//! `g-counter` and `pn-counter` without any service: a counter that merges (PN-Counter; Shapiro,
-//! Preguiça, Baquero, Zawirski 2011, specification 7).
+//! `g-counter` and `pn-counter` as a CRDT, without any service (PN-Counter; Shapiro, Preguiça,
+//! Baquero and Zawirski 2011, specification 7).
 //!
-//! - Every node has two totals, of what was added to it and of what was taken from it. Both only
-//!   grow, and nobody else changes them.
-//! - A node keeps its own totals, and those it has heard of, on its disk before it answers.
-//! - It tells its own to every other node until that has acknowledged them. The greater one of two
-//!   is the later one, so it does no harm if they come twice, or late.
-//! - The counter is the sum of all.
+//! - Every node has two totals, one of increments and one of decrements. Both only grow, and no
+//!   other node changes them.
+//! - A node writes its own totals, and those it has received, to disk before it responds.
+//! - It sends its totals to every peer until they are acknowledged. Merging takes the maximum, so
+//!   duplicate or late messages are harmless.
+//! - The counter's value is the sum of all increments minus the sum of all decrements.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,28 +20,28 @@ use squall_node::{
 use super::decode;
 use super::rules::{Rule, Rules};
 
-/// So long a node gathers what is added before it tells the others.
+/// How long a node batches additions before it sends its totals.
 const GATHER: Duration = Duration::from_millis(100);
-/// How long the others may take to acknowledge, at first and at most.
+/// Initial and maximum timeout for an acknowledgment.
 const PATIENCE_MIN: Duration = Duration::from_millis(500);
 const PATIENCE_MAX: Duration = Duration::from_secs(4);
 const TOTALS: &str = "totals";
 
 const GREATER: Rule = Rule {
     name: "greater",
-    without: "totals that are told are added to those that are known",
+    without: "received totals are added instead of merged by maximum",
     anomaly: "counter-out-of-bounds",
     flags: "",
 };
 const PUSH_AGAIN: Rule = Rule {
     name: "push-again",
-    without: "totals are told once, whether they arrive or not",
+    without: "totals are sent once and never retried",
     anomaly: "counter-out-of-bounds",
     flags: "--nemesis partition",
 };
 const DURABLE: Rule = Rule {
     name: "durable",
-    without: "totals are in memory only",
+    without: "totals are stored only in memory",
     anomaly: "counter-out-of-bounds",
     flags: "--nemesis kill",
 };
@@ -52,13 +52,13 @@ const OWN: Rule = Rule {
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[GREATER, PUSH_AGAIN, DURABLE, OWN];
 
-/// What was added and what was taken away.
+/// The sum of increments and the sum of decrements.
 type Totals = [u64; 2];
 
-/// The node.
+/// The CRDT counter node.
 #[derive(Clone, Debug, Default)]
 pub struct Counter {
     rules: Rules,
@@ -67,7 +67,7 @@ pub struct Counter {
     is_gathering: bool,
 }
 
-/// Another node, as far as it knows the own totals.
+/// A peer's progress in acknowledging this node's totals.
 #[derive(Clone, Debug)]
 struct Peer {
     knows: Totals,
@@ -75,39 +75,39 @@ struct Peer {
     patience: Duration,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A client adds something.
+    /// A client's request to add to the counter.
     Add(i64),
-    /// It is durable here.
+    /// Acknowledges that the addition is durable on this node.
     AddOk,
-    /// A client asks for the sum.
+    /// A client's request for the counter's value.
     Read,
-    /// Here it is.
+    /// The counter's value.
     ReadOk(i128),
-    /// A node tells its totals.
+    /// Another node's totals.
     Merge(Totals),
-    /// They are durable here.
+    /// Acknowledges that the totals are durable on this node.
     MergeOk,
 }
 
-/// Totals on their way.
+/// Totals in flight to a peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Push {
     to: ActorId,
     totals: Totals,
 }
 
-/// The node has gathered long enough.
+/// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Gathered;
 
 impl Counter {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
@@ -115,7 +115,7 @@ impl Counter {
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         match ctx.disk().get(TOTALS) {
             Ok(cell) => self.totals = unpack(&cell.unwrap_or_default()).collect(),
-            // Whoever comes up with less than it has promised to hold must not.
+            // A node must not start without the data that it has acknowledged.
             Err(error) => return ctx.halt(format!("the totals cannot be read: {error}")),
         }
         let peer = Peer { knows: [0; 2], is_asked: false, patience: PATIENCE_MIN };
@@ -123,7 +123,7 @@ impl Counter {
         self.push(ctx);
     }
 
-    /// Changes the totals of a node, durably; false if the disk is full.
+    /// Durably sets the totals of `node`. Returns `false` if the disk is full.
     fn keep(&mut self, ctx: &mut Ctx<'_, Self>, node: ActorId, totals: Totals) -> bool {
         let before = self.totals.insert(node, totals);
         if !self.rules.keep(&DURABLE) || ctx.disk().put(TOTALS, &pack(&self.totals)).is_ok() {
@@ -136,7 +136,7 @@ impl Counter {
         false
     }
 
-    /// Whose totals this node adds to.
+    /// Returns the node whose totals this node updates.
     fn place(&self, ctx: &Ctx<'_, Self>) -> ActorId {
         if self.rules.keep(&OWN) { ctx.me() } else { ctx.members()[0] }
     }
@@ -145,7 +145,7 @@ impl Counter {
         self.totals.get(&self.place(ctx)).copied().unwrap_or_default()
     }
 
-    /// Tells the own totals to everybody who does not know them.
+    /// Sends this node's totals to every peer that has not acknowledged them.
     fn push(&mut self, ctx: &mut Ctx<'_, Self>) {
         let totals = self.own(ctx);
         for (&to, peer) in &mut self.peers {
@@ -157,7 +157,7 @@ impl Counter {
         }
     }
 
-    /// Somebody has acknowledged totals, or has not done so in time.
+    /// Handles the acknowledgment or timeout of a push.
     fn pushed(&mut self, ctx: &mut Ctx<'_, Self>, push: Push, outcome: &Outcome<Message>) {
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
         peer.is_asked = false;
@@ -179,7 +179,7 @@ impl Counter {
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: &Message) {
         let (place, full) = (self.place(ctx), "the disk is full");
         match *body {
-            // A client adds. The answer waits until that is durable.
+            // The response is held until the new totals are durable.
             Message::Add(delta) => {
                 let mut totals = self.own(ctx);
                 totals[usize::from(delta < 0)] += delta.unsigned_abs();
@@ -190,12 +190,12 @@ impl Counter {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, full);
                 }
             }
-            // A client asks. The answer waits as well: what somebody has seen stays.
+            // Reads also wait for durability, so that a value that a client has seen cannot be
+            // lost.
             Message::Read => {
                 let sum = |[plus, minus]: &Totals| i128::from(*plus) - i128::from(*minus);
                 ctx.reply(from, &Message::ReadOk(self.totals.values().map(sum).sum()));
             }
-            // Another node tells its totals.
             Message::Merge(totals) => {
                 let whose = if self.rules.keep(&OWN) { from.actor } else { place };
                 let known = self.totals.get(&whose).copied().unwrap_or_default();
@@ -238,13 +238,13 @@ impl Node for Counter {
         let digest = |(id, [plus, minus]): (&ActorId, &Totals)| {
             mix(u64::from(id.0) ^ mix(*plus) ^ mix(minus.rotate_left(32)))
         };
-        // Nobody has to know of a node that has added nothing.
+        // Skip zero totals, which other nodes never need to receive.
         let some = self.totals.iter().filter(|(_, totals)| **totals != [0; 2]);
         out.replicated("totals", some.map(digest).fold(0, u64::wrapping_add));
     }
 }
 
-/// Each node with its totals: 20 bytes, little endian.
+/// Encodes each node id with its totals in 20 bytes, little-endian.
 fn pack(totals: &BTreeMap<ActorId, Totals>) -> Vec<u8> {
     let mut out = Vec::new();
     for (id, [plus, minus]) in totals {

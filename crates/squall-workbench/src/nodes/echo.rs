@@ -1,4 +1,4 @@
-//! `echo`: the smallest node there is.
+//! `echo`: the simplest possible node.
 
 use std::borrow::Cow;
 
@@ -11,27 +11,27 @@ use super::rules::{Rule, Rules};
 
 const OWN_ANSWER: Rule = Rule {
     name: "own-answer",
-    without: "everybody gets what the one before has said",
+    without: "each reply contains the payload of the previous request",
     anomaly: "request-mismatch",
     flags: "",
 };
 const OWN_TYPE: Rule = Rule {
     name: "own-type",
-    without: "the request itself is sent back, with its type",
+    without: "the reply has the request's type instead of echo_ok",
     anomaly: "not-answered",
     flags: "",
 };
 const EVERY_ONE: Rule = Rule {
     name: "every-one",
-    without: "every tenth request is forgotten",
+    without: "every tenth request is dropped",
     anomaly: "not-answered",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[OWN_ANSWER, OWN_TYPE, EVERY_ONE];
 
-/// Sends back what it gets.
+/// A node that echoes every request.
 #[derive(Clone, Debug)]
 pub struct Echo {
     rules: Rules,
@@ -40,21 +40,21 @@ pub struct Echo {
 }
 
 impl Echo {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, count: 0, before: "null".to_owned() })
     }
 }
 
-/// The words of the workload; what is echoed stays the text it was.
+/// The workload's messages. The payload is preserved byte for byte.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// Please say this again.
+    /// A request to echo the payload.
     Echo(String),
-    /// Here it is.
+    /// The echoed payload.
     EchoOk(String),
 }
 
@@ -97,7 +97,6 @@ impl Node for Echo {
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
-        // Somebody said something: it goes back as it came.
         if let Input::Message { from, body: Message::Echo(mut echo) } = input {
             self.count += 1;
             if !self.rules.keep(&EVERY_ONE) && self.count.is_multiple_of(10) {

@@ -1,8 +1,11 @@
-//! `election`: who leads? The first part of Raft (Ongaro and Ousterhout 2014, §5.2), without a log.
+//! `election`: Raft's leader election (Ongaro and Ousterhout 2014, §5.2), without a log.
 //!
-//! - A term has a number. In each a node votes once, and whoever has the votes of a majority leads.
-//! - A leader says so again and again. Who hears none for a while asks for votes in a new term.
-//! - Who hears of a later term follows it. Term and vote are on disk before anybody hears of them.
+//! - Terms are numbered. A node votes at most once per term, and a candidate with votes from a
+//!   majority becomes the leader.
+//! - The leader sends regular heartbeats. A node that receives none for a while starts an election
+//!   in a new term.
+//! - A node that sees a higher term adopts it. The term and vote are written to disk before any
+//!   message reveals them.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -15,39 +18,39 @@ use squall_node::{
 use super::decode;
 use super::rules::{Rule, Rules};
 
-/// How often a leader says that it leads.
+/// The heartbeat interval.
 const BEAT: Duration = Duration::from_millis(100);
-/// How long a node waits for a leader at least, and how much longer by chance.
+/// The minimum election timeout, and the maximum random jitter added to it.
 const PATIENCE: Duration = Duration::from_millis(500);
 const CHANCE: Duration = Duration::from_millis(500);
 const CELL: &str = "vote";
 
 const ONE_VOTE: Rule = Rule {
     name: "one-vote",
-    without: "a node votes for everybody who asks",
+    without: "a node votes for every candidate that asks",
     anomaly: "two-leaders",
     flags: "--latency 100",
 };
 const MAJORITY: Rule = Rule {
     name: "majority",
-    without: "two votes are enough, whatever the number of nodes",
+    without: "two votes are enough, regardless of the cluster size",
     anomaly: "two-leaders",
     flags: "--latency 100 --nemesis partition",
 };
 const DURABLE: Rule = Rule {
     name: "durable",
-    without: "term and vote are in memory only",
+    without: "the term and vote are stored only in memory",
     anomaly: "term-went-back",
     flags: "--nemesis kill",
 };
 const STEP_DOWN: Rule = Rule {
     name: "step-down",
-    without: "a leader does not care for later terms",
+    without: "a leader ignores higher terms",
     anomaly: "no-leader",
     flags: "--nemesis partition",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[ONE_VOTE, MAJORITY, DURABLE, STEP_DOWN];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,14 +61,14 @@ enum Role {
     Leader,
 }
 
-/// What is on disk.
+/// The persistent state: the current term and vote.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
 struct Vote {
     term: u64,
     for_whom: Option<u32>,
 }
 
-/// The node.
+/// The leader election node.
 #[derive(Clone, Debug, Default)]
 pub struct Election {
     rules: Rules,
@@ -75,35 +78,35 @@ pub struct Election {
     votes: BTreeSet<ActorId>,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A client asks who leads.
+    /// A client's request for the current leader.
     Leader,
-    /// The term, and the name of its leader.
+    /// The current term and the name of its leader, if known.
     LeaderOk(u64, Option<String>),
-    /// Who votes for me in this term?
+    /// A candidate's request for a vote in the given term.
     RequestVote(u64),
-    /// A node that is in this term votes, or does not.
+    /// The voter's term, and whether it granted its vote.
     Vote(u64, bool),
-    /// I lead this term.
+    /// A heartbeat from the leader of the given term.
     Heartbeat(u64),
 }
 
-/// What a node waits for.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// No leader was heard for too long.
+    /// The election timeout has expired.
     Impatient,
-    /// Time to say again who leads.
+    /// A heartbeat is due.
     Beat,
 }
 
 impl Election {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
@@ -113,9 +116,9 @@ impl Election {
         ctx.arm(Duration(PATIENCE.0 + chance), Timer::Impatient);
     }
 
-    /// Changes term and vote, durably; false if the disk is full.
+    /// Durably sets the term and vote. Returns `false` if the disk is full.
     fn keep(&mut self, ctx: &mut Ctx<'_, Self>, vote: Vote) -> bool {
-        let bytes = serde_json::to_vec(&vote).expect("two numbers");
+        let bytes = serde_json::to_vec(&vote).expect("a term and a vote serialize to JSON");
         let is_kept = !self.rules.keep(&DURABLE) || ctx.disk().put(CELL, &bytes).is_ok();
         if is_kept {
             self.vote = vote;
@@ -131,7 +134,7 @@ impl Election {
         }
     }
 
-    /// Asks for votes in a new term.
+    /// Starts an election in a new term.
     fn stand(&mut self, ctx: &mut Ctx<'_, Self>) {
         Self::wait(ctx);
         let vote = Vote { term: self.vote.term + 1, for_whom: Some(ctx.me().0) };
@@ -167,7 +170,8 @@ impl Election {
         }
     }
 
-    /// Follows a later term; false if it cannot.
+    /// Adopts `term` if it is higher than the current one. Returns `false` if it cannot be
+    /// persisted.
     fn see(&mut self, ctx: &mut Ctx<'_, Self>, term: u64) -> bool {
         let stays = self.role == Role::Leader && !self.rules.keep(&STEP_DOWN);
         if term <= self.vote.term || stays {
@@ -181,7 +185,7 @@ impl Election {
         is_kept
     }
 
-    /// Another node says something about this term.
+    /// Handles a message from another node.
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, body: &Message) {
         let (Message::RequestVote(term) | Message::Vote(term, _) | Message::Heartbeat(term)) =
             *body
@@ -193,7 +197,6 @@ impl Election {
         }
         let is_current = term == self.vote.term;
         match *body {
-            // It wants to lead.
             Message::RequestVote(_) => {
                 let is_free = self.vote.for_whom.is_none_or(|whom| whom == from.0);
                 let may_vote = is_current && (is_free || !self.rules.keep(&ONE_VOTE));
@@ -203,12 +206,12 @@ impl Election {
                 }
                 ctx.send(from, &Message::Vote(self.vote.term, grants));
             }
-            // It has voted for this node.
+            // The sender voted for this node.
             Message::Vote(_, true) if is_current => {
                 self.votes.insert(from);
                 self.count(ctx);
             }
-            // It leads.
+            // The sender is the leader of the current term.
             Message::Heartbeat(_) if is_current => {
                 if self.role != Role::Leader {
                     self.become_role(ctx, Role::Follower);
@@ -243,7 +246,7 @@ impl Node for Election {
                         Ok(vote) => self.vote = vote,
                         Err(error) => return ctx.halt(format!("the vote is damaged: {error}")),
                     },
-                    // Who has forgotten its vote could vote twice.
+                    // A node that has lost its vote could vote twice in a term.
                     Err(error) => return ctx.halt(format!("the vote cannot be read: {error}")),
                 }
                 Self::wait(ctx);

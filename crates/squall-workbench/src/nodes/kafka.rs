@@ -1,12 +1,13 @@
-//! `kafka`: every key has an owner, and only that writes its log.
+//! `kafka`: every key has one owner, which alone writes its log.
 //!
-//! - The owner of a key follows from its name. It keeps the key's messages in a log on its disk,
-//!   and what consumers have committed; nobody has to agree on an offset with anybody.
-//! - Any node takes a request. What belongs to one owner is handed to it: two messages, or none if
-//!   it is the node itself. A poll of many keys asks each owner once.
-//! - A message that comes twice is kept once: with it, the log has the request that brought it.
+//! - The owner is determined by hashing the key. It stores the key's messages and committed offsets
+//!   on its disk, so assigning an offset needs no coordination.
+//! - Any node accepts requests and forwards them to the owner. That costs two messages, or none if
+//!   the node is the owner. A poll of several keys contacts each owner once.
+//! - Duplicate requests are appended only once, because each log record includes the id of its
+//!   request.
 //!
-//! While an owner is away nothing is sent to its keys, nor polled from them.
+//! While an owner is down, its keys can be neither written nor polled.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,117 +22,117 @@ use squall_node::{
 use super::decode;
 use super::rules::{Rule, Rules};
 
-/// How long an owner may take; less than a client waits.
+/// Timeout for a request to an owner. It is shorter than the client timeout.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// So many messages of a key come with one poll.
+/// Maximum number of messages per key in one poll.
 const POLLED_MAX: usize = 1_000;
 const MESSAGES: &str = "messages";
 const COMMITTED: &str = "committed";
 
 const OWNER: Rule = Rule {
     name: "owner",
-    without: "every node writes a log of its own",
+    without: "every node writes its own log",
     anomaly: "inconsistent-offsets",
     flags: "",
 };
 const DURABLE: Rule = Rule {
     name: "durable",
-    without: "logs are in memory only",
+    without: "logs are stored only in memory",
     anomaly: "inconsistent-offsets",
     flags: "--nemesis kill",
 };
 const ONCE: Rule = Rule {
     name: "once",
-    without: "a message that comes twice is kept twice",
+    without: "a duplicated message is appended twice",
     anomaly: "duplicate",
     flags: "--nemesis dup",
 };
 const FROM: Rule = Rule {
     name: "from",
-    without: "a poll begins behind the offset that it asks for",
+    without: "a poll starts one past the requested offset",
     anomaly: "poll-skip",
     flags: "",
 };
 const ORDER: Rule = Rule {
     name: "order",
-    without: "a poll brings the newest first",
+    without: "a poll returns the newest message first",
     anomaly: "int-nonmonotonic-poll",
     flags: "",
 };
 const COMMITS: Rule = Rule {
     name: "commits",
-    without: "a committed offset is acknowledged and not kept",
+    without: "a committed offset is acknowledged but not stored",
     anomaly: "committed-regression",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[OWNER, DURABLE, ONCE, FROM, ORDER, COMMITS];
 
-/// Key to offset.
+/// Offsets by key.
 type Offsets = BTreeMap<String, u64>;
-/// Key to messages with their offsets.
+/// Messages and their offsets, by key.
 type Messages = BTreeMap<String, Vec<(u64, Value)>>;
 
-/// The node.
+/// The partitioned log node.
 #[derive(Clone, Debug, Default)]
 pub struct Kafka {
     rules: Rules,
     logs: BTreeMap<String, Vec<Value>>,
-    /// The offset that each request was given, by the name of whoever made it.
+    /// The offset assigned to each request, by sender name and message id.
     given: BTreeMap<(String, u64), u64>,
     committed: Offsets,
-    /// Requests that wait for several owners.
+    /// Requests that are waiting for several owners.
     gathers: BTreeMap<u64, Gather>,
     gathers_count: u64,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Message {
-    /// This follows in the log of a key.
+    /// Appends a message to a key's log.
     Send {
         /// The key.
         key: String,
         /// The message.
         msg: Value,
     },
-    /// There it is.
+    /// Acknowledges a send.
     SendOk {
-        /// Its place.
+        /// The offset assigned to the message.
         offset: u64,
     },
-    /// What is there from these offsets on?
+    /// Requests the messages that start at the given offsets.
     Poll {
-        /// Key to offset.
+        /// Offsets by key.
         offsets: Offsets,
     },
-    /// This.
+    /// The response to a poll.
     PollOk {
-        /// Key to messages.
+        /// Messages by key.
         msgs: Messages,
     },
-    /// So much was consumed.
+    /// Commits the offsets that a consumer has processed.
     CommitOffsets {
-        /// Key to offset.
+        /// Offsets by key.
         offsets: Offsets,
     },
-    /// It is written down.
+    /// Acknowledges that the offsets are stored.
     CommitOffsetsOk,
-    /// How much was consumed?
+    /// Requests the committed offsets.
     ListCommittedOffsets {
         /// The keys.
         keys: Vec<String>,
     },
-    /// So much.
+    /// The committed offsets.
     ListCommittedOffsetsOk {
-        /// Key to offset.
+        /// Offsets by key.
         offsets: Offsets,
     },
 }
 
-/// An answer in the making.
+/// A response that is being assembled from several owners.
 #[derive(Clone, Debug)]
 struct Gather {
     client: Sender,
@@ -139,16 +140,16 @@ struct Gather {
     missing: usize,
 }
 
-/// A question to an owner: for one client alone, or a part of something.
+/// A pending request to an owner.
 #[derive(Clone, Copy, Debug)]
 pub enum Pending {
-    /// Its answer is the client's.
+    /// The response is forwarded to this client as is.
     Whole(Sender),
-    /// It is gathered under this number.
+    /// The response is merged into the gathered response with this number.
     Part(u64),
 }
 
-/// A record of the log on the disk.
+/// A record in the on-disk log.
 #[derive(Serialize, Deserialize)]
 struct Kept {
     key: String,
@@ -158,10 +159,10 @@ struct Kept {
 }
 
 impl Kafka {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
@@ -179,7 +180,7 @@ impl Kafka {
         match (read, cell) {
             (Ok(_), Ok(None)) if !wrong => {}
             (Ok(_), Ok(Some(Ok(committed)))) if !wrong => self.committed = committed,
-            // Whoever comes up with less than it has promised to hold must not.
+            // A node must not start without the data that it has acknowledged.
             _ => ctx.halt("the logs cannot be read".to_owned()),
         }
     }
@@ -192,14 +193,15 @@ impl Kafka {
         offset
     }
 
-    /// Whose key this is.
+    /// Returns the node that owns `key`.
     fn owner(ctx: &Ctx<'_, Self>, key: &str) -> ActorId {
         let members = ctx.members();
         let place = hash_text(key) % members.len().max(1) as u64;
         members.get(usize::try_from(place).unwrap_or(0)).copied().unwrap_or(ctx.me())
     }
 
-    /// A client asks, or a node for a client of its own: then all keys are ours.
+    /// Handles a request from a client or a forwarding node. A forwarded request contains only keys
+    /// that this node owns.
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         let parts = match body {
             Message::Send { key, msg } => match Self::owner(ctx, &key) {
@@ -222,12 +224,12 @@ impl Kafka {
                     Message::ListCommittedOffsets { keys: offsets.into_keys().collect() }
                 })
             }
-            // Answers that nobody waits for.
+            // Ignore unsolicited responses.
             _ => return,
         };
         let (own, others): (Vec<_>, Vec<_>) =
             parts.into_iter().partition(|(owner, _)| *owner == ctx.me());
-        // The empty part says what the answer is like if nobody has anything to say.
+        // The local part always exists, even if empty, and determines the type of the response.
         let own = own.into_iter().map(|(_, part)| part).next();
         let Some(answer) = own.and_then(|part| self.serve(ctx, part)) else {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
@@ -244,7 +246,7 @@ impl Kafka {
         }
     }
 
-    /// A message joins its log. The answer waits until it is durable.
+    /// Appends a message to its log. The response is held until the message is durable.
     fn send(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, key: String, msg: Value) {
         let name = ctx.name(from.actor).map_or_else(|| format!("{:?}", from.actor), str::to_owned);
         let request = (name, from.msg_id.unwrap_or(0));
@@ -254,7 +256,7 @@ impl Kafka {
             None => {
                 let (name, id) = request.clone();
                 let kept = Kept { key: key.clone(), msg: msg.clone(), from: name, id };
-                let record = serde_json::to_vec(&kept).expect("a text, a value and numbers");
+                let record = serde_json::to_vec(&kept).expect("a log record serializes to JSON");
                 if self.rules.keep(&DURABLE) && ctx.disk().append(MESSAGES, 0, 0, &record).is_err()
                 {
                     return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
@@ -265,7 +267,7 @@ impl Kafka {
         ctx.reply(from, &Message::SendOk { offset });
     }
 
-    /// What this owner says about its own keys; `None` if the disk is full.
+    /// Serves a request for keys that this node owns. Returns `None` if the disk is full.
     fn serve(&mut self, ctx: &mut Ctx<'_, Self>, part: Message) -> Option<Message> {
         Some(match part {
             Message::Poll { offsets } => {
@@ -289,7 +291,7 @@ impl Kafka {
                     let committed = self.committed.entry(key).or_default();
                     *committed = offset.max(*committed);
                 }
-                let cell = serde_json::to_vec(&self.committed).expect("texts and numbers");
+                let cell = serde_json::to_vec(&self.committed).expect("offsets serialize to JSON");
                 if self.committed != before && ctx.disk().put(COMMITTED, &cell).is_err() {
                     self.committed = before;
                     return None;
@@ -307,7 +309,7 @@ impl Kafka {
         })
     }
 
-    /// An owner has answered, or has not.
+    /// Handles an owner's response or timeout.
     fn answered(&mut self, ctx: &mut Ctx<'_, Self>, pending: Pending, outcome: Outcome<Message>) {
         let number = match pending {
             Pending::Whole(client) => {
@@ -349,7 +351,7 @@ fn refuse(ctx: &mut Ctx<'_, Kafka>, client: Sender, error: CallError) {
     }
 }
 
-/// What each owner is asked about its keys; there is always a part for this node itself.
+/// Splits a request by owner. The result always includes a part for this node.
 fn by_owner(
     ctx: &Ctx<'_, Kafka>,
     offsets: impl IntoIterator<Item = (String, u64)>,
@@ -402,7 +404,7 @@ impl Wire for Message {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(out, self).expect("texts, values and numbers");
+        serde_json::to_writer(out, self).expect("every message serializes to JSON");
     }
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {

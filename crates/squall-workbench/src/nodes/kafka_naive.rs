@@ -1,9 +1,9 @@
-//! `kafka` as it is often written first: every log is a value of the service `lin-kv`, and so is
-//! every offset that consumers have committed.
+//! A typical first attempt at `kafka`: every log and every committed offset is a value in the
+//! `lin-kv` service.
 //!
-//! It is right, since compare-and-set lets nothing get lost. But every request asks the service
-//! about each of its keys, and whoever was overtaken asks again. `squall bench kafka --vary
-//! impl=kafka-naive,kafka` shows what [`super::kafka`] saves.
+//! It is correct, because compare-and-set prevents lost updates. But every request calls the
+//! service for each of its keys, and retries on conflict. `squall bench kafka --vary
+//! impl=kafka-naive,kafka` compares it with [`super::kafka`].
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,29 +14,30 @@ use squall_node::{CallError, Duration, Form, Policy, Refusal, Sender, Wire, Wire
 
 use super::{kafka, kv, no_args};
 
-/// See [`super::lin_kv`]: an answer that comes late is better than none.
+/// Timeout for service calls. It is long because a late response is better than none; see
+/// [`super::lin_kv`].
 const PATIENCE: Duration = Duration::from_secs(600);
-/// So many messages of a key come with one poll.
+/// Maximum number of messages per key in one poll.
 const POLLED_MAX: usize = 1_000;
 
-/// The node. It keeps nothing itself.
+/// The naive `kafka` node, which is stateless.
 #[derive(Clone, Copy, Debug)]
 pub struct KafkaNaive;
 
-/// What clients and the service say.
+/// Messages exchanged with clients and the service.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message {
-    /// A word of a client, or for one.
+    /// A message to or from a client.
     Client(kafka::Message),
-    /// A word of the service.
+    /// A message to or from the service.
     Service(kv::Message),
 }
 
 impl KafkaNaive {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments.
+    /// If any arguments are given.
     pub fn new(args: &[String]) -> Result<Self, String> {
         no_args(args).map(|()| Self)
     }
@@ -54,7 +55,7 @@ async fn ask(cx: &Cx<KafkaNaive>, question: kv::Message) -> Result<kv::Message, 
     }
 }
 
-/// A value of the service; null if there is none.
+/// Reads a value from the service, or returns null if the key does not exist.
 async fn read(cx: &Cx<KafkaNaive>, place: &Value) -> Result<Value, Refusal> {
     match ask(cx, kv::Message::Read { key: place.to_string() }).await {
         Ok(kv::Message::ReadOk { value }) => serde_json::from_str(&value)
@@ -65,7 +66,7 @@ async fn read(cx: &Cx<KafkaNaive>, place: &Value) -> Result<Value, Refusal> {
     }
 }
 
-/// Changes a value of the service, again and again until nobody else was faster.
+/// Updates a value in the service with compare-and-set, retrying on conflict.
 async fn change(
     cx: &Cx<KafkaNaive>,
     place: Value,

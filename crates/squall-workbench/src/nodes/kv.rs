@@ -1,4 +1,5 @@
-//! The words of the key-value protocol: the `lin-kv` workload, and the services that speak it.
+//! The messages of the key-value protocol, used by the `lin-kv` workload and the key-value
+//! services.
 
 use std::borrow::Cow;
 
@@ -8,40 +9,40 @@ use squall_node::{Form, Wire, WireError};
 
 use super::decode;
 
-/// A request or an answer. Keys and values are JSON texts, passed on as they came.
+/// A request or response. Keys and values are JSON text, passed through unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// What is the value of this key?
+    /// Reads a key.
     Read {
         /// The key.
         key: String,
     },
-    /// The value.
+    /// The response to a read.
     ReadOk {
         /// The value.
         value: String,
     },
-    /// Set it.
+    /// Sets a key to a value.
     Write {
         /// The key.
         key: String,
         /// The value.
         value: String,
     },
-    /// It is set.
+    /// Acknowledges a write.
     WriteOk,
-    /// Set it if it has this value.
+    /// Sets a key if it has the expected value.
     Cas {
         /// The key.
         key: String,
-        /// The value expected.
+        /// The expected value.
         from: String,
         /// The value to set.
         to: String,
-        /// Whether a missing key may be set as well.
+        /// Whether to create the key if it does not exist.
         create: bool,
     },
-    /// It had it, and is set.
+    /// Acknowledges a successful compare-and-set.
     CasOk,
 }
 
@@ -69,7 +70,7 @@ struct Write<'b> {
 struct Cas<'b> {
     #[serde(borrow)]
     key: &'b RawValue,
-    /// JavaScript leaves out what is undefined.
+    /// Optional, because JavaScript omits undefined fields.
     #[serde(borrow, default)]
     from: Option<&'b RawValue>,
     #[serde(borrow, default)]

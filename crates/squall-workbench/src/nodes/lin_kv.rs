@@ -1,11 +1,9 @@
-//! `lin-kv` by way of the service of that name: a node that keeps nothing itself.
+//! `lin-kv` as a stateless proxy for the service of the same name.
 //!
-//! Every request is handed on once and never repeated: a write that is repeated after a time-out
-//! could undo a later one. If no answer comes, nobody knows what happened, and the client is told
-//! so.
+//! Every request is forwarded once and never retried, because a write retried after a timeout could
+//! undo a later one. If no response arrives, the client is told that the outcome is unknown.
 //!
-//! Its argument may name another service with the same words: on `seq-kv` or `lww-kv` it shows what
-//! these do not promise.
+//! An argument can select `seq-kv` or `lww-kv` instead, to demonstrate their weaker guarantees.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +12,13 @@ use squall_node::{ActorId, CallError, Ctx, Duration, Input, Never, Node, Policy,
 use super::kv::Message;
 use super::rules::{Rule, Rules};
 
-/// A node that hands every request to the service.
+/// A node that forwards every request to the service.
 #[derive(Clone, Debug)]
 pub struct Proxy {
     rules: Rules,
     name: &'static str,
     service: Option<ActorId>,
-    /// What was written, as far as this node was told. Nobody may rely on that.
+    /// A cache of the writes that this node has seen. It may be stale.
     seen: BTreeMap<String, String>,
 }
 
@@ -28,35 +26,35 @@ const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
 
 const ASK: Rule = Rule {
     name: "ask",
-    without: "nodes tell each other what is written, and answer reads from that",
+    without: "nodes share their writes and serve reads from a local cache",
     anomaly: "not-linearizable",
     flags: "--nemesis partition",
 };
 const COMPARE: Rule = Rule {
     name: "compare",
-    without: "a cas writes, whatever the value is",
+    without: "a cas writes without comparing the value",
     anomaly: "future-read",
     flags: "",
 };
 const REFUSE: Rule = Rule {
     name: "refuse",
-    without: "a cas that the service refuses counts as done",
+    without: "a cas that the service rejects is reported as successful",
     anomaly: "future-read",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[ASK, COMPARE, REFUSE];
 
-/// How slow the links are the node cannot know, so it waits longer than any client: an answer that
-/// comes late is better than none. After this the service is thought to have gone.
+/// Timeout for service calls. The node cannot know the link latency and a late response is better
+/// than none, so it waits longer than any client.
 const PATIENCE: Duration = Duration::from_secs(600);
 
 impl Proxy {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than the name of one service, or one of its rules.
+    /// If the arguments are neither a service name nor `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         let service = match args {
             [name] => SERVICES.iter().find(|known| *known == name),
@@ -64,14 +62,15 @@ impl Proxy {
         };
         let rules = match service {
             Some(_) => Rules::default(),
-            None => Rules::read(args, RULES)
-                .map_err(|error| format!("{error}; or a service: {}", SERVICES.join(", ")))?,
+            None => Rules::read(args, RULES).map_err(|error| {
+                format!("{error}; it also accepts a service name: {}", SERVICES.join(", "))
+            })?,
         };
         let name = service.unwrap_or(&SERVICES[0]);
         Ok(Self { rules, name, service: None, seen: BTreeMap::new() })
     }
 
-    /// A client asks: the service will know.
+    /// Forwards a client's request to the service.
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, mut body: Message) {
         let Some(service) = self.service else {
             return ctx.refuse(client, code::NODE_NOT_FOUND, "there is no such service");
@@ -94,7 +93,7 @@ impl Proxy {
         ctx.call(service, &body, Policy::once(PATIENCE), (client, is_cas));
     }
 
-    /// Somebody asks for a change: a write is remembered, and what a cas may change is forgotten.
+    /// Updates the cache: a write sets the key, and a cas invalidates it.
     fn hear(&mut self, change: &Message) {
         match change {
             Message::Write { key, value } => drop(self.seen.insert(key.clone(), value.clone())),
@@ -107,16 +106,16 @@ impl Proxy {
 impl Node for Proxy {
     type Message = Message;
     type Timer = Never;
-    /// Who asks, and whether for a cas.
+    /// The client, and whether its request is a cas.
     type Pending = (Sender, bool);
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.service = ctx.actor(self.name),
-            // Another node tells something, and expects no answer.
+            // A one-way notification from another node.
             Input::Message { from, body } if from.msg_id.is_none() => self.hear(&body),
             Input::Message { from, body } => self.ask(ctx, from, body),
-            // The service has answered.
+            // The service has responded.
             Input::Reply { pending: (client, is_cas), outcome: Ok((_, answer)) } => {
                 ctx.reply(client, if is_cas { &Message::CasOk } else { &answer });
             }

@@ -1,14 +1,15 @@
-//! Transactions that wait for nobody: every node has all registers, and the last write wins.
+//! Coordination-free transactions: every node has all registers, and the last write wins.
 //!
-//! - A transaction runs on the registers of its node, at one moment, and is durable there before
-//!   its client hears of it. So it succeeds also while the node is alone: total availability
-//!   (Bailis et al. 2013, *Highly Available Transactions*, §5.1).
-//! - What it has written carries one stamp: a Lamport clock, then the node. Of two writes of a
-//!   register the one with the later stamp stays, on every node.
-//! - A node tells what its clients have written to every other node until that has acknowledged it.
+//! - A transaction runs atomically on its node's registers, and is durable there before the client
+//!   gets a response. It therefore succeeds even on an isolated node, which gives total
+//!   availability (Bailis et al. 2013, *Highly Available Transactions*, §5.1).
+//! - All its writes carry the same timestamp: a Lamport clock, with the node id as tiebreaker. On
+//!   every node, the write with the later timestamp wins.
+//! - A node sends its clients' writes to every peer until they are acknowledged.
 //!
-//! A transaction is later than all that it has read, so that neither writes nor reads form a
-//! circle: read committed. No more: two that read the same and write it both succeed.
+//! A transaction's timestamp is later than those of all values it read, so write and read
+//! dependencies form no cycles. This gives read committed but nothing stronger: two transactions
+//! can read the same value and both overwrite it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -24,29 +25,29 @@ use super::decode;
 use super::rules::{Rule, Rules};
 use super::txn::{Asked, Step, apply};
 
-/// So long a node gathers what is written before it tells the others.
+/// How long a node batches writes before it replicates them.
 const GATHER: Duration = Duration::from_millis(50);
-/// How long the others may take to acknowledge, at first and at most.
+/// Initial and maximum timeout for an acknowledgment.
 const PATIENCE_MIN: Duration = Duration::from_millis(500);
 const PATIENCE_MAX: Duration = Duration::from_secs(4);
-/// So many registers travel in one message; the rest follows with the next.
+/// Maximum number of registers per message. The rest are sent in the next one.
 const TOLD_MAX: usize = 1_000;
 const LOG: &str = "writes";
 
 const FINAL: Rule = Rule {
     name: "final",
-    without: "of two values that a transaction writes to a register, the first one stays",
+    without: "if a transaction writes a register twice, the first value is kept",
     anomaly: "G1b",
     flags: "--rate 50 --time-limit 10",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[FINAL];
 
-/// When something was written: a Lamport clock, and by which node.
+/// The timestamp of a write: a Lamport clock and the id of the writing node.
 type Stamp = (u64, u32);
 
-/// A register as nodes tell it and keep it.
+/// A register, as stored and replicated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Written {
     key: Value,
@@ -54,21 +55,21 @@ pub struct Written {
     stamp: Stamp,
 }
 
-/// The node.
+/// The node for coordination-free transactions.
 #[derive(Clone, Debug, Default)]
 pub struct LocalTxn {
     rules: Rules,
     clock: u64,
-    /// By the JSON text of their keys.
+    /// The registers, indexed by the JSON text of their keys.
     registers: BTreeMap<String, Written>,
-    /// The registers that clients have written here, by a number that grows with every write.
+    /// The keys written by this node's clients, indexed by sequence number.
     outbox: BTreeMap<u64, String>,
     writes: u64,
     peers: BTreeMap<ActorId, Peer>,
     is_gathering: bool,
 }
 
-/// Another node, as far as it knows the outbox.
+/// A peer's progress through the outbox.
 #[derive(Clone, Debug)]
 struct Peer {
     knows: u64,
@@ -76,35 +77,35 @@ struct Peer {
     patience: Duration,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message {
-    /// A client asks for a transaction.
+    /// A client's transaction request.
     Txn(Vec<Step>),
-    /// It has taken effect.
+    /// The completed steps of a committed transaction.
     TxnOk(Vec<Step>),
-    /// A node tells registers.
+    /// Registers replicated from another node.
     Tell(Vec<Written>),
-    /// They are durable here.
+    /// Acknowledges that the registers are durable on this node.
     TellOk,
 }
 
-/// A part of the outbox on its way.
+/// A part of the outbox that is in flight to a peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Told {
     to: ActorId,
     upto: u64,
 }
 
-/// The node has gathered long enough.
+/// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Gathered;
 
 impl LocalTxn {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
@@ -114,7 +115,7 @@ impl LocalTxn {
         let read = ctx.disk().read_all(LOG, |record| {
             kept.push(serde_json::from_slice::<Vec<Written>>(record.payload));
         });
-        // Whoever comes up with less than it has promised to hold must not.
+        // A node must not start without the data that it has acknowledged.
         if let Err(error) = read {
             return ctx.halt(format!("the log of writes cannot be read: {error}"));
         }
@@ -126,14 +127,14 @@ impl LocalTxn {
         }
         let peer = Peer { knows: 0, is_asked: false, patience: PATIENCE_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
-        // A former life may not have told everybody.
+        // The previous incarnation may not have replicated everything.
         for key in self.registers.keys().cloned().collect::<Vec<_>>() {
             self.put_out(key);
         }
         self.tell(ctx);
     }
 
-    /// Lets a register have this value, unless a later one is there.
+    /// Sets a register, unless it already holds a later write.
     fn set(&mut self, written: Written) {
         self.clock = self.clock.max(written.stamp.0);
         let place = written.key.to_string();
@@ -148,7 +149,7 @@ impl LocalTxn {
         self.outbox.insert(self.writes, key);
     }
 
-    /// Runs a transaction here and now.
+    /// Runs a transaction atomically on the local registers.
     fn run(&mut self, ctx: &mut Ctx<'_, Self>, asked: &[Step]) -> Result<Vec<Step>, (u64, String)> {
         let touched = asked.iter().map(|[_, key, _]| key.to_string());
         let mut keys = touched
@@ -178,7 +179,7 @@ impl LocalTxn {
         Ok(done)
     }
 
-    /// Tells everybody what it does not know.
+    /// Sends every peer the writes that it has not acknowledged.
     fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
         for (&to, peer) in &mut self.peers {
             let news = self.outbox.range(peer.knows + 1..).take(TOLD_MAX);
@@ -199,7 +200,7 @@ impl LocalTxn {
         }
     }
 
-    /// Somebody has acknowledged a part of the outbox, or has not done so in time.
+    /// Handles the acknowledgment or timeout of a part of the outbox.
     fn told(&mut self, ctx: &mut Ctx<'_, Self>, told: Told, outcome: &Outcome<Message>) {
         let Some(peer) = self.peers.get_mut(&told.to) else { return };
         peer.is_asked = false;
@@ -208,7 +209,7 @@ impl LocalTxn {
         } else {
             peer.patience = peer.patience.times(2).min(PATIENCE_MAX);
         }
-        // What everybody knows need not be told again.
+        // Drop the entries that every peer has acknowledged.
         let known = self.peers.values().map(|peer| peer.knows).min().unwrap_or(0);
         self.outbox = self.outbox.split_off(&(known + 1));
         if !self.outbox.is_empty() {
@@ -235,7 +236,7 @@ impl LocalTxn {
     }
 }
 
-/// Keeps writes on the disk; false if that is full.
+/// Appends writes to the log. Returns `false` if the disk is full.
 fn keep(ctx: &mut Ctx<'_, LocalTxn>, writes: &[Written]) -> bool {
     ctx.disk().append(LOG, 0, 0, json!(writes).to_string().as_bytes()).is_ok()
 }
@@ -264,7 +265,7 @@ impl Node for LocalTxn {
 
     fn view(&self, out: &mut View) {
         out.set("registers", self.registers.len());
-        // A write has a stamp of its own, so that keys and stamps say all.
+        // A key and a timestamp identify a write, so the digest need not include values.
         let digest = |(key, it): (&String, &Written)| {
             let key = key.bytes().fold(0, |sum, byte| mix(sum ^ u64::from(byte)));
             mix(key ^ mix(it.stamp.0) ^ u64::from(it.stamp.1))

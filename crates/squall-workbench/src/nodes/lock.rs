@@ -1,9 +1,8 @@
-//! `lock` by way of the service `lin-kv`: the value of one key is the name of whoever holds the
-//! lock.
+//! `lock` on top of the `lin-kv` service: one key stores the name of the lock holder.
 //!
-//! Who wants it puts its name there if nobody's is (compare-and-set), and takes it away again. A
-//! client that finds another one is told so, and may try again. Who holds the lock and is gone
-//! holds it for ever.
+//! A client acquires the lock by setting the key from null to its name with compare-and-set, and
+//! releases it by resetting the key. If the lock is taken, the client gets an error and may retry.
+//! A client that disappears while holding the lock holds it forever.
 
 use std::borrow::Cow;
 
@@ -15,60 +14,61 @@ use squall_node::{
 use super::kv;
 use super::rules::{Rule, Rules};
 
-/// See [`super::lin_kv`]: an answer that comes late is better than none.
+/// Timeout for service calls. It is long because a late response is better than none; see
+/// [`super::lin_kv`].
 const PATIENCE: Duration = Duration::from_secs(600);
 const KEY: &str = "\"lock\"";
 const NOBODY: &str = "null";
 
 const ONE: Rule = Rule {
     name: "one",
-    without: "every node has a lock of its own",
+    without: "every node has its own lock",
     anomaly: "mutual-exclusion",
     flags: "",
 };
 const REFUSE: Rule = Rule {
     name: "refuse",
-    without: "who is refused by the service is told that it has the lock",
+    without: "a request that the service rejects is reported as successful",
     anomaly: "mutual-exclusion",
     flags: "",
 };
 const COMPARE: Rule = Rule {
     name: "compare",
-    without: "whoever asks gets the lock",
+    without: "every client that asks gets the lock",
     anomaly: "mutual-exclusion",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[ONE, REFUSE, COMPARE];
 
-/// The node.
+/// The lock node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lock {
     rules: Rules,
     service: Option<ActorId>,
 }
 
-/// What clients and the service say.
+/// Messages exchanged with clients and the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A client wants the lock.
+    /// A client's request to acquire the lock.
     Lock,
-    /// It has it.
+    /// The lock was acquired.
     LockOk,
-    /// A client gives it back.
+    /// A client's request to release the lock.
     Unlock,
-    /// Nobody has it.
+    /// The lock was released.
     UnlockOk,
-    /// A word of the service.
+    /// A message to or from the service.
     Service(kv::Message),
 }
 
 impl Lock {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, service: None })
     }
@@ -77,7 +77,7 @@ impl Lock {
 impl Node for Lock {
     type Message = Message;
     type Timer = Never;
-    /// Who asks, and whether it wants the lock.
+    /// The client, and whether it is acquiring rather than releasing the lock.
     type Pending = (Sender, bool);
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {

@@ -1,8 +1,7 @@
-//! Embedded nodes: one correct implementation of each workload, in Rust.
+//! Built-in nodes: correct Rust implementations of each workload.
 //!
-//! A node is one file and one line in [`NODES`]. The same value runs inside a World
-//! ([`Embedded::host`]) and as a process that any Maelstrom harness can test
-//! ([`Embedded::serve`]).
+//! Each node has one file and one entry in [`NODES`]. The same code runs inside a World
+//! ([`Embedded::host`]) and as a process that any Maelstrom harness can test ([`Embedded::serve`]).
 
 pub mod abd;
 pub mod abd_async;
@@ -40,12 +39,12 @@ use squall_world::{Factory, Host, InProcess, Plan};
 
 pub use self::rules::{Rule, all as rules};
 
-/// Every embedded node. The first of a workload is its default.
+/// All built-in nodes. The first one listed for a workload is its default.
 pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "echo",
         name: "echo",
-        help: "sends back what it gets",
+        help: "echoes every request",
         functions: None,
         model: None,
         promises: &[],
@@ -56,7 +55,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "unique-ids",
         name: "unique-ids",
-        help: "node, life and counter make an id",
+        help: "builds ids from the node name, incarnation and a counter",
         functions: None,
         model: None,
         promises: &[],
@@ -67,7 +66,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "unique-ids",
         name: "tso",
-        help: "the lin-tso service gives out the ids",
+        help: "gets its ids from the lin-tso service",
         functions: None,
         model: None,
         promises: &[],
@@ -78,7 +77,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "broadcast",
         name: "broadcast",
-        help: "a star with durable logs, batches and retries; goes direct while its hub is silent",
+        help: "a star with durable logs, batching and retries; bypasses an unresponsive hub",
         functions: None,
         model: None,
         promises: &[],
@@ -89,7 +88,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "g-set",
         name: "g-set",
-        help: "the node of broadcast, whose values are a set",
+        help: "the broadcast node, with its values read as a set",
         functions: None,
         model: None,
         promises: &[],
@@ -100,7 +99,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "g-counter",
         name: "g-counter",
-        help: "totals of every node, which merge",
+        help: "a CRDT that merges per-node totals",
         functions: None,
         model: None,
         promises: &[],
@@ -111,7 +110,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "pn-counter",
         name: "pn-counter",
-        help: "totals of every node, which merge",
+        help: "a CRDT that merges per-node totals",
         functions: None,
         model: None,
         promises: &[],
@@ -122,7 +121,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "pn-counter",
         name: "seq-counter",
-        help: "one sum in the seq-kv service, changed by compare-and-set",
+        help: "one sum in the seq-kv service, updated by compare-and-set",
         functions: None,
         model: None,
         promises: &[],
@@ -133,7 +132,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "kafka",
         name: "kafka",
-        help: "every key has an owner, and only that writes its log",
+        help: "every key has one owner, which alone writes its log",
         functions: None,
         model: None,
         promises: &[],
@@ -144,7 +143,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "kafka",
         name: "kafka-naive",
-        help: "logs and offsets are values of the lin-kv service, changed by compare-and-set",
+        help: "stores logs and offsets in the lin-kv service, using compare-and-set",
         functions: None,
         model: None,
         promises: &[],
@@ -155,7 +154,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "lock",
         name: "lock",
-        help: "a value of the lin-kv service says who holds the lock",
+        help: "stores the lock holder in the lin-kv service",
         functions: None,
         model: None,
         promises: &[],
@@ -180,7 +179,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "clocks",
         name: "clocks",
-        help: "numbers as stamps (Lamport clocks), in memory: a kill loses the diary",
+        help: "Lamport clocks, in memory only: a kill erases the diary",
         functions: None,
         model: None,
         promises: &[],
@@ -191,7 +190,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "clocks",
         name: "vector-clocks",
-        help: "vectors as stamps, which also tell what has nothing to do with each other",
+        help: "vector clocks, which also show which events are concurrent",
         functions: None,
         model: None,
         promises: &[],
@@ -202,7 +201,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "election",
         name: "election",
-        help: "who has the votes of a majority leads a term: the first part of Raft",
+        help: "Raft's leader election: a majority of votes elects a term's leader",
         functions: None,
         model: None,
         promises: &["vote"],
@@ -213,7 +212,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "presence",
         name: "presence",
-        help: "nodes tell each other how often everybody has said to be there",
+        help: "nodes gossip a heartbeat counter for each user",
         functions: None,
         model: None,
         promises: &[],
@@ -236,7 +235,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "txn-rw-register",
         name: "local-txn",
-        help: "every node has all registers and waits for nobody: always available, read committed",
+        help: "every node has all registers and never waits: always available, read committed",
         functions: None,
         model: Some("read-committed"),
         promises: &[],
@@ -247,7 +246,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "lin-kv",
         name: "lin-kv",
-        help: "hands every request to the lin-kv service, or to the one that its argument names",
+        help: "forwards every request to the lin-kv service, or to the one given as an argument",
         functions: None,
         model: None,
         promises: &[],
@@ -282,14 +281,14 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "store",
         name: "leader",
-        help: "the store that `squall run store` runs: a leader and a majority serve each key",
+        help: "the store behind `squall run store`: a leader and a majority serve each key",
         rules: store::OF_LEADER,
         ..STORE
     },
     Embedded {
         workload: "store",
         name: "stale",
-        help: "the same, but any node answers reads from its own copy",
+        help: "the store, but any node serves reads from its own replica",
         model: Some("durable"),
         host: |seat| store::host(seat, Level::Stale),
         serve: |args| store::serve(args, Level::Stale),
@@ -298,7 +297,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "store",
         name: "async",
-        help: "the same, but the leader acknowledges writes before others have them",
+        help: "the store, but the leader acknowledges writes before replicating them",
         model: Some("eventual"),
         host: |seat| store::host(seat, Level::Async),
         serve: |args| store::serve(args, Level::Async),
@@ -307,7 +306,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "store",
         name: "r2w2",
-        help: "the same without a leader: two of three copies are read, and two are written",
+        help: "the store without a leader: reads and writes each use two of three replicas",
         rules: store::OF_R2W2,
         host: |seat| store::host(seat, store::R2W2),
         serve: |args| store::serve(args, store::R2W2),
@@ -316,7 +315,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "store",
         name: "r1w1",
-        help: "the same with one copy each: both sides of a partition answer",
+        help: "the store with quorums of one replica: both sides of a partition respond",
         model: Some("durable"),
         rules: store::OF_R1W1,
         host: |seat| store::host(seat, store::R1W1),
@@ -326,7 +325,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "store",
         name: "single",
-        help: "the first node has all keys, with a write-ahead log",
+        help: "the first node stores all keys, with a write-ahead log",
         functions: None,
         model: None,
         promises: &[],
@@ -337,7 +336,7 @@ pub static NODES: &[Embedded] = &[
     Embedded {
         workload: "placement",
         name: "ring",
-        help: "a ring of hashes, with 128 points for each server",
+        help: "consistent hashing, with 128 points per server",
         functions: None,
         model: None,
         promises: &[],
@@ -350,7 +349,7 @@ pub static NODES: &[Embedded] = &[
 const CHAT: Embedded = Embedded {
     workload: "chat",
     name: "chat",
-    help: "the replicated chat that `squall run chat` runs",
+    help: "the replicated chat behind `squall run chat`",
     rules: chat::RULES,
     host: |seat| plain(seat, chat::new),
     serve: |args| serve(args, chat::new),
@@ -360,7 +359,7 @@ const CHAT: Embedded = Embedded {
 const QUEUE: Embedded = Embedded {
     workload: "queue",
     name: "queue",
-    help: "the replicated work queue that `squall run queue` runs",
+    help: "the replicated work queue behind `squall run queue`",
     rules: queue::RULES,
     host: |seat| plain(seat, queue::new),
     serve: |args| serve(args, queue::new),
@@ -370,7 +369,7 @@ const QUEUE: Embedded = Embedded {
 const RAFT: Embedded = Embedded {
     workload: "lin-kv",
     name: "raft",
-    help: "a log that all members agree on (Raft); read, write and cas without a service",
+    help: "a replicated log (Raft); read, write and cas without a service",
     functions: None,
     model: None,
     promises: &["vote-reply", "append-reply"],
@@ -381,7 +380,7 @@ const RAFT: Embedded = Embedded {
 
 const STORE: Embedded = Embedded {
     name: "store",
-    help: "keys spread over several groups of `raft`, as `squall run store` has them",
+    help: "keys sharded over several `raft` groups, as in `squall run store`",
     host: |seat| store::host(seat, Level::Leader),
     serve: |args| store::serve(args, Level::Leader),
     ..RAFT
@@ -390,90 +389,91 @@ const STORE: Embedded = Embedded {
 const RAFT_TXN: Embedded = Embedded {
     workload: "txn-list-append",
     name: "raft-txn",
-    help: "transactions as commands of a log that all members agree on (Raft); no service",
+    help: "transactions as commands in a replicated log (Raft); no service",
     host: |seat| plain(seat, raft_txn::new),
     serve: |args| serve(args, raft_txn::new),
     ..RAFT
 };
 
-/// An embedded node, as the registry knows it.
+/// The registry entry of a built-in node.
 #[derive(Clone, Copy, Debug)]
 pub struct Embedded {
-    /// The workload it implements.
+    /// The workload that the node implements.
     pub workload: &'static str,
-    /// Its name for `--impl` and `squall node`.
+    /// The node's name for `--impl` and `squall node`.
     pub name: &'static str,
-    /// One line for the help.
+    /// A one-line description for `--help`.
     pub help: &'static str,
-    /// The functions of the workload that it has; `None`: all. Only these are then called.
+    /// The workload functions that the node supports, or `None` for all. Clients call only these.
     pub functions: Option<&'static [&'static str]>,
-    /// How consistent it is, where that is less than its workload asks for.
+    /// The node's consistency model, if it is weaker than the workload's default.
     pub model: Option<&'static str>,
-    /// Names of messages by which a node promises another one something. Kills wait for them.
+    /// Message types that make a commitment to another node, such as votes. They are used to
+    /// trigger kills.
     pub promises: &'static [&'static str],
-    /// What can be left away with `--without`.
+    /// The rules that `--without` can disable.
     pub rules: &'static [Rule],
-    /// Makes it live inside a World.
+    /// Creates a host that runs the node inside a World.
     pub host: fn(Seat) -> Result<Box<dyn Host>, String>,
-    /// Runs it as a process on stdin and stdout until stdin ends.
+    /// Runs the node as a process on stdin and stdout until stdin is closed.
     pub serve: fn(&[String]) -> Result<(), ServeError>,
 }
 
-/// Why an embedded node did not run as a process until stdin ended.
+/// An error from running a built-in node as a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServeError {
-    /// It refuses its arguments: exit 64.
+    /// The node rejected its arguments (exit code 64).
     Arguments(String),
-    /// A variable of its environment is wrong: exit 78.
+    /// An environment variable is invalid (exit code 78).
     Environment(String),
-    /// Disk, stdin or stdout failed: exit 74.
+    /// An I/O error occurred on the disk, stdin or stdout (exit code 74).
     Failed(String),
 }
 
-/// Embedded nodes that recognise a request which a client repeats, by its client and its `msg_id`.
+/// Built-in nodes that deduplicate retried requests by client and `msg_id`.
 const RECOGNISE_REPETITIONS: &[&str] =
     &["raft", "raft-txn", "queue", "chat", "store", "leader", "stale", "async"];
 
-/// Whether the nodes of a plan recognise a request that a client repeats. Who asks for `--retries`
-/// with other nodes than ours says so.
+/// Returns whether the plan's nodes deduplicate retried requests. For other than built-in nodes,
+/// passing `--retries` implies that they do.
 pub(crate) fn recognise_repetitions(plan: &Plan) -> bool {
     let named = plan.text_knob("impl");
     named.is_none_or(|name| RECOGNISE_REPETITIONS.contains(&name))
 }
 
-/// Makes an embedded node live inside a World.
+/// Creates a host that runs a built-in node inside a World.
 pub(crate) type MakeHost = fn(Seat) -> Result<Box<dyn Host>, String>;
 
-/// Nodes that behaved differently when generator 1 made plans, by name. Runs that were kept then
-/// must repeat.
+/// Nodes that behaved differently under generator 1, by name. Runs saved with that generator must
+/// still be reproducible.
 const OF_GENERATOR_1: &[(&str, MakeHost)] = &[
     ("txn-list-append", |seat| tasks(seat, txn::Txn::of_generator_1)),
     ("txn-rw-register", |seat| tasks(seat, txn::Txn::of_generator_1)),
 ];
 
-/// What makes this node for plans of this generator.
+/// Returns the host constructor of `node` for plans from the given generator.
 pub(crate) fn host(node: &Embedded, generator: u32) -> MakeHost {
     let mut earlier = OF_GENERATOR_1.iter().filter(|_| generator == 1);
     earlier.find(|(name, _)| *name == node.name).map_or(node.host, |(_, host)| *host)
 }
 
-/// The nodes of a workload; the first is the default.
+/// Returns the built-in nodes of a workload. The first is the default.
 pub fn of_workload(workload: &str) -> impl Iterator<Item = &'static Embedded> {
     NODES.iter().filter(move |node| node.workload == workload)
 }
 
-/// Where a node will live, and with which arguments.
+/// The identity and configuration with which a node is created.
 #[derive(Clone, Debug)]
 pub struct Seat {
-    /// Its id.
+    /// The node's id.
     pub me: ActorId,
     /// The names of nodes and services.
     pub roster: Arc<Roster>,
     /// All server nodes.
     pub members: Arc<[ActorId]>,
-    /// Laws that are switched off.
+    /// The runtime rules, some of which a law-breaker may disable.
     pub rules: Rules,
-    /// What followed `--` on the command line.
+    /// The arguments after `--` on the command line.
     pub args: Vec<String>,
 }
 
@@ -483,10 +483,10 @@ impl Seat {
     }
 }
 
-/// A constructor of a node's value from its arguments.
+/// A function that creates a node from its arguments.
 type Make<N> = fn(&[String]) -> Result<N, String>;
 
-/// A node in handler style: its World can be cloned.
+/// Hosts a handler-style node. Its World can be cloned.
 fn plain<N>(seat: Seat, make: Make<N>) -> Result<Box<dyn Host>, String>
 where
     N: Node + Clone + Send + Sync + 'static,
@@ -496,7 +496,7 @@ where
     Ok(Box::new(seat.in_process(Arc::new(move || node.clone())).cloneable()))
 }
 
-/// A node in async style: its World can be replayed, but not cloned.
+/// Hosts an async-style node. Its World can be replayed but not cloned.
 fn tasks<A>(seat: Seat, make: Make<A>) -> Result<Box<dyn Host>, String>
 where
     A: AsyncNode + Clone + Send + Sync + 'static,
@@ -532,15 +532,15 @@ fn serve_node<N: Node>(factory: impl Fn() -> N) -> Result<(), ServeError> {
         })
 }
 
-/// Refuses arguments that a node does not know.
+/// Rejects all arguments, for nodes that take none.
 pub(crate) fn no_args(args: &[String]) -> Result<(), String> {
     match args.first() {
         None => Ok(()),
-        Some(arg) => Err(format!("this embedded node takes no arguments, got {arg:?}")),
+        Some(arg) => Err(format!("this built-in node takes no arguments, got {arg:?}")),
     }
 }
 
-/// Reads the body of a message into its struct.
+/// Deserializes a JSON message body.
 pub(crate) fn decode<'b, T: serde::Deserialize<'b>>(body: &'b [u8]) -> Result<T, WireError> {
     serde_json::from_slice(body).map_err(|error| WireError::Malformed(error.to_string()))
 }

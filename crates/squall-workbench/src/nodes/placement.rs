@@ -1,5 +1,5 @@
-//! `placement`: a ring of hashes. Each server has many points on it, and a key belongs to the
-//! server of the next point (Karger et al. 1997).
+//! `placement`: consistent hashing. Each server has many points on a ring, and a key belongs to the
+//! server with the next point (Karger et al. 1997).
 
 use serde_json::json;
 use squall_node::{Ctx, Input, Never, Node, code, hash_text, mix};
@@ -7,18 +7,18 @@ use squall_stdio::Json;
 
 use super::rules::{Rule, Rules};
 
-/// Points of each server.
+/// Number of points per server.
 const POINTS: u64 = 128;
 
 const SAME_HASH: Rule = Rule {
     name: "same-hash",
-    without: "each node has a hash function of its own",
+    without: "each node uses a different hash function",
     anomaly: "two-places",
     flags: "",
 };
 const RING: Rule = Rule {
     name: "ring",
-    without: "the server of a key is its hash modulo the number of servers",
+    without: "a key's server is chosen by its hash modulo the number of servers",
     anomaly: "too-many-moved",
     flags: "--rate 100",
 };
@@ -29,10 +29,10 @@ const MANY_POINTS: Rule = Rule {
     flags: "--rate 300",
 };
 
-/// What can be switched off.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[SAME_HASH, RING, MANY_POINTS];
 
-/// The node.
+/// The consistent hashing node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ring {
     rules: Rules,

@@ -1,9 +1,9 @@
-//! `presence`: who is there?
+//! `presence`: tracks which users are online.
 //!
-//! Whoever is there says so again and again, to any node, and these signs of life are counted. Once
-//! a second each node tells the others how many it knows of everybody. Only a greater number is
-//! news: so nobody stays by being named, and an old message does no harm, even after a restart, as
-//! the numbers are on disk. Whose number does not grow for a while is gone.
+//! Online users send regular heartbeats to any node, which counts them. Once a second, each node
+//! gossips its counter for every user. Only a higher counter refreshes a user, so gossip alone
+//! keeps nobody online. Old messages are harmless even after a restart, because the counters are on
+//! disk. A user whose counter stops growing goes offline.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -16,67 +16,67 @@ use squall_node::{
 use super::decode;
 use super::rules::{Rule, Rules};
 
-/// How often nodes tell each other.
+/// The gossip interval.
 const REPEAT: Duration = Duration::from_millis(1_000);
-/// Whose number has not grown for so long is gone.
+/// A user goes offline when their counter has not grown for this long.
 const PATIENCE: Duration = Duration::from_millis(5_500);
 const CELL: &str = "counts";
 
 const TELL: Rule = Rule {
     name: "tell",
-    without: "a node shows only those who have talked to itself",
+    without: "a node shows only the users that contacted it directly",
     anomaly: "not-shown",
     flags: "",
 };
 const GROW: Rule = Rule {
     name: "grow",
-    without: "whoever another node names counts as heard of now",
+    without: "every user mentioned in gossip counts as just seen",
     anomaly: "ghost",
     flags: "",
 };
 const FORGET: Rule =
-    Rule { name: "forget", without: "nobody is ever gone", anomaly: "ghost", flags: "" };
+    Rule { name: "forget", without: "users never go offline", anomaly: "ghost", flags: "" };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[TELL, GROW, FORGET];
 
-/// The node.
+/// The presence node.
 #[derive(Clone, Debug, Default)]
 pub struct Presence {
     rules: Rules,
-    /// How often everybody has said to be there, and when this number has grown last.
+    /// Each user's heartbeat counter, and the time at which it last grew.
     known: BTreeMap<String, (u64, Instant)>,
 }
 
-/// What clients and nodes say.
+/// Messages exchanged with clients and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// Somebody is there.
+    /// A user's heartbeat.
     Alive(String),
-    /// That is noted.
+    /// Acknowledges a heartbeat.
     AliveOk,
-    /// Who is there?
+    /// A request for the list of online users.
     Online,
-    /// These are.
+    /// The users that are online.
     OnlineOk(Vec<String>),
-    /// How often a node knows everybody to have said so.
+    /// Another node's heartbeat counters, by user.
     Counts(BTreeMap<String, u64>),
 }
 
-/// Time to tell the others.
+/// The gossip timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Repeat;
 
 impl Presence {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
 
-    /// Some have said so often to be there.
+    /// Merges heartbeat counters into the local state.
     fn note(&mut self, ctx: &mut Ctx<'_, Self>, counts: impl IntoIterator<Item = (String, u64)>) {
         let (now, mut has_news) = (ctx.now(), false);
         for (user, count) in counts {
@@ -87,8 +87,9 @@ impl Presence {
             }
         }
         if has_news {
-            let bytes = serde_json::to_vec(&self.counts()).expect("names and numbers");
-            // With a full disk they are in memory only, as the times are.
+            let bytes = serde_json::to_vec(&self.counts())
+                .expect("a map of strings to numbers serializes to JSON");
+            // If the disk is full, the counters stay in memory only, like the timestamps.
             ctx.disk().put(CELL, &bytes).ok();
         }
     }
@@ -106,14 +107,13 @@ impl Presence {
 
     fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
-            // A client is there.
             Message::Alive(user) => {
                 let count = self.known.get(&user).map_or(0, |(count, _)| *count);
                 self.note(ctx, [(user, count + 1)]);
                 ctx.reply(from, &Message::AliveOk);
             }
             Message::Online => ctx.reply(from, &Message::OnlineOk(self.online(ctx.now()))),
-            // Another node knows of somebody.
+            // Gossip from another node.
             Message::Counts(counts) => self.note(ctx, counts),
             Message::AliveOk | Message::OnlineOk(_) => {}
         }
@@ -129,7 +129,7 @@ impl Node for Presence {
         match input {
             Input::Start => {
                 ctx.arm(REPEAT, Repeat);
-                // Nobody has been there in this life yet.
+                // No user has been seen in this incarnation yet.
                 let long_ago = Instant(0);
                 let bytes = ctx.disk().get(CELL).ok().flatten().unwrap_or_default();
                 let counts: BTreeMap<_, _> = serde_json::from_slice(&bytes).unwrap_or_default();

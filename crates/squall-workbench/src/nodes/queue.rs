@@ -1,6 +1,7 @@
-//! `queue`: the replicated work queue that `squall run queue` runs, in words of JSON.
+//! `queue`: the replicated work queue of `squall run queue`, with JSON messages.
 //!
-//! Everything is in `systems/queue`. Here is what clients see if one of its rules is left out.
+//! The implementation is in `systems/queue`. This module lists the anomaly that clients see when
+//! each of its rules is disabled.
 
 use squall_queue::jobs::Jobs;
 use squall_queue::{Rule as Law, node};
@@ -17,7 +18,7 @@ const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
     Rule { name: known.name, without: known.without, anomaly, flags }
 }
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[
     rule(Law::TakeAway, "two-workers", ""),
     rule(Law::Tokens, "late-worker", ""),
@@ -34,10 +35,11 @@ pub(super) const RULES: &[Rule] = &[
     rule(Law::KeepReserved, "lost-job", "--nemesis kill"),
 ];
 
-/// The node, from its arguments: those of [`raft::new`], and `--without` with one of its own rules.
+/// Creates the node. Accepts the arguments of [`raft::new`], or `--without` and one of its own
+/// rules.
 ///
 /// # Errors
-/// If there are others, or their values are no numbers.
+/// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
     if let Some(law) = rules::without(args, RULES)?.and_then(Law::find) {
         return Ok(without(law));
@@ -48,7 +50,7 @@ pub fn new(args: &[String]) -> Result<Node, String> {
 fn without(law: Law) -> Node {
     let mut options = Options::usual();
     if law == Law::KeepReserved {
-        // So that members begin with a snapshot when they come back.
+        // Snapshot often, so that restarted members recover from a snapshot.
         options.snapshot_entries = 20;
         options.raft.catch_up = 10;
     }

@@ -1,5 +1,4 @@
-//! `raft`: the node that `squall run raft-kv` runs on sockets and files, with the words of
-//! `lin-kv`.
+//! `raft`: the node of `squall run raft-kv`, adapted to the messages of `lin-kv`.
 
 use std::collections::BTreeMap;
 
@@ -15,29 +14,31 @@ use super::kv::Message;
 /// The node: `Replicated<Registers>`.
 pub type Node = Replicated<Registers>;
 
-/// The node, from its arguments.
+/// Creates the node from its arguments.
 ///
 /// # Errors
-/// If there are others, or their values are no numbers.
+/// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
     options(args).map(with_options)
 }
 
-/// How a node that is replicated behaves, from its arguments.
+/// Parses the options of a replicated node.
 pub(super) fn options(args: &[String]) -> Result<Options, String> {
     let mut options = Options::usual();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut number = || {
             let value = args.next().and_then(|value| value.parse::<u64>().ok());
-            value.filter(|&value| value > 0).ok_or_else(|| format!("{arg} needs a number above 0"))
+            value
+                .filter(|&value| value > 0)
+                .ok_or_else(|| format!("{arg} requires a positive number"))
         };
         match arg.as_str() {
             "--snapshot-entries" => {
                 options.snapshot_entries = number()?;
                 options.raft.catch_up = options.snapshot_entries / 2;
             }
-            // A beat is a tenth of it, as usual.
+            // The heartbeat interval is a tenth of the election timeout, as it is by default.
             "--election-ms" => {
                 options.raft.election = Duration::from_millis(number()?);
                 options.raft.lonely = options.raft.election;
@@ -48,27 +49,28 @@ pub(super) fn options(args: &[String]) -> Result<Options, String> {
             }
             "--wait-ms" => options.wait = Duration::from_millis(number()?),
             "--shuffle-ms" => options.shuffle = Some(Duration::from_millis(number()?)),
-            // For tests that show what a rule is for; no other build has it.
+            // Available only in test builds, to demonstrate why each rule is needed.
             "--without" if cfg!(feature = "switches") => {
                 let rule = args.next().and_then(|name| Rule::find(name));
                 let names: Vec<_> = RULES.iter().map(|known| known.name).collect();
                 let names = names.join(" ");
                 options.raft.without =
-                    Some(rule.ok_or_else(|| format!("{arg} needs one of {names}"))?);
+                    Some(rule.ok_or_else(|| format!("{arg} requires one of: {names}"))?);
             }
             _ => {
-                let known = "--snapshot-entries N, --election-ms N, --append-bytes N (about so \
-                    many bytes of entries go in one message), --wait-ms N (so long a request \
-                    waits for a leader) and --shuffle-ms N (so often others vote, ten times)";
-                return Err(format!("raft knows {known}; got {arg:?}"));
+                let known = "--snapshot-entries N, --election-ms N, --append-bytes N (approximate \
+                     size of the entries in one message), --wait-ms N (how long a request waits \
+                     for a leader) and --shuffle-ms N (how often the voters change, ten times in \
+                     all)";
+                return Err(format!("raft accepts {known}; got {arg:?}"));
             }
         }
     }
     Ok(options)
 }
 
-/// The words of the workload, over the state of `squall run raft-kv`: keys and values are JSON
-/// texts.
+/// Maps the workload's messages onto the state machine of `squall run raft-kv`. Keys and values are
+/// JSON text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Registers;
 
@@ -110,7 +112,7 @@ impl Service for Registers {
     }
 }
 
-/// Hands out a map of texts as a snapshot, pair by pair.
+/// Writes a map of strings to a snapshot, one pair at a time.
 pub(super) fn write_texts(
     pairs: impl ExactSizeIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     sink: &mut dyn FnMut(&[u8]),
@@ -126,7 +128,7 @@ pub(super) fn write_texts(
     sink(&out);
 }
 
-/// Reads what [`write_texts`] has handed out.
+/// Reads a map written by [`write_texts`].
 pub(super) fn read_texts(from: &mut Source<'_>) -> Result<BTreeMap<String, String>, WireError> {
     let text = |from: &mut Source<'_>| {
         let text = String::from_utf8(from.bytes()?);
@@ -136,7 +138,7 @@ pub(super) fn read_texts(from: &mut Source<'_>) -> Result<BTreeMap<String, Strin
     (0..count).map(|_| Ok((text(from)?, text(from)?))).collect()
 }
 
-/// A number that differs when maps of texts do.
+/// Returns a digest of a map of strings.
 pub(super) fn digest_of(pairs: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> u64 {
     pairs.fold(0, |sum, (key, value)| {
         mix(sum ^ mix(hash_text(key.as_ref())) ^ hash_text(value.as_ref()))

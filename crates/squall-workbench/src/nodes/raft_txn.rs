@@ -1,8 +1,8 @@
 //! `raft-txn`: transactions on lists and registers as a replicated state machine.
 //!
-//! A transaction is one command of the log that all members agree on: it takes effect at one
-//! moment between its request and its answer, and no other one comes between its steps. So all of
-//! them are strictly serializable. One that only reads is answered by the leader without an entry.
+//! Each transaction is one command in the replicated log. It takes effect atomically between its
+//! request and its response, so transactions are strictly serializable. The leader serves read-only
+//! transactions without a log entry.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use super::txn::{Keys, Message, Step, apply};
 /// The node: `Replicated<Store>`.
 pub type Node = Replicated<Store>;
 
-/// The node, from its arguments: those of [`raft::new`].
+/// Creates the node. Accepts the arguments of [`raft::new`].
 ///
 /// # Errors
-/// If there are others, or their values are no numbers.
+/// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
     raft::options(args).map(Replicated::new)
 }
@@ -28,7 +28,8 @@ pub fn new(args: &[String]) -> Result<Node, String> {
 pub struct Store(Arc<Keys>);
 
 impl Store {
-    /// What the steps find, and what they leave behind in the keys that they touch.
+    /// Evaluates the steps, and returns their results and the new values of the keys that they
+    /// touch.
     fn run(&self, steps: &[Step]) -> Result<(Vec<Step>, Keys), Refusal> {
         let touched = steps.iter().map(|[_, key, _]| key.to_string());
         let touched = touched.filter_map(|key| Some((key.clone(), self.0.get(&key)?.clone())));
@@ -107,7 +108,7 @@ impl State for Store {
     }
 }
 
-/// Keys and values as JSON texts.
+/// Returns the keys and values as JSON text.
 fn texts(keys: &Keys) -> impl ExactSizeIterator<Item = (&String, String)> {
     keys.iter().map(|(key, value)| (key, value.to_string()))
 }

@@ -1,34 +1,34 @@
-//! Rules of embedded nodes that can be left away, to see what they are for.
+//! Rules of built-in nodes that can be disabled to show why they are needed.
 //!
-//! `squall test -w WORKLOAD … -- --without RULE` runs the node without one of its rules. Everything
-//! else is as it was: so clients see what that rule alone has kept from them.
+//! `squall test -w WORKLOAD … -- --without RULE` runs a node with one rule disabled. Nothing else
+//! changes, so clients see exactly the anomaly that this rule prevents.
 
 use super::NODES;
 
-/// A rule of a node.
+/// A part of a node's protocol that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// Its name.
+    /// The rule's name.
     pub name: &'static str,
-    /// What the node does without it.
+    /// A description of the node's behavior without the rule.
     pub without: &'static str,
-    /// The anomaly that clients then see.
+    /// The anomaly that clients see without the rule.
     pub anomaly: &'static str,
-    /// Flags of `squall test` under which twenty seeds show it.
+    /// Flags for `squall test` that expose the anomaly within twenty seeds.
     pub flags: &'static str,
 }
 
-/// Which rules a node keeps: all, or all but one.
+/// The rules that a node follows: either all of them, or all but one.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Rules {
     without: Option<&'static str>,
 }
 
 impl Rules {
-    /// Reads the arguments of a node that has no others.
+    /// Parses the arguments of a node whose only option is `--without RULE`.
     ///
     /// # Errors
-    /// If they are something else than one of these rules.
+    /// If the arguments are anything other than `--without` and a rule in `known`.
     pub(crate) fn read(args: &[String], known: &'static [Rule]) -> Result<Self, String> {
         let found = match args {
             [] => return Ok(Self::default()),
@@ -40,21 +40,22 @@ impl Rules {
             None => {
                 let names: Vec<_> = known.iter().map(|rule| rule.name).collect();
                 let (args, names) = (args.join(" "), names.join(", "));
-                Err(format!("this embedded node takes only --without RULE ({names}), got {args:?}"))
+                Err(format!("this built-in node takes only --without RULE ({names}), got {args:?}"))
             }
         }
     }
 
-    /// Whether the node keeps this rule.
+    /// Returns whether `rule` is enabled.
     pub(crate) fn keep(self, rule: &Rule) -> bool {
         self.without != Some(rule.name)
     }
 }
 
-/// Reads `--without RULE` of a node that takes other arguments, too; `None` if there are others.
+/// Parses `--without RULE` for a node that also has other options. Returns `None` for any other
+/// arguments.
 ///
 /// # Errors
-/// If it has no such rule.
+/// If the rule is unknown.
 pub(crate) fn without(
     args: &[String],
     known: &'static [Rule],
@@ -66,16 +67,16 @@ pub(crate) fn without(
     let rule = known.iter().find(|rule| rule.name == name);
     match rule {
         Some(rule) => Ok(Some(rule.name)),
-        // Builds for tests can leave out rules of Raft as well.
+        // Test builds can also disable Raft's rules.
         None if cfg!(feature = "switches") => Ok(None),
         None => {
             let names: Vec<_> = known.iter().map(|rule| rule.name).collect();
-            Err(format!("--without {name}: there is no such rule; known: {}", names.join(", ")))
+            Err(format!("--without {name}: unknown rule; expected one of: {}", names.join(", ")))
         }
     }
 }
 
-/// Every rule that can be left away, with the workload and the name of its node.
+/// Returns every rule that can be disabled, with its workload and the name of its node.
 pub fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static Rule)> {
     NODES.iter().flat_map(|node| node.rules.iter().map(|rule| (node.workload, node.name, rule)))
 }

@@ -1,9 +1,9 @@
-//! `g-counter` and `pn-counter` on the service `seq-kv`: the sum is one value, which every node
-//! changes by compare-and-set.
+//! `g-counter` and `pn-counter` on top of the `seq-kv` service. The sum is a single value, which
+//! every node updates with compare-and-set.
 //!
-//! The service may show what is old, for ever if nobody asks for more. It changes only what is new,
-//! so nothing that is added gets lost. But whoever reads must first write something that nobody has
-//! written before: from then on the service shows it everything that was there by then.
+//! The service may return stale values indefinitely, but it applies updates to the latest state, so
+//! no addition is lost. To get a fresh read, a node first writes a unique value. The service then
+//! shows it every update that preceded that write.
 
 use std::borrow::Cow;
 
@@ -15,48 +15,49 @@ use squall_node::{
 use super::rules::{Rule, Rules};
 use super::{counter, kv};
 
-/// See [`super::lin_kv`]: an answer that comes late is better than none.
+/// Timeout for service calls. It is long because a late response is better than none; see
+/// [`super::lin_kv`].
 const PATIENCE: Duration = Duration::from_secs(600);
 const SUM: &str = "\"sum\"";
 
 const COMPARE: Rule = Rule {
     name: "compare",
-    without: "a sum is written even if it has changed since it was read",
+    without: "the sum is overwritten even if it has changed since it was read",
     anomaly: "counter-out-of-bounds",
     flags: "--rate 50 --latency 10 --time-limit 5",
 };
 const CATCH_UP: Rule = Rule {
     name: "catch-up",
-    without: "who reads is content with what the service shows first",
+    without: "a read returns a possibly stale value without catching up first",
     anomaly: "counter-out-of-bounds",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[COMPARE, CATCH_UP];
 
-/// The node.
+/// The counter node that uses `seq-kv`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SeqCounter {
     rules: Rules,
-    /// How often it has written something new.
+    /// Number of unique values written so far.
     fresh: u64,
 }
 
-/// What clients and the service say.
+/// Messages exchanged with clients and the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A word of a client.
+    /// A message to or from a client.
     Client(counter::Message),
-    /// A word of the service.
+    /// A message to or from the service.
     Service(kv::Message),
 }
 
 impl SeqCounter {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, fresh: 0 })
     }
@@ -75,7 +76,7 @@ async fn ask(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Message, Refu
     })
 }
 
-/// The sum as the service shows it; 0 if there is none.
+/// Reads the sum from the service, or returns 0 if it does not exist.
 async fn seen(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
     match ask(cx, kv::Message::Read { key: SUM.to_owned() }).await {
         Ok(Message::Service(kv::Message::ReadOk { value })) => value
@@ -87,7 +88,7 @@ async fn seen(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
     }
 }
 
-/// From now on the service shows everything that it has by now.
+/// Writes a unique value, so that later reads reflect all earlier updates.
 async fn catch_up(cx: &Cx<SeqCounter>) -> Result<(), Refusal> {
     let fresh = cx.with(|node| {
         node.fresh += 1;
@@ -109,7 +110,7 @@ async fn add(cx: &Cx<SeqCounter>, delta: i64) -> Result<counter::Message, Refusa
         };
         match ask(cx, change).await {
             Ok(_) => return Ok(counter::Message::AddOk),
-            // It was no longer that.
+            // The sum changed after it was read.
             Err(Refusal { code: code::PRECONDITION_FAILED, .. }) => catch_up(cx).await?,
             Err(refusal) => return Err(refusal),
         }
@@ -158,7 +159,7 @@ impl Wire for Message {
         }
     }
 
-    /// The service is never asked by it for `add`, and never asks it to `read`.
+    /// Dispatches by name: only clients send `add` and `read` to this node.
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
         match name {
             "add" | "read" => counter::Message::decode(name, form, body).map(Self::Client),

@@ -1,5 +1,5 @@
-//! `single`: a store on one node, with a write-ahead log. All other nodes hand their requests to
-//! the first one.
+//! `single`: a single-node store with a write-ahead log. All other nodes forward their requests to
+//! the first node.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,21 @@ use squall_stdio::Json;
 use super::rules::{Rule, Rules};
 
 const LOG: &str = "changes";
-/// How long the first node is waited for.
+/// Timeout for a request forwarded to the first node.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How long changes stay in memory if the log does not come first.
+/// How long logging is delayed when the `log-first` rule is disabled.
 const LATER: Duration = Duration::from_millis(500);
 
 const KILLS: &str = "--node-count 1 --rate 20 --nemesis kill";
 const DISK: Rule = Rule {
     name: "disk",
-    without: "keys are in memory only",
+    without: "keys are stored only in memory",
     anomaly: "forgotten-write",
     flags: KILLS,
 };
 const LOG_FIRST: Rule = Rule {
     name: "log-first",
-    without: "a change is acknowledged at once, and written to the log half a second later",
+    without: "a write is acknowledged immediately but logged half a second later",
     anomaly: "forgotten-write",
     flags: KILLS,
 };
@@ -35,20 +35,20 @@ const LOG_DELETES: Rule = Rule {
     flags: KILLS,
 };
 
-/// What can be switched off.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[DISK, LOG_FIRST, LOG_DELETES];
 
-/// The node.
+/// The single-node store.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Single {
     rules: Rules,
-    /// By the JSON text of their keys.
+    /// The values, indexed by the JSON text of their keys.
     values: BTreeMap<String, Value>,
     /// Records that are not in the log yet.
     unwritten: Vec<String>,
 }
 
-/// Time to write what is not in the log yet.
+/// The timer for writing delayed records to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Flush;
 
@@ -99,7 +99,7 @@ impl Node for Single {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let first = ctx.members()[0];
         match input {
-            // The log has everything that was acknowledged, in its order.
+            // Replay the log, which holds every acknowledged write in order.
             Input::Start => {
                 let read = ctx.disk().read_all(LOG, |record| {
                     if let Ok((key, value)) = serde_json::from_slice(record.payload) {

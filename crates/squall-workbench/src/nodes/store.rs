@@ -1,5 +1,5 @@
-//! `store`: the node that `squall run store` runs on sockets and files, with the words of `lin-kv`
-//! and of `store`, at each of its levels.
+//! `store`: the node of `squall run store` at each consistency level, adapted to the messages of
+//! the `lin-kv` and `store` workloads.
 
 mod rules;
 mod words;
@@ -15,14 +15,15 @@ use super::Seat;
 use super::raft::options;
 use super::rules::{Rule, without};
 
-/// Few enough that the keys of a run fall into all of them.
+/// Uses few enough groups that a run's keys cover all of them.
 const LAYOUT: Layout = Layout { groups: 4, copies: 3 };
 
-/// The quorums that overlap, and those that always answer.
+/// Quorum levels: R2W2 quorums overlap, and R1W1 quorums are always available.
 pub(super) const R2W2: Level = Level::Quorums { read: 2, write: 2 };
 pub(super) const R1W1: Level = Level::Quorums { read: 1, write: 1 };
 
-/// What makes the node at a level, from its arguments: those of `raft`, or one of its rules.
+/// Returns a factory for the node at `level`. Accepts the arguments of `raft`, or `--without` and
+/// one of the level's rules.
 fn maker(args: &[String], level: Level) -> Result<impl Fn() -> Groups<Keys> + use<>, String> {
     let rules: &'static [Rule] = match level {
         Level::Leader => OF_LEADER,
@@ -43,13 +44,13 @@ fn maker(args: &[String], level: Level) -> Result<impl Fn() -> Groups<Keys> + us
     })
 }
 
-/// The node inside a World.
+/// Creates a host that runs the node inside a World.
 pub(super) fn host(seat: Seat, level: Level) -> Result<Box<dyn Host>, String> {
     let maker = maker(&seat.args, level)?;
     Ok(Box::new(seat.in_process(Arc::new(maker)).cloneable()))
 }
 
-/// The node as a process.
+/// Runs the node as a process.
 pub(super) fn serve(args: &[String], level: Level) -> Result<(), super::ServeError> {
     super::serve_node(maker(args, level).map_err(super::ServeError::Arguments)?)
 }

@@ -1,6 +1,6 @@
-//! `unique-ids` by the service `lin-tso`: an id is a number that the service has given out.
+//! `unique-ids` on top of the `lin-tso` service: each id is a timestamp issued by the service.
 //!
-//! The ids are short and in order, and every one costs a question to the service.
+//! The ids are short and ordered, but each one costs a round trip to the service.
 
 use std::borrow::Cow;
 
@@ -12,33 +12,34 @@ use squall_node::{
 
 use super::{decode, no_args};
 
-/// See [`super::lin_kv`]: an answer that comes late is better than none.
+/// Timeout for service calls. It is long because a late response is better than none; see
+/// [`super::lin_kv`].
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// The node.
+/// A node that gets its ids from `lin-tso`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tso {
     service: Option<ActorId>,
 }
 
-/// The words of clients, and those of the service.
+/// Messages exchanged with clients and the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// An id, please.
+    /// A request for a new id.
     Generate,
-    /// Here it is.
+    /// The generated id.
     GenerateOk(u64),
-    /// Which number is next?
+    /// A request for the next timestamp.
     Ts,
-    /// This one.
+    /// The timestamp issued by the service.
     TsOk(u64),
 }
 
 impl Tso {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments.
+    /// If any arguments are given.
     pub fn new(args: &[String]) -> Result<Self, String> {
         no_args(args).map(|()| Self::default())
     }
@@ -52,12 +53,11 @@ impl Node for Tso {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.service = ctx.actor("lin-tso"),
-            // A client wants an id.
             Input::Message { from, body: Message::Generate } => match self.service {
                 Some(service) => ctx.call(service, &Message::Ts, Policy::once(PATIENCE), from),
                 None => ctx.refuse(from, code::NODE_NOT_FOUND, "there is no lin-tso service"),
             },
-            // The service has given one.
+            // The service has issued a timestamp.
             Input::Reply { pending: client, outcome: Ok((_, Message::TsOk(ts))) } => {
                 ctx.reply(client, &Message::GenerateOk(ts));
             }

@@ -1,16 +1,15 @@
-//! Transactions on the service `lin-kv`: a log of transactions, whose n-th entry is the value of
+//! Transactions on top of the `lin-kv` service. They form a log whose n-th entry is stored under
 //! key n.
 //!
-//! A node knows the log up to some entry, and what all keys are after that. It runs a transaction
-//! on this, and puts it into the next place, if nobody's is there (compare-and-set). If somebody
-//! was faster it learns that entry and begins again. So every transaction takes effect at one
-//! moment between its request and its answer: strictly serializable. One that only reads is done if
-//! there is no further entry.
+//! A node caches a prefix of the log and the resulting state. It runs a transaction against that
+//! state, and claims the next log position with compare-and-set. If the position is taken, it
+//! applies that entry and retries. Every transaction thus takes effect atomically between its
+//! request and its response, which gives strict serializability. A read-only transaction completes
+//! once there is no newer entry.
 //!
-//! If nobody knows whether it came into its place, the client is told so.
+//! If the outcome of the compare-and-set is unknown, that is reported to the client.
 //!
-//! A node keeps nothing on disk. After a restart it reads the log again, more and more entries at a
-//! time.
+//! A node stores nothing on disk. After a restart it rereads the log in batches of increasing size.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,92 +22,94 @@ use squall_node::{CallError, Duration, Form, Policy, Refusal, Sender, Wire, Wire
 use super::rules::{Rule, Rules};
 use super::{decode, kv};
 
-/// See [`super::lin_kv`]: an answer that comes late is better than none.
+/// Timeout for service calls. It is long because a late response is better than none; see
+/// [`super::lin_kv`].
 const PATIENCE: Duration = Duration::from_secs(600);
 
 const COMPARE: Rule = Rule {
     name: "compare",
-    without: "a transaction takes its place in the log even if another one is there",
+    without: "a transaction overwrites a log position that is already taken",
     anomaly: "lost-update",
     flags: "--rate 100 --latency 10 --time-limit 10",
 };
 const AT_ONCE: Rule = Rule {
     name: "at-once",
-    without: "every step of a transaction takes effect by itself",
+    without: "each step of a transaction commits separately",
     anomaly: "G1b",
-    // A longer run has so many other anomalies that the report does not list this one.
+    // A longer run has so many other anomalies that the report omits this one.
     flags: "--rate 100 --latency 10 --time-limit 2",
 };
 const OWN_WRITES: Rule = Rule {
     name: "own-writes",
-    without: "a transaction does not read what it has written itself",
+    without: "a transaction does not see its own writes",
     anomaly: "internal",
     flags: "",
 };
 const FRESH: Rule = Rule {
     name: "fresh",
-    without: "who only reads is answered from what the node knows already",
+    without: "read-only transactions are served from the node's stale state",
     anomaly: "G-single-item-realtime",
     flags: "",
 };
 const HONEST: Rule = Rule {
     name: "honest",
-    without: "who was overtaken once is refused, although it went well in the end",
+    without: "a transaction that commits after a retry is reported as aborted",
     anomaly: "G1a",
     flags: "--rate 100 --latency 10 --time-limit 10",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[COMPARE, AT_ONCE, OWN_WRITES, FRESH, HONEST];
 
-/// Maximum entries of the log requested at a time.
+/// Maximum number of log entries requested at a time.
 const ENTRIES_MAX: u64 = 256;
 
-/// The node.
+/// The transaction node that uses `lin-kv`.
 #[derive(Clone, Debug, Default)]
 pub struct Txn {
     rules: Rules,
-    /// Whether it asks for one entry at a time, however many it lacks.
+    /// Whether the node fetches one entry at a time, however far behind it is.
     is_slow: bool,
-    /// How many entries of the log it knows, and what they come to.
+    /// Number of log entries applied, and the resulting state.
     known: u64,
     keys: Keys,
 }
 
-/// What clients, nodes and the service say.
+/// Messages exchanged with clients and the service.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message {
-    /// A client asks for a transaction.
+    /// A client's transaction request.
     Txn(Vec<Step>),
-    /// It has taken effect.
+    /// The completed steps of a committed transaction.
     TxnOk(Vec<Step>),
-    /// A word of the service.
+    /// A message to or from the service.
     Service(kv::Message),
 }
 
-/// Function, key and value.
+/// One step of a transaction: function, key and value.
 pub(super) type Step = [Value; 3];
-/// Values by the JSON text of their keys.
+/// Values, indexed by the JSON text of their keys.
 pub(super) type Keys = BTreeMap<String, Value>;
 
 impl Txn {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
 
-    /// The node as it was for plans of generator 1.
+    /// Creates the node with its behavior under generator 1.
     ///
     /// # Errors
-    /// As [`Txn::new`].
+    /// See [`Txn::new`].
     pub(super) fn of_generator_1(args: &[String]) -> Result<Self, String> {
         Ok(Self { is_slow: true, ..Self::new(args)? })
     }
 
-    /// What a transaction would find and leave behind, in the keys that it touches.
+    /// Evaluates a transaction on a copy of the keys that it touches, and returns the completed
+    /// steps.
     fn tried(&self, asked: &[Step]) -> Result<Vec<Step>, String> {
         let touched = asked.iter().map(|[_, key, _]| key.to_string());
         let touched = touched.filter_map(|key| Some((key.clone(), self.keys.get(&key)?.clone())));
@@ -121,12 +122,12 @@ impl Txn {
         asked.iter().map(step).collect()
     }
 
-    /// Learns an entry of the log, if it is the next one.
+    /// Applies a log entry if it is the next one.
     fn learn(&mut self, place: u64, entry: &[Step]) {
         if place == self.known + 1 {
             self.known = place;
             for step in entry {
-                // Whoever has put it there has tried it.
+                // The node that appended the entry has already validated it.
                 apply(&mut self.keys, step).ok();
             }
         }
@@ -137,12 +138,12 @@ fn refusal(code: u64, text: impl Into<String>) -> Refusal {
     Refusal { code, text: text.into() }
 }
 
-/// Asks the service.
+/// Sends a request to the service and waits for the response.
 async fn ask(cx: &Cx<Txn>, question: kv::Message) -> Result<kv::Message, Refusal> {
     ask_all(cx, [question])?.remove(0).await
 }
 
-/// Sends all questions at once. Their answers come in any order.
+/// Sends all requests at once. The responses may arrive in any order.
 fn ask_all(
     cx: &Cx<Txn>,
     questions: impl IntoIterator<Item = kv::Message>,
@@ -163,7 +164,7 @@ fn ask_all(
     Ok(questions.into_iter().map(send).collect())
 }
 
-/// Learns at most so many entries of the log, from this place on. Returns how many there were.
+/// Fetches and applies up to `count` log entries, starting at `first`. Returns how many existed.
 async fn learn_from(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refusal> {
     let read = |place: u64| kv::Message::Read { key: place.to_string() };
     let answers = ask_all(cx, (first..first + count).map(read))?;
@@ -176,7 +177,7 @@ async fn learn_from(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refusal
                 cx.with(|node| node.learn(place, &entry));
             }
             Err(Refusal { code: code::KEY_DOES_NOT_EXIST, .. }) => return Ok(place - first),
-            // Whoever has only read has changed nothing.
+            // Nothing was written, so this is a definite failure.
             odd => {
                 let text = format!("the service: {odd:?}");
                 return Err(refusal(code::TEMPORARILY_UNAVAILABLE, text));
@@ -186,7 +187,7 @@ async fn learn_from(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refusal
     Ok(count)
 }
 
-/// Runs a transaction until nobody else is faster.
+/// Runs a transaction, retrying on conflict.
 async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
     let only_reads = asked.iter().all(|step| step[0] == "r");
     let (rules, is_slow) = cx.with(|node| (node.rules, node.is_slow));
@@ -213,7 +214,7 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
                     }
                     return Ok(done);
                 }
-                // Somebody else was faster.
+                // Another transaction took this position first.
                 Err(Refusal { code: code::PRECONDITION_FAILED, .. }) => was_overtaken = true,
                 Err(refusal) => return Err(refusal),
             }
@@ -222,14 +223,14 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
         if learned == 0 {
             return Ok(done);
         }
-        // After a restart it lacks the whole log.
+        // Double the batch size, since a restarted node must fetch the whole log.
         if learned == entries_count && !is_slow {
             entries_count = (2 * entries_count).min(ENTRIES_MAX);
         }
     }
 }
 
-/// Every step by itself.
+/// Runs each step as a separate transaction.
 async fn run_in_steps(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
     let mut done = Vec::new();
     for step in asked {
@@ -238,7 +239,7 @@ async fn run_in_steps(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal
     Ok(done)
 }
 
-/// Runs one step, and says what it has found.
+/// Applies one step and returns it with its result.
 pub(super) fn apply(keys: &mut Keys, [function, key, value]: &Step) -> Result<Step, String> {
     let place = key.to_string();
     let found = match function.as_str() {
@@ -276,7 +277,7 @@ impl AsyncNode for Txn {
     }
 }
 
-/// The body of a `txn`.
+/// The body of a `txn` message.
 #[derive(Deserialize)]
 pub(super) struct Asked {
     pub(super) txn: Vec<Step>,

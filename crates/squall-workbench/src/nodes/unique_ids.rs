@@ -1,8 +1,7 @@
 //! `unique-ids`: ids without any coordination.
 //!
-//! An id is the node's name, the number of its life, and a counter. The runtime promises that no
-//! two lives of a node have the same number, so nothing has to be stored, and every node can
-//! always answer.
+//! An id consists of the node's name, its incarnation and a counter. The runtime never reuses an
+//! incarnation number, so nothing needs to be stored and every node is always available.
 
 use std::borrow::Cow;
 
@@ -12,27 +11,27 @@ use super::rules::{Rule, Rules};
 
 const NODE: Rule = Rule {
     name: "node",
-    without: "ids do not say which node has given them",
+    without: "ids do not include the node's name",
     anomaly: "duplicate-id",
     flags: "",
 };
 const LIFE: Rule = Rule {
     name: "life",
-    without: "after a restart it counts from the beginning",
+    without: "ids start over after a restart",
     anomaly: "duplicate-id",
     flags: "--nemesis kill",
 };
 const COUNT: Rule = Rule {
     name: "count",
-    without: "ids are made of the time, in seconds",
+    without: "ids use the time in seconds instead of a counter",
     anomaly: "duplicate-id",
     flags: "",
 };
 
-/// What can be left away.
+/// The rules that can be disabled.
 pub(super) const RULES: &[Rule] = &[NODE, LIFE, COUNT];
 
-/// Gives out ids.
+/// A node that generates unique ids.
 #[derive(Clone, Debug)]
 pub struct UniqueIds {
     rules: Rules,
@@ -40,21 +39,21 @@ pub struct UniqueIds {
 }
 
 impl UniqueIds {
-    /// The node.
+    /// Creates the node from its arguments.
     ///
     /// # Errors
-    /// If there are arguments other than one of its rules.
+    /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, given: 0 })
     }
 }
 
-/// The words of the workload.
+/// The workload's messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// An id, please.
+    /// A request for a new id.
     Generate,
-    /// Here it is.
+    /// The generated id.
     GenerateOk(String),
 }
 
@@ -90,7 +89,6 @@ impl Node for UniqueIds {
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
-        // A client wants an id.
         if let Input::Message { from, body: Message::Generate } = input {
             self.given += 1;
             let me = ctx.name(ctx.me()).filter(|_| self.rules.keep(&NODE)).unwrap_or("?");

@@ -1,21 +1,21 @@
-//! What all key-value services share: how a request is read, and what it finds and changes.
+//! Request parsing and evaluation shared by all key-value services.
 //!
-//! Keys and values are any JSON, compared by structure: the order of an object's keys does not
-//! matter, and 1, 1.0 and "1" are three different things.
+//! Keys and values are arbitrary JSON and are compared structurally: the order of an object's keys
+//! does not matter, and 1, 1.0 and "1" are all distinct.
 
 use squall_history::Value;
 use squall_node::{Refusal, code};
 
 use crate::nodes::kv::Message;
 
-/// A value, and its text as it came.
+/// A parsed value and its original text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Datum {
     value: Value,
     text: String,
 }
 
-/// A request for a key.
+/// A request for one key.
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     pub(super) key: Value,
@@ -29,7 +29,7 @@ enum What {
     Cas { from: Datum, to: Datum, creates: bool },
 }
 
-/// What a request comes to on the value that a key has, and its new value if that changes.
+/// The response to a request, and the key's new value if it changes.
 pub(super) type Effect = (Result<Message, Refusal>, Option<Datum>);
 
 impl Datum {
@@ -42,8 +42,7 @@ impl Datum {
 }
 
 impl Request {
-    /// The request of a message; `None` if it is an answer: a service answers, and is never
-    /// answered.
+    /// Parses a request. Returns `None` for a response, since services never send requests.
     pub(super) fn of(message: Message) -> Option<Result<Self, Refusal>> {
         let (key, what) = match message {
             Message::Read { key } => (key, Ok(What::Read)),
@@ -60,7 +59,7 @@ impl Request {
         Some(Datum::read(key, "the key").and_then(|key| Ok(Self { key: key.value, what: what? })))
     }
 
-    /// Runs it where the key has this value.
+    /// Evaluates the request against the key's current value.
     pub(super) fn run(&self, current: Option<&Datum>) -> Effect {
         let changes = |to: &Datum| (current != Some(to)).then(|| to.clone());
         let missing = || refusal(code::KEY_DOES_NOT_EXIST, "key does not exist".to_owned());

@@ -1,4 +1,4 @@
-//! The service `lin-kv`: one linearizable map.
+//! The `lin-kv` service: a linearizable map.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::kv::{Datum, Request};
 use super::tell;
 use crate::nodes::kv::Message;
 
-/// One map in one place, which is linearizable by being one.
+/// An unreplicated map, which is trivially linearizable.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LinKv {
     map: BTreeMap<Value, Datum>,

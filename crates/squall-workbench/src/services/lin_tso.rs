@@ -1,11 +1,11 @@
-//! The service `lin-tso`: numbers from 0, each given once, in the order in which they are asked
-//! for.
+//! The `lin-tso` service: a timestamp oracle that issues consecutive numbers from 0, in request
+//! order.
 
 use squall_node::{Ctx, Input, Never, Node, View};
 
 use crate::nodes::tso::Message;
 
-/// Gives out numbers.
+/// The timestamp oracle.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LinTso {
     next: u64,

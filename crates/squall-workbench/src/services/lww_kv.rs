@@ -1,8 +1,8 @@
-//! The service `lww-kv`: replicas that agree in the end, on what was written last.
+//! The `lww-kv` service: an eventually consistent map in which the last write wins.
 //!
-//! A drawn replica serves each request. What it writes has a time, and the replicas tell each
-//! other: of two values for a key the later one stays. So reads may be old, and of two writes at
-//! the same time one is lost; but once nothing is written all replicas have the same.
+//! A random replica serves each request. Writes are timestamped and spread by gossip, and the later
+//! value for a key wins. Reads may therefore be stale and concurrent writes may be lost, but the
+//! replicas converge once writes stop.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ use super::kv::{Datum, Request};
 use super::tell;
 use crate::nodes::kv::Message;
 
-/// So many replicas there are, if the plan says nothing else.
+/// The default number of replicas.
 pub(super) const REPLICAS: u64 = 5;
-/// So often each replica tells another one what it has, as long as they differ.
+/// The gossip interval while the replicas differ.
 const GOSSIP: Duration = Duration::from_millis(50);
 
-/// A value with its time, and the replica that has written it, which decides between equal times.
+/// A value with its timestamp and the index of the replica that wrote it, which breaks ties.
 type Version = ((u64, usize), Datum);
 
-/// The replicas.
+/// The state of all replicas.
 #[derive(Clone, Debug)]
 pub(super) struct LwwKv {
     replicas: Vec<BTreeMap<Value, Version>>,
     is_gossiping: bool,
 }
 
-/// It is time to gossip.
+/// The gossip timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Gossip;
 
@@ -45,13 +45,14 @@ impl LwwKv {
         }
     }
 
-    /// Each replica tells a drawn one what it has.
+    /// Merges each replica's state into a randomly chosen replica.
     fn gossip(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut random = ctx.random();
         for from in 0..self.replicas.len() {
             let to = random.below(self.replicas.len() as u64);
             let told = self.replicas[from].clone();
-            let heard = &mut self.replicas[usize::try_from(to).expect("a few")];
+            let heard =
+                &mut self.replicas[usize::try_from(to).expect("a replica index fits in usize")];
             for (key, version) in told {
                 let is_late = heard.get(&key).is_some_and(|known| known.0 >= version.0);
                 if !is_late {
@@ -76,13 +77,14 @@ impl Node for LwwKv {
             Input::Message { from: client, body } => {
                 let Some(request) = Request::of(body) else { return };
                 let place = ctx.random().below(self.replicas.len() as u64);
-                let place = usize::try_from(place).expect("a few");
+                let place = usize::try_from(place).expect("a replica index fits in usize");
                 let replica = &mut self.replicas[place];
                 let answer = request.and_then(|request| {
                     let current = replica.get(&request.key);
                     let (answer, changed) = request.run(current.map(|(_, datum)| datum));
                     if let Some(datum) = changed {
-                        // Clocks are roughly alike; a replica never goes back behind itself.
+                        // Clocks are roughly synchronized, but a new write must be later than the
+                        // value it replaces.
                         let known = current.map_or(0, |((time, _), _)| time + 1);
                         let time = ctx.now().0.max(known);
                         replica.insert(request.key, ((time, place), datum));

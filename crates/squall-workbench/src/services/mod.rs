@@ -1,5 +1,5 @@
-//! Services: actors that any node may ask, at any time. A service is one file and one line in
-//! [`SERVICES`]; it is an ordinary in-process node that is never cut off.
+//! Services: actors that any node can call at any time. Each has one file and one entry in
+//! [`SERVICES`], and is an ordinary in-process node that is never partitioned.
 
 mod kv;
 mod lin_kv;
@@ -15,51 +15,51 @@ use squall_world::{ClockKind, Host, InProcess, Plan};
 
 use crate::nodes::{Seat, kv::Message};
 
-/// Every service. New ones come last: the chance of a run goes by the places of its actors.
+/// All services. Add new ones at the end, because a run's random draws depend on actor ids.
 pub static SERVICES: &[Service] = &[
     Service {
         name: "lin-kv",
-        help: "one linearizable map: read, write, cas",
+        help: "a linearizable map: read, write, cas",
         host: host::<lin_kv::LinKv>,
         is_local: false,
     },
     Service {
         name: "seq-kv",
-        help: "one sequentially consistent map, which may be old: read, write, cas",
+        help: "a sequentially consistent map with stale reads: read, write, cas",
         host: host::<seq_kv::SeqKv>,
         is_local: false,
     },
     Service {
         name: "lww-kv",
-        help: "replicas of a map that agree in the end; the last write wins: read, write, cas",
+        help: "an eventually consistent, last-write-wins map: read, write, cas",
         host: lww_kv,
         is_local: false,
     },
     Service {
         name: "lin-tso",
-        help: "numbers that only grow, each given once: ts",
+        help: "unique, increasing timestamps: ts",
         host: host::<lin_tso::LinTso>,
         is_local: false,
     },
     Service {
         name: "timer",
-        help: "time and chance for programs: sleep, cancel, now, random, seed",
+        help: "time and randomness for programs: sleep, cancel, now, random, seed",
         host: timer_host,
         is_local: true,
     },
 ];
 
-/// A service, as the registry knows it.
+/// The registry entry of a service.
 #[derive(Clone, Copy, Debug)]
 pub struct Service {
-    /// Its name, which is also its address.
+    /// The service's name, which is also its address.
     pub name: &'static str,
-    /// One line for the help.
+    /// A one-line description for `--help`.
     pub help: &'static str,
-    /// Makes it live inside the World of a plan.
+    /// Creates a host that runs the service inside a plan's World.
     pub host: fn(Seat, &Plan) -> Box<dyn Host>,
-    /// Whether each node has it on its own machine. Only runs with programs have such services: an
-    /// embedded node gets the same from what runs it.
+    /// Whether the service is local to each node's machine. Local services exist only in runs with
+    /// external programs, since built-in nodes get the same features from their runtime.
     pub is_local: bool,
 }
 
@@ -91,7 +91,7 @@ where
     Box::new(InProcess::new(me, roster, members, Arc::new(make), rules).cloneable())
 }
 
-/// Answers a client of a key-value service.
+/// Sends a key-value service's response or error to a client.
 fn tell<N: Node<Message = Message>>(
     ctx: &mut Ctx<'_, N>,
     client: Sender,

@@ -1,8 +1,8 @@
-//! The service `seq-kv`: one sequentially consistent map, which may be old.
+//! The `seq-kv` service: a sequentially consistent map whose reads may be stale.
 //!
-//! All changes have one order, and every client sees them in it; but how far a client sees is drawn
-//! anew each time. It never goes back. Whoever changes something sees everything: so a client that
-//! first writes a value of its own reads what is new.
+//! All updates are totally ordered, and each request sees a random prefix of them that never
+//! shrinks for a given client. An update always runs on the latest state, so a client can get a
+//! fresh read by first writing a unique value.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use super::kv::{Datum, Request};
 use super::tell;
 use crate::nodes::kv::Message;
 
-/// Nobody is further behind than so many changes.
+/// Maximum number of updates by which a client can lag.
 const BEHIND_MAX: u64 = 32;
 
-/// A map with its past.
+/// A multi-version map.
 ///
-/// - Changes are counted from 1; state `n` is that after `n` of them.
-/// - `versions` has, for each key, its values with the change that brought each, in order. Those
-///   that nobody can see any more are gone.
+/// - Updates are numbered from 1, and state `n` is the state after `n` updates.
+/// - `versions` holds each key's values in order, with the update that wrote each one. Versions
+///   that are no longer visible are removed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeqKv {
     versions: BTreeMap<Value, Vec<(u64, Datum)>>,
@@ -30,7 +30,7 @@ pub(super) struct SeqKv {
 }
 
 impl SeqKv {
-    /// The value of a key after so many changes.
+    /// Returns the value of `key` after `state` updates.
     fn at(&self, key: &Value, state: u64) -> Option<&Datum> {
         let versions = self.versions.get(key)?;
         let upto = versions.partition_point(|(change, _)| *change <= state);
@@ -61,7 +61,7 @@ impl Node for SeqKv {
             let mut state = ctx.random().range(oldest..self.changes + 1);
             let (mut answer, mut changed) = request.run(self.at(&request.key, state));
             if changed.is_some() {
-                // What changes something is done on the newest state.
+                // Updates always run on the latest state.
                 state = self.changes;
                 (answer, changed) = request.run(self.at(&request.key, state));
             }

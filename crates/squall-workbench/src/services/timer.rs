@@ -1,10 +1,10 @@
-//! The service `timer`: time and chance for nodes that are programs, which otherwise have only
-//! those of their machine.
+//! The `timer` service: simulated time and randomness for external programs, which otherwise have
+//! only those of the real machine.
 //!
-//! Every node has it on its own machine: asking takes no time, and no fault comes between. So a
-//! node that waits here alone stands still while it is paused, and forgets its timers when it is
-//! killed. `SQUALL_TIMER=1` in the environment announces it, as other harnesses have none.
-//! `docs/timer.md` describes what can be asked.
+//! The service is local to each node, so calls have no latency and are not affected by network
+//! faults. A node that waits only on this service stops while it is paused, and loses its timers
+//! when it is killed. Other harnesses lack the service, so `SQUALL_TIMER=1` in the environment
+//! announces it. `docs/timer.md` describes the protocol.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,12 +16,12 @@ use squall_node::{
 
 use crate::nodes::decode;
 
-/// Every JSON library knows the integers below this one.
+/// Every JSON library represents integers below this value exactly.
 const SAFE_END: u64 = 1 << 53;
-/// So many bytes of chance are given at a time.
+/// Maximum number of random bytes per request.
 const RANDOM_BYTES_MAX: usize = 1_024;
 
-/// Who sleeps, and the seed that each node was given for its present life.
+/// The pending sleeps, and the seed of each node's current incarnation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timer {
     /// Whether time is virtual.
@@ -30,7 +30,7 @@ pub(super) struct Timer {
     seeds: BTreeMap<ActorId, u64>,
 }
 
-/// A question or its answer.
+/// A request or response.
 #[derive(Clone, Debug)]
 pub(super) enum Message {
     Asked(Request),
@@ -40,24 +40,24 @@ pub(super) enum Message {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Request {
-    /// The node will wait nowhere else.
+    /// Declares that the node waits only on this service.
     Hello {
         v: u64,
     },
-    /// Wake it when so much time has passed.
+    /// Requests a response after `ms` milliseconds.
     Sleep {
         ms: u64,
     },
-    /// Never answer the `sleep` that had this `msg_id`.
+    /// Cancels the `sleep` request whose `msg_id` is `timer`.
     Cancel {
         timer: u64,
     },
     Now,
-    /// A number, or so many bytes.
+    /// Requests a random number, or the given number of random bytes.
     Random {
         bytes: Option<usize>,
     },
-    /// A seed for the node's own generator: the same for a whole life.
+    /// Requests a seed for the node's own generator. It is constant within an incarnation.
     Seed,
 }
 
@@ -95,7 +95,7 @@ const NAMES: [&str; 6] = ["hello", "sleep", "cancel", "now", "random", "seed"];
 
 impl Node for Timer {
     type Message = Message;
-    /// The request that is answered then.
+    /// The `sleep` request to answer when the timer fires.
     type Timer = Sender;
     type Pending = Never;
 
@@ -106,11 +106,11 @@ impl Node for Timer {
                     ctx.reply(from, &Message::Told(answer));
                 }
             }
-            // Somebody has slept enough, unless it did not want to or is gone.
+            // A sleep has elapsed, and was not canceled by a request or a kill.
             Input::Timer(sleeper) if self.asleep.remove(&sleeper) => {
                 ctx.reply(sleeper, &Message::Told(Answer::SleepOk { now: now_ms(ctx) }));
             }
-            // A life of a node is over, and its timers with it.
+            // A node has stopped, so discard its seed and timers.
             Input::PeerGone { peer, hint: _ } => {
                 self.seeds.remove(&peer);
                 self.asleep.retain(|sleeper| sleeper.actor != peer);
@@ -125,7 +125,7 @@ impl Timer {
         Self { is_virtual, ..Self::default() }
     }
 
-    /// The answer, if it is due at once.
+    /// Handles a request, and returns the response if it is due immediately.
     fn answer(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -166,7 +166,7 @@ impl Timer {
     }
 }
 
-/// Since the start of the run.
+/// Returns the time since the start of the run, in ms.
 fn now_ms(ctx: &Ctx<'_, Timer>) -> u64 {
     ctx.now().since(Instant::ZERO).as_millis()
 }
@@ -199,7 +199,7 @@ impl Wire for Message {
 
     fn encode(&self, out: &mut Vec<u8>) {
         let Self::Told(answer) = self else { return };
-        serde_json::to_writer(out, answer).expect("numbers and texts have a JSON form");
+        serde_json::to_writer(out, answer).expect("every response serializes to JSON");
     }
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {

@@ -1,4 +1,4 @@
-//! `broadcast`: what one node was told, all nodes know in the end.
+//! `broadcast`: a value sent to one node eventually reaches all nodes.
 
 use squall_check::set_full;
 use squall_node::Random;
@@ -10,7 +10,7 @@ use crate::body::Body;
 use crate::clients::{ASKS, slot_random};
 use crate::topology;
 
-/// What one node was told, all nodes know in the end.
+/// The `broadcast` workload.
 pub(super) static BROADCAST: Workload = Workload {
     name: "broadcast",
     help: "every node ends up with every value that was broadcast",
@@ -44,33 +44,34 @@ pub(super) static BROADCAST: Workload = Workload {
            topology {\"topology\":{node:[node]}} -> topology_ok",
 };
 
-/// Of sets that only grow.
+/// The metrics of grow-only set workloads.
 pub(super) const FIGURES: &[&str] =
     &["stable-p50", "stable-p95", "stable-p99", "stable-max", "stable-count", "lost-count"];
 
 const WORDS: Words = Words { add: "broadcast", element: "message", all: "messages" };
 
-/// What clients say to a set that only grows.
+/// The function and field names of a grow-only set protocol.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Words {
-    /// The function that adds.
+    /// The function that adds an element.
     pub(super) add: &'static str,
-    /// The key of what is added.
+    /// The request field that holds the added element.
     pub(super) element: &'static str,
-    /// The key of what is read.
+    /// The response field that holds all elements.
     pub(super) all: &'static str,
 }
 
-/// A set of integers that only grows: half of the slots add the next one, the others read.
+/// The workload state for a grow-only set of integers. Half of the slots add the next integer, and
+/// the rest read.
 #[derive(Clone)]
 pub(super) struct Elements {
     words: &'static Words,
-    /// What every node is told about its neighbours.
+    /// The topology sent to every node, as JSON.
     topology: Option<String>,
     seed: u64,
     next_slot: u64,
-    /// The value of the next slot that tells one: 0, 1, 2, … over all slots of the plan, so that a
-    /// slot that is left out leaves the values of the others alone.
+    /// The next value to add. Values are numbered across all slots of the plan, so omitting a slot
+    /// does not change the values of the others.
     next_value: u64,
 }
 
@@ -81,7 +82,7 @@ impl Elements {
         Self { words, topology: None, seed, next_slot, next_value }
     }
 
-    /// What this slot tells, if it does not read.
+    /// Returns the value that `slot` adds, or `None` if it is a read.
     fn value(&mut self, slot: u64) -> Option<u64> {
         let mut value = None;
         while self.next_slot <= slot {
@@ -93,7 +94,7 @@ impl Elements {
     }
 }
 
-/// Half of the slots read.
+/// Returns whether `slot` is a read, which is true for half of all slots.
 fn is_read(seed: u64, slot: u64) -> bool {
     slot_random(seed, slot).below(2) == 0
 }

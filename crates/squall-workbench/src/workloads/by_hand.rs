@@ -1,4 +1,4 @@
-//! Requests that people make by hand, in their own words: `write x 7`.
+//! Parses manual requests, such as `write x 7`.
 
 use std::borrow::Cow;
 
@@ -6,17 +6,17 @@ use serde_json::{Value, json};
 
 use super::Request;
 
-/// Names of functions with those of their arguments.
+/// Function names, each with its argument names.
 type Functions = &'static [(&'static str, &'static [&'static str])];
 
-/// To sets that only grow, workloads add numbers from here on while people can ask, too: the
-/// smaller ones are theirs.
+/// The first number that a workload adds to a grow-only set when manual requests are enabled.
+/// Smaller numbers are reserved for the user.
 pub(crate) const OF_PEOPLE: u64 = 1_000;
 
-/// How long people have a job.
+/// The lease time for a manually dequeued job.
 const LEASE_MS: u64 = 3_000;
 
-/// What can be asked for.
+/// Returns the functions of `workload` that can be called manually.
 pub(crate) fn functions(workload: &str) -> Functions {
     match workload {
         "lin-kv" => {
@@ -42,35 +42,40 @@ pub(crate) fn functions(workload: &str) -> Functions {
     }
 }
 
-/// The request that these words ask for.
+/// Builds a request from a function name and its arguments.
 ///
 /// # Errors
-/// What is wrong with them, and how it is said.
+/// Fails with a message that describes the problem and the correct usage.
 pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Request, String> {
     let known = functions(workload);
     let Some((f, names)) = known.iter().find(|(name, _)| *name == f) else {
         let known: Vec<_> = known.iter().map(|(name, _)| *name).collect();
-        return Err(format!("{workload} has no request {f:?}, only {}", known.join(", ")));
+        return Err(format!(
+            "{workload} has no request {f:?}; expected one of: {}",
+            known.join(", ")
+        ));
     };
     let how =
         || [&[*f], *names].concat().join(" ").to_uppercase().replacen(&f.to_uppercase(), f, 1);
     let args = &*joined(names, args);
     if args.len() != names.len() {
-        return Err(format!("say it so: {}", how()));
+        return Err(format!("usage: {}", how()));
     }
     for (name, arg) in names.iter().zip(args) {
         let is_number =
             arg.parse::<i64>().is_ok_and(|number| number >= 0 || workload == "pn-counter");
         if *name == "number" && !is_number {
-            return Err(format!("{arg:?} is no number: {}", how()));
+            return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
         }
         if *name == "number" && is_set(workload) && arg.parse().is_ok_and(|it: u64| it >= OF_PEOPLE)
         {
-            return Err(format!("{arg} may be added by others: take a number below {OF_PEOPLE}"));
+            return Err(format!(
+                "{arg} is reserved for the workload: use a number below {OF_PEOPLE}"
+            ));
         }
-        // The history tells the key of a register as a part of a list.
+        // The history stores a register's key inside a list, so it must not contain delimiters.
         if *name == "key" && arg.contains([',', '[', ']', '{', '"']) {
-            return Err(format!("{arg:?} is no key here: take a word or a number"));
+            return Err(format!("{arg:?} is not a valid key: use a word or a number"));
         }
     }
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -92,13 +97,13 @@ pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Reques
             [field("key", key), field("from", from), field("to", to)].join(","),
         ),
         ("kafka", [key, message]) => {
-            // Names of logs are texts.
+            // Log keys are strings.
             let key = json!(key.as_str().map_or_else(|| key.to_string(), str::to_owned));
             let fields = [field("key", &key), field("msg", message)].join(",");
             whole(json!([["send", key, message]]), fields)
         }
         ("queue", []) if *f == "dequeue" => super::queue::dequeue(LEASE_MS),
-        // The jobs of the workload are numbers, and those of people texts.
+        // The workload's jobs are numbers, and manual jobs are strings.
         ("queue", [job]) => super::queue::enqueue(&json!(job.to_string()), 0, 0),
         ("chat", [room]) => super::chat::history(&text(room), 0),
         ("chat", [room, said]) => super::chat::say(&text(room), "you", &json!(text(said)), ""),
@@ -119,7 +124,7 @@ pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Reques
     })
 }
 
-/// An argument for each name: the last one may have several words.
+/// Returns one argument per name, joining extra words into the last one if it is free text.
 fn joined<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String]> {
     let Some((last, before)) = names.split_last() else { return Cow::Borrowed(args) };
     let is_text = ["text", "value", "message", "job"].contains(last);
@@ -134,8 +139,8 @@ fn is_set(workload: &str) -> bool {
     matches!(workload, "broadcast" | "g-set" | "clocks")
 }
 
-/// A word as JSON: what is none already is a text. So is a number that would come back changed,
-/// such as 1.50, or one with more digits than fit.
+/// Parses an argument as JSON, or else treats it as a string. A number that would not round-trip,
+/// such as 1.50 or one with too many digits, also becomes a string.
 fn value(word: &str) -> Value {
     let value = serde_json::from_str(word).ok();
     let is_whole = |value: &Value| !value.is_number() || format!("{value}") == word;
@@ -212,8 +217,8 @@ mod tests {
         for (workload, words, part) in [
             ("lin-kv", "write x", "write KEY VALUE"),
             ("lin-kv", "add 1", "read, write, cas"),
-            ("lin-kv", "read a,b", "no key"),
-            ("broadcast", "broadcast x", "no number"),
+            ("lin-kv", "read a,b", "not a valid key"),
+            ("broadcast", "broadcast x", "not a valid number"),
             ("broadcast", "broadcast 1000", "below 1000"),
         ] {
             let why = asked(workload, words).expect_err(words);

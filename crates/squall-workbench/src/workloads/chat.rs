@@ -1,8 +1,7 @@
-//! `chat`: people say something in rooms, and ask for what comes after the last message that they
-//! have.
+//! `chat`: clients post messages to rooms, and fetch the messages after the last one they have.
 //!
-//! Who says something and is not answered says it again, with the same id. In the end everybody
-//! reads both rooms from their beginning until there is nothing more.
+//! A client that gets no response resends its message with the same id. In the final phase, every
+//! client reads both rooms from beginning to end.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +13,10 @@ use squall_world::Plan;
 use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 
-/// Everybody sees the same messages.
+/// The `chat` workload.
 pub(super) static CHAT: Workload = Workload {
     name: "chat",
-    help: "everybody sees the same messages in the same order",
+    help: "all clients see the same messages in the same order",
     functions: &[
         Function { name: "say", is_idempotent: false },
         Function { name: "history", is_idempotent: true },
@@ -32,33 +31,34 @@ pub(super) static CHAT: Workload = Workload {
     figures: &["say-count", "room-count", "read-count"],
     options: &[],
     promise: "everybody sees the same messages in the same order, without a gap or a repeat",
-    rpcs: "say {\"room\":str,\"user\":str,\"text\":any,\"id\":str} -> say_ok {\"sequence\":int}: \
-           the messages of a room are numbered from 1 on; history \
-           {\"room\":str,\"since\":int,\"limit\":int} -> history_ok {\"messages\":[[int, str, \
-           any]]}: the next messages after this one, with number, user and text",
+    rpcs: "say {\"room\":str,\"user\":str,\"text\":any,\"id\":str} -> say_ok {\"sequence\":int}: a \
+         room's messages are numbered from 1; history {\"room\":str,\"since\":int,\"limit\":int} \
+         -> history_ok {\"messages\":[[int, str, any]]}: the messages after \"since\", each with \
+         its number, user and text",
 };
 
 const ROOMS: [&str; 2] = ["lobby", "garden"];
-/// Messages of one answer.
+/// Maximum number of messages per response.
 const LIMIT: u64 = 10;
-/// One of so many messages is said again although it was acknowledged.
+/// One in this many messages may be resent even though it was acknowledged.
 const REPEATED: u64 = 8;
-/// In the end a reader that has found nothing new asks so often again, after a pause.
+/// In the final phase, the number of retries after a read finds nothing new, and the pause before
+/// each.
 const LAST_MAX: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default)]
 struct Talk {
     texts_count: u64,
-    /// By worker: how many messages it has said, and what it says again.
+    /// By worker: the number of messages it has posted, and the message that it will resend.
     said: BTreeMap<usize, u64>,
     doubtful: BTreeMap<usize, Request>,
-    /// By process: its worker, and what it has asked.
+    /// By process: its worker and its pending request.
     asked: BTreeMap<i64, (usize, Request)>,
-    /// By worker and room: the last message that it has.
+    /// By worker and room: the sequence number of the last message read.
     cursors: BTreeMap<(usize, usize), u64>,
-    /// By worker: the room that it reads in the end, how often it has found nothing there, and
-    /// whether the last answer was new to it.
+    /// By worker, in the final phase: the room it is reading, its number of empty reads, and
+    /// whether the last response had new messages.
     ends: BTreeMap<usize, End>,
 }
 
@@ -69,12 +69,12 @@ struct End {
     has_progressed: bool,
 }
 
-/// Says something.
+/// Builds a request that posts a message.
 pub(super) fn say(room: &str, user: &str, text: &Value, id: &str) -> Request {
     Request::of_map("say", &json!({ "room": room, "user": user, "text": text, "id": id }))
 }
 
-/// Asks for the messages after this one.
+/// Builds a request for the messages after `since`.
 pub(super) fn history(room: &str, since: u64) -> Request {
     Request::of_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
 }
@@ -85,7 +85,7 @@ impl Talk {
         request
     }
 
-    /// What a worker has said last, if that was not answered.
+    /// Queues the worker's last post for resending if it was not acknowledged.
     fn look_back(&mut self, at: Turn) {
         let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
         let asked = self.asked.iter().find(is_mine).map(|(process, _)| *process);
@@ -118,7 +118,7 @@ impl Machine for Talk {
         self.texts_count += 1;
         let count = self.said.entry(at.worker).or_default();
         *count += 1;
-        // Different people choose the same ids.
+        // Different users deliberately use the same ids.
         let (user, id) = (format!("user-{}", at.worker), format!("m{count}"));
         let request = say(ROOMS[room], &user, &json!(self.texts_count), &id);
         Some(self.asks(at, request))
@@ -168,7 +168,7 @@ impl Machine for Talk {
                 it.as_array().is_some_and(|it| it.len() == 3 && it[0].is_u64() && it[1].is_string())
             };
             match &list {
-                // A list without elements in Go.
+                // Go encodes a nil slice as null.
                 Value::Null if told == "null" => "[]".clone_into(&mut told),
                 Value::Array(list) if list.iter().all(is_message) => {}
                 _ => {
@@ -186,7 +186,7 @@ impl Machine for Talk {
         let (worker, asked) = self.asked.remove(&process)?;
         if request.f == "say" {
             let sequence: u64 = reply.field("sequence")?.get().parse().ok()?;
-            // Some say a thing again although they know that it was heard.
+            // Occasionally resend an acknowledged message, to test deduplication.
             if sequence.is_multiple_of(REPEATED) && self.said.get(&worker)? % 2 == 0 {
                 self.doubtful.insert(worker, asked);
             }

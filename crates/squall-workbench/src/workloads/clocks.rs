@@ -1,7 +1,7 @@
-//! `clocks`: nodes send each other letters, and write down what was sent and got, with a stamp.
+//! `clocks`: nodes send each other letters, and record each send and receive with a timestamp.
 //!
-//! In the end every node is asked for its diary. Only letters lead from node to node, so the
-//! diaries tell what led to what, and the stamps must say the same.
+//! In the final phase, clients fetch every node's diary. Letters are the only communication between
+//! nodes, so the diaries determine the causal order, and the timestamps must agree with it.
 
 use serde_json::{Value, json};
 use squall_check::checkers::Reading;
@@ -13,10 +13,10 @@ use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 use crate::clients::ASKS;
 
-/// Stamps tell what led to what.
+/// The `clocks` workload.
 pub(super) static CLOCKS: Workload = Workload {
     name: "clocks",
-    help: "stamps tell what led to what",
+    help: "timestamps respect the causal order of events",
     functions: &[
         Function { name: "post", is_idempotent: false },
         Function { name: "diary", is_idempotent: true },
@@ -30,9 +30,9 @@ pub(super) static CLOCKS: Workload = Workload {
         let letters_count = if plan.knobs.contains_key(ASKS) { OF_PEOPLE } else { 0 };
         Box::new(Post { nodes: plan.nodes.clone(), letters_count })
     },
-    // A smaller part is no easier to read: diaries hold all letters.
+    // Minimizing the history would not help, because the diaries contain all letters.
     check: |seen| {
-        let checker = checkers::find("clocks").expect("a name of `CHECKERS`");
+        let checker = checkers::find("clocks").expect("the checker is listed in `CHECKERS`");
         let outcome = (checker.check)(seen.history, &Reading::usual());
         let is_calm = seen.faults.is_empty() && !seen.plan.knobs.contains_key(ASKS);
         if is_calm { clocks::require_delivery(seen.history, outcome) } else { outcome }
@@ -41,8 +41,9 @@ pub(super) static CLOCKS: Workload = Workload {
     options: &[],
     promise: "whatever led to an event has a smaller stamp",
     rpcs: "post {\"to\":node,\"letter\":int} -> post_ok: the node sends this letter; diary -> \
-           diary_ok {\"events\":[[\"sent\", letter, stamp], [\"got\", letter, stamp]]}: all that \
-           this node has sent and got, each with a number, or with a vector like {\"n0\":3}",
+         diary_ok {\"events\":[[\"sent\", letter, stamp], [\"got\", letter, stamp]]}: every \
+         letter that this node has sent or received, stamped with a number or a vector like \
+         {\"n0\":3}",
 };
 
 #[derive(Clone)]
@@ -51,12 +52,12 @@ struct Post {
     letters_count: u64,
 }
 
-/// Has a letter sent.
+/// Builds a request to send a letter to the node `to`.
 pub(super) fn post(to: &str, letter: u64) -> Request {
     Request::of_map("post", &json!({ "to": to, "letter": letter }))
 }
 
-/// Asks what a node has sent and got.
+/// Builds a request for a node's send and receive events.
 pub(super) fn diary() -> Request {
     Request::bare("diary")
 }
@@ -66,7 +67,7 @@ impl Machine for Post {
         if at.is_down {
             return None;
         }
-        // Another node than the one that is asked, if there is any.
+        // Choose a recipient other than the sending node, if there is one.
         let count = self.nodes.len();
         let further = 1 + random.below(count.saturating_sub(1).max(1) as u64);
         let to = (at.worker + usize::try_from(further).unwrap_or(1)) % count;
@@ -85,7 +86,7 @@ impl Machine for Post {
         let events = field(reply, "events")?.get();
         reply.only(&["events"])?;
         match serde_json::from_str(events) {
-            // A list without elements in Go.
+            // Go encodes a nil slice as null.
             Ok(Value::Null) => Ok("[]".to_owned()),
             Ok(Value::Array(all)) => match all.iter().find(|event| !is_event(event)) {
                 None => Ok(events.to_owned()),

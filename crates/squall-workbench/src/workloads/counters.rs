@@ -1,4 +1,4 @@
-//! `g-counter` and `pn-counter`: what was added is read everywhere in the end.
+//! `g-counter` and `pn-counter`: every node eventually returns the sum of all additions.
 
 use squall_check::checkers::Reading;
 use squall_node::Random;
@@ -6,20 +6,20 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload, field, is_integer, shown};
 use crate::body::Body;
 
-/// A counter that grows and shrinks.
+/// A counter that can increase and decrease.
 pub(super) static PN_COUNTER: Workload = COUNTER;
 
 /// A counter that only grows.
 pub(super) static G_COUNTER: Workload = Workload {
     name: "g-counter",
-    help: "all nodes end up with the same sum of a counter that only grows",
+    help: "all nodes converge on the same value of a grow-only counter",
     machine: |_| Box::new(Counter { shrinks: false }),
     ..COUNTER
 };
 
 const COUNTER: Workload = Workload {
     name: "pn-counter",
-    help: "all nodes end up with the same sum of a counter",
+    help: "all nodes converge on the same value of a counter",
     functions: &[
         Function { name: "add", is_idempotent: false },
         Function { name: "read", is_idempotent: true },
@@ -37,7 +37,8 @@ const COUNTER: Workload = Workload {
     rpcs: "add {\"delta\":int} -> add_ok; read -> read_ok {\"value\":int}",
 };
 
-/// Half of the slots add something from -5 to 4, the others read.
+/// The workload state for a counter. Half of the slots add a number from -5 to 4, and the rest
+/// read.
 #[derive(Clone)]
 struct Counter {
     shrinks: bool,
@@ -52,7 +53,7 @@ impl Machine for Counter {
                 return Some(Request { value: "null".to_owned(), ..READ });
             }
             let delta = i64::try_from(random.below(10)).unwrap_or(0) - 5;
-            // Of a counter that only grows the same stream is asked, without what is negative.
+            // A grow-only counter uses the same random stream, but skips negative deltas.
             if delta >= 0 || self.shrinks {
                 let fields = format!("\"delta\":{delta}");
                 return Some(Request { f: "add", value: delta.to_string(), fields });

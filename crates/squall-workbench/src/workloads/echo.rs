@@ -1,4 +1,4 @@
-//! `echo`: what is sent comes back.
+//! `echo`: a node returns each payload unchanged.
 
 use squall_check::echo;
 use squall_node::Random;
@@ -6,7 +6,7 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload, field};
 use crate::body::Body;
 
-/// What is sent comes back.
+/// The `echo` workload.
 pub(super) static ECHO: Workload = Workload {
     name: "echo",
     help: "every node returns the messages that it receives",

@@ -1,4 +1,4 @@
-//! `election`: clients ask each node again and again who leads.
+//! `election`: clients repeatedly ask each node for the current leader.
 
 use serde_json::{Value, json};
 use squall_check::checkers::Reading;
@@ -7,10 +7,10 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 
-/// A term has one leader.
+/// The `election` workload.
 pub(super) static ELECTION: Workload = Workload {
     name: "election",
-    help: "a term has one leader at most",
+    help: "each term has at most one leader",
     functions: &[Function { name: "leader", is_idempotent: true }],
     has_final: true,
     shows_progress: true,
@@ -22,8 +22,8 @@ pub(super) static ELECTION: Workload = Workload {
     figures: &["leader-count"],
     options: &[],
     promise: "a term has one leader at most, and in the end all nodes know the same one",
-    rpcs: "leader -> leader_ok {\"term\":int,\"leader\":node}: the term of this node, and who \
-           leads it, or null if it does not know",
+    rpcs: "leader -> leader_ok {\"term\":int,\"leader\":node}: the node's current term and its \
+         leader, or null if the leader is unknown",
 };
 
 #[derive(Clone)]
@@ -31,7 +31,7 @@ struct Election {
     nodes: Vec<String>,
 }
 
-/// Asks a node who leads.
+/// Builds a request for the current leader.
 pub(super) fn leader() -> Request {
     Request::bare("leader")
 }

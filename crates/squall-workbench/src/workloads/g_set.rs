@@ -1,11 +1,11 @@
-//! `g-set`: what was added to a set is in it everywhere in the end.
+//! `g-set`: an element added to a grow-only set eventually appears on every node.
 
 use squall_check::set_full;
 
 use super::broadcast::{Elements, FIGURES, Words};
 use super::{Function, Workload};
 
-/// What was added to a set is in it everywhere in the end.
+/// The `g-set` workload.
 pub(super) static G_SET: Workload = Workload {
     name: "g-set",
     help: "every node ends up with every element that was added to a set",

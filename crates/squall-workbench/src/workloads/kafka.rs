@@ -1,9 +1,10 @@
-//! `kafka`: logs by key, to which messages are sent, and which consumers poll from where they are.
+//! `kafka`: producers append messages to per-key logs, and consumers poll them from their current
+//! offsets.
 //!
-//! A client knows how far it has polled each of its keys. It begins with none; an `assign` gives it
-//! some, from what was committed for them. What a poll has brought is committed before the poll is
-//! done. In the end every worker begins anew, takes all keys from their beginning, and polls until
-//! it has seen what was acknowledged.
+//! A client tracks its position in each of its keys. It starts with no keys, and an `assign` gives
+//! it some, starting at their committed offsets. A poll completes only after its offsets are
+//! committed. In the final phase, every worker restarts as a new client, is assigned all keys from
+//! offset 0, and polls until it has seen every acknowledged message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use super::{CRASH, Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 use crate::clients::slot_random;
 
-/// Logs by key.
+/// The `kafka` workload.
 pub(super) static KAFKA: Workload = Workload {
     name: "kafka",
     help: "every message sent to a log is polled once and in order",
@@ -41,17 +42,16 @@ pub(super) static KAFKA: Workload = Workload {
            -> list_committed_offsets_ok {\"offsets\":{str:int}}",
 };
 
-/// One of so many operations is an `assign`.
+/// One in this many operations is an `assign`.
 const ASSIGN_EVERY: u64 = 64;
-/// So often a worker crashes, on average.
+/// Mean time between crashes of a worker.
 const CRASH_EVERY_NS: u64 = 30_000_000_000;
-/// In the end a client polls on while there is something new, and so often in vain, with a pause
-/// before each of these.
+/// In the final phase, the pause after an empty poll and the maximum number of empty polls.
 const PAUSE: Duration = Duration::from_millis(200);
 const LAST_POLLS_MAX: u32 = 50;
 const ASSIGN: &str = "list_committed_offsets";
 
-/// Key to offset.
+/// Offsets by key.
 type Offsets = BTreeMap<String, u64>;
 
 #[derive(Clone)]
@@ -59,23 +59,24 @@ struct Logs {
     seed: u64,
     next_slot: u64,
     keys: Keys,
-    /// A slot is a crash in so many of [`CRASH_EVERY_NS`] cases.
+    /// The probability that a slot is a crash, as a numerator over [`CRASH_EVERY_NS`].
     crash_weight: u64,
-    /// What each client polls next.
+    /// The offsets that each client polls next.
     positions: BTreeMap<i64, Offsets>,
-    /// Where it goes on once what it has just polled is committed. If that fails so does the poll,
-    /// and the client polls the same again.
+    /// The offsets that each client advances past once its commit succeeds. If the commit fails,
+    /// the poll fails too, and the client polls the same offsets again.
     moves: BTreeMap<i64, Offsets>,
-    /// What each client has asked to commit in its operation, or was told as committed.
+    /// The offsets that each client tried to commit in its current operation, or received as
+    /// committed.
     committed: BTreeMap<i64, Offsets>,
     /// The highest offset that was acknowledged for each key.
     ends: Offsets,
-    /// How many messages were sent. Each poll that brings something new brings one of them, unless
-    /// a node makes up messages.
+    /// Number of messages sent. This bounds the number of polls with new messages, unless a node
+    /// invents messages.
     sent: u32,
-    /// How often each worker has asked in the end: in vain, and at all.
+    /// By worker: the number of empty requests and of all requests in the final phase.
     last: BTreeMap<usize, (u32, u32)>,
-    /// Clients whose last poll has brought something new.
+    /// Clients whose last poll returned new messages.
     fresh: BTreeSet<i64>,
 }
 
@@ -103,14 +104,14 @@ impl Logs {
         Request { f: "poll", value: json!([["poll"]]).to_string(), fields }
     }
 
-    /// Takes all keys, from their beginning, whatever was committed.
+    /// Assigns all keys to a client from offset 0, ignoring committed offsets.
     fn assign_all(&mut self, process: i64) -> Request {
         let start = self.ends.keys().map(|key| (key.clone(), 0)).collect();
         self.positions.insert(process, start);
         assign(&self.ends.keys().collect::<Vec<_>>())
     }
 
-    /// Whether a client has polled all that was acknowledged.
+    /// Returns whether a client has polled every acknowledged message.
     fn has_seen_all(&self, process: i64) -> bool {
         let position = self.positions.get(&process);
         let is_seen = |(key, end): (&String, &u64)| {
@@ -173,7 +174,7 @@ impl Machine for Logs {
         if is_over || self.has_seen_all(at.process) {
             return None;
         }
-        // A client that was not answered goes on as another one, which begins anew.
+        // After a timeout the worker continues as a new client, which must start over.
         let is_new = !self.positions.contains_key(&at.process);
         Some((pause, if is_new { self.assign_all(at.process) } else { self.poll(at.process) }))
     }
@@ -282,7 +283,7 @@ impl Machine for Logs {
     }
 }
 
-/// Key to messages with their offsets, where `null` is an empty list.
+/// Parses the messages and offsets of a poll response, treating `null` as an empty list.
 fn messages(reply: &Body<'_>) -> Result<BTreeMap<String, Vec<(u64, Value)>>, String> {
     let text = field(reply, "msgs")?.get();
     let found: BTreeMap<String, Option<Vec<(u64, Value)>>> = serde_json::from_str(text)

@@ -1,8 +1,8 @@
-//! `lin-kv`: registers that behave as if there were one copy of each.
+//! `lin-kv`: linearizable registers, which behave as if there were a single copy of each.
 //!
-//! Workers form groups of 2 N. A group works on one key: N workers only read, the others write
-//! and compare-and-set. A group takes the next key once more than `max(20, 2 N)` processes have
-//! worked on it, so that no key's history grows without end.
+//! With N nodes, workers form groups of 2N. Each group uses one key: N workers only read, and the
+//! rest write and compare-and-set. A group moves to a new key once more than `max(20, 2N)`
+//! processes have used it, which bounds each key's history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use squall_world::Plan;
 use super::{Evidence, Function, Machine, Request, Turn, Workload, field};
 use crate::body::Body;
 
-/// Registers that behave as if there were one copy of each.
+/// The `lin-kv` workload.
 pub(super) static LIN_KV: Workload = Workload {
     name: "lin-kv",
     help: "every key is a linearizable register",

@@ -1,10 +1,11 @@
-//! `lock`: one lock, which one client holds at a time.
+//! `lock`: a single lock that at most one client holds at a time.
 //!
-//! Every client takes it and gives it back, in turn. Its history calls that `acquire` and
-//! `release`, as those of other tools do.
+//! Every client alternates between locking and unlocking. The history calls these operations
+//! `acquire` and `release`, as other tools do.
 //!
-//! Nobody asks a node that is down. So who had the lock when it was killed still has it when it is
-//! back, and others are free to ask whether the node knows that.
+//! Clients send no requests to a node that is down. A client that held the lock when its node was
+//! killed therefore still holds it after the restart, and other clients can test whether the node
+//! remembers that.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload};
 use crate::body::Body;
 
-/// One lock, which one client holds at a time.
+/// The `lock` workload.
 pub(super) static LOCK: Workload = Workload {
     name: "lock",
     help: "a lock is held by one client at a time",
@@ -37,7 +38,7 @@ pub(super) static LOCK: Workload = Workload {
 
 #[derive(Clone, Default)]
 struct Lock {
-    /// Who was given the lock, and has not given it back.
+    /// Processes that have acquired the lock and not yet released it.
     holders: BTreeSet<i64>,
 }
 

@@ -1,7 +1,7 @@
-//! Workloads: what clients ask, and what they were promised.
+//! Workloads: the requests that clients send, and the guarantees that they expect.
 //!
-//! A workload is one file and one line in [`WORKLOADS`]. It is a deterministic machine: at an
-//! operation slot it decides what the worker asks, from its own state and the draws of the slot.
+//! Each workload has one file and one entry in [`WORKLOADS`]. It is a deterministic state machine
+//! that derives a worker's next request from its own state and the random draws of the slot.
 
 mod broadcast;
 pub(crate) mod by_hand;
@@ -30,7 +30,7 @@ use squall_world::Plan;
 
 use crate::body::Body;
 
-/// Every workload, by name.
+/// All workloads, sorted by name.
 pub static WORKLOADS: &[&Workload] = &[
     &broadcast::BROADCAST,
     &chat::CHAT,
@@ -52,67 +52,70 @@ pub static WORKLOADS: &[&Workload] = &[
     &unique_ids::UNIQUE_IDS,
 ];
 
-/// A workload.
+/// The description of a workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
-    /// Its name on the command line.
+    /// The workload's name on the command line.
     pub name: &'static str,
-    /// One line for the help.
+    /// A one-line description for `--help`.
     pub help: &'static str,
-    /// What its clients call.
+    /// The functions that its clients call.
     pub functions: &'static [Function],
-    /// Whether workers ask once more after the cluster had time to recover.
+    /// Whether workers send final requests after the recovery period.
     pub has_final: bool,
-    /// Whether they do so at embedded nodes, to see that these go on once all faults are over.
+    /// Whether workers send final requests to built-in nodes, to check that they make progress
+    /// after all faults have ended.
     pub shows_progress: bool,
-    /// Whether a worker keeps its client after an operation that nobody knows the end of.
+    /// Whether a worker keeps its client after an operation with an unknown outcome.
     pub keeps_client: bool,
-    /// Concurrency must be a multiple of this many times the node count; that is also the default.
+    /// Default number of clients per node. The concurrency must be a multiple of this times the
+    /// node count.
     pub concurrency_per_node: u64,
-    /// How long a client waits, in ms, for this mean latency in ms; `None`: as long as usual.
+    /// Computes the client timeout from the mean latency, both in ms. `None` selects the default
+    /// timeout.
     pub timeout_ms: Option<fn(u64) -> u64>,
-    /// Makes the machine of a run.
+    /// Creates the workload's state machine for a run.
     pub machine: fn(&Plan) -> Box<dyn Machine>,
-    /// Judges the history of a run.
+    /// Checks the history of a run.
     pub check: fn(&Evidence<'_>) -> Outcome,
-    /// The figures that its checker gives, beside those that every run has.
+    /// The metrics that its checker reports, in addition to the standard ones.
     pub figures: &'static [&'static str],
-    /// Knobs of the plan that only it reads; each is a flag of the same name.
+    /// The plan knobs specific to this workload. Each has a flag of the same name.
     pub options: &'static [&'static str],
-    /// The promise, in the words of a report.
+    /// The guarantee, as worded in reports.
     pub promise: &'static str,
-    /// What clients ask and nodes answer, in short: the help for an answer that is wrong.
+    /// A summary of the protocol, shown as a hint when a response is malformed.
     pub rpcs: &'static str,
 }
 
 impl Workload {
-    /// Whether `--consistency-models` names one of the promises of a store, and no models of
-    /// transactions.
+    /// Returns whether `--consistency-models` names a store guarantee rather than transaction
+    /// isolation models.
     #[must_use]
     pub fn is_store(&self) -> bool {
         self.name == store::STORE.name
     }
 }
 
-/// What a run is judged by.
+/// The input to a workload's checker.
 #[derive(Clone, Copy, Debug)]
 pub struct Evidence<'a> {
-    /// What the run had read.
+    /// The run's plan.
     pub plan: &'a Plan,
-    /// What its clients saw.
+    /// The history that the clients observed.
     pub history: &'a History,
-    /// When faults were in force. If the run was cut off, that counts as one: what was under way
-    /// then proves nothing.
+    /// The periods in which faults were in force. A cut-off run counts as having a fault at its
+    /// end, since operations pending then prove nothing.
     pub faults: &'a [FaultSpan],
-    /// Whether the smallest part that is broken in the same way is looked for. That takes longer
-    /// than all the rest.
+    /// Whether to search for minimal counterexamples, which takes longer than the rest of the
+    /// check.
     pub wants_cores: bool,
 }
 
 impl Evidence<'_> {
-    /// What a checker says of the whole history, with the smallest part that is as broken.
+    /// Runs the named checker on the history, and minimizes its counterexamples if requested.
     fn judged_as(&self, checker: &str, reading: &Reading) -> Outcome {
-        let checker = checkers::find(checker).expect("a name of `CHECKERS`");
+        let checker = checkers::find(checker).expect("the checker is listed in `CHECKERS`");
         let mut outcome = (checker.check)(self.history, reading);
         if self.wants_cores {
             checker.find_cores(self.history, reading, &mut outcome);
@@ -120,10 +123,10 @@ impl Evidence<'_> {
         outcome
     }
 
-    /// What a checker said that knows more of the run than its history, with the smallest part
-    /// that the checker of this name finds as broken without that.
+    /// Adds minimal counterexamples to an outcome that was computed with extra information about
+    /// the run. Minimization uses the named checker, which sees only the history.
     fn with_cores(&self, checker: &str, mut outcome: Outcome) -> Outcome {
-        let checker = checkers::find(checker).expect("a name of `CHECKERS`");
+        let checker = checkers::find(checker).expect("the checker is listed in `CHECKERS`");
         if self.wants_cores {
             checker.find_cores(self.history, &Reading::usual(), &mut outcome);
         }
@@ -131,144 +134,145 @@ impl Evidence<'_> {
     }
 }
 
-/// What clients call.
+/// A function that clients call.
 #[derive(Clone, Copy, Debug)]
 pub struct Function {
-    /// Its name: the `type` of the request.
+    /// The function's name, which is the `type` of its requests.
     pub name: &'static str,
-    /// Whether it has no effect: an unknown end then counts as a failure.
+    /// Whether the function has no side effects. If so, an unknown outcome counts as a failure.
     pub is_idempotent: bool,
 }
 
-/// The state of a workload in a run. Cloned with the World.
+/// The state of a workload during a run. It is cloned with the World.
 pub trait Machine {
-    /// What every node is told before the first operation, as the fields of a request.
+    /// Returns the request to send to `node` before the first operation, if any.
     fn setup(&self, node: usize) -> Option<Request> {
         let _: usize = node;
         None
     }
 
-    /// What this worker asks at this slot; `None`: nothing, the slot passes.
+    /// Returns the worker's request for this slot, or `None` to skip the slot.
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request>;
 
-    /// What this worker asks in the final phase.
+    /// Returns the worker's first request in the final phase.
     fn last(&mut self, at: Turn) -> Option<Request> {
         let _: Turn = at;
         None
     }
 
-    /// The value of an operation that succeeded, from its request's value and the reply. The
-    /// ids and the type of the reply have been looked at already.
+    /// Returns the history value of a successful operation, given its request and reply. The
+    /// reply's ids and type have already been checked.
     ///
     /// # Errors
-    /// What is wrong with the reply, and at which field.
+    /// Fails if the reply is malformed, naming the offending field.
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String>;
 
-    /// What its client knows of an operation that ends, beside its value, as a JSON object: fields
-    /// of the event in the history. `node` was asked last.
+    /// Returns extra fields for the history event of a completed operation, as a JSON object.
+    /// `node` received the last request.
     fn fields(&mut self, process: i64, node: &str) -> Option<String> {
         let _: (i64, &str) = (process, node);
         None
     }
 
-    /// What an operation is called in the history, by what its first request asks for.
+    /// Returns an operation's name in the history, given the type of its first request.
     fn name_of(&self, f: &'static str) -> &'static str {
         f
     }
 
-    /// Whether an operation that is none of the workload's functions has no effect.
+    /// Returns whether an operation that is not one of the workload's functions has no side
+    /// effects.
     fn is_idempotent(&self, f: &str) -> bool {
         let _: &str = f;
         false
     }
 
-    /// Whether a request that is done twice has the effect of one. Others are repeated only for
-    /// nodes that recognise a repetition.
+    /// Returns whether executing a request twice has the same effect as executing it once. Other
+    /// requests are retried only on nodes that deduplicate them.
     fn may_repeat(&self, f: &str) -> bool {
         let _: &str = f;
         true
     }
 
-    /// What the client of this process still has to ask after this reply, before its operation is
-    /// done.
+    /// Returns the follow-up request that the client must send after this reply to complete its
+    /// operation, if any.
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
         let _: (i64, &Request, &Body<'_>) = (process, request, reply);
         None
     }
 
-    /// What this worker asks in the final phase after it has ended an operation of that, and how
-    /// much later.
+    /// Returns the worker's next request in the final phase, and the delay before it.
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
         let _: Turn = at;
         None
     }
 
-    /// Whether the last operation of this worker in the final phase has brought something new.
-    /// A worker that has waited long enough for something new asks nothing further.
+    /// Returns whether the worker's last operation in the final phase returned new data. A worker
+    /// that makes no progress for long enough gives up.
     fn has_progressed(&self, at: Turn) -> bool {
         let _: Turn = at;
         false
     }
 
-    /// Whether this error, such as `precondition-failed`, is a regular result of the function `f`
-    /// and not a refusal to serve it.
+    /// Returns whether an error, such as `precondition-failed`, is a regular result of the function
+    /// `f` rather than a refusal to serve it.
     fn is_result(&self, f: &str, error: &str) -> bool {
         let _: (&str, &str) = (f, error);
         false
     }
 
-    /// Whether the value of a successful operation shows that the cluster has not yet replaced
-    /// the `absent` node.
+    /// Returns whether the value of a successful operation shows that the cluster has not yet
+    /// replaced the `absent` node.
     fn depends_on(&self, value: &Value, absent: &str) -> bool {
         let _: (&Value, &str) = (value, absent);
         false
     }
 
-    /// A copy.
+    /// Clones the state machine.
     fn copy(&self) -> Box<dyn Machine>;
 }
 
-/// The function of a client that gives up: nothing is asked, and its worker goes on as another one.
+/// The pseudo-function for a client crash. No request is sent, and the worker continues as a new
+/// client.
 pub(crate) const CRASH: &str = "crash";
 
-/// Whose turn it is.
+/// The slot and worker for which a request is generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Turn {
-    /// Number of the slot.
+    /// The slot number.
     pub slot: u64,
-    /// Number of the worker.
+    /// The worker's index.
     pub worker: usize,
-    /// Process number of the history.
+    /// The process number in the history.
     pub process: i64,
-    /// Whether the node that it would ask was killed and is not back yet.
+    /// Whether the worker's node was killed and has not yet restarted.
     pub is_down: bool,
 }
 
-/// A request of a client.
+/// A client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The function, `type` of the body.
+    /// The function, which is the `type` of the body.
     pub f: &'static str,
     /// The value in the history, as JSON.
     pub value: String,
-    /// The further keys of the body, as JSON: `"echo":"hi"`. May be empty.
+    /// The remaining fields of the body as JSON, such as `"echo":"hi"`. May be empty.
     pub fields: String,
 }
 
 impl Request {
-    /// A request that sends nothing but its function.
+    /// Creates a request without any fields.
     fn bare(f: &'static str) -> Self {
         Self { f, value: "null".to_owned(), fields: String::new() }
     }
 
-    /// A request that sends the fields of this map, which is also its value in the history.
+    /// Creates a request with the fields of `map`, which is also its value in the history.
     fn of_map(f: &'static str, map: &serde_json::Value) -> Self {
         let value = map.to_string();
         let fields = value[1..value.len() - 1].to_owned();
         Self { f, value, fields }
     }
 
-    /// The body, with its id.
+    /// Returns the JSON body of the request, with the given message id.
     #[must_use]
     pub fn body(&self, msg_id: u64) -> String {
         let comma = if self.fields.is_empty() { "" } else { "," };
@@ -278,7 +282,7 @@ impl Request {
     }
 }
 
-/// Adds something that a person should know to what a checker has said.
+/// Appends a human-readable note to a checker's result.
 fn add_note(outcome: &mut Outcome, text: String) {
     let key = Value::keyword("note");
     let Value::Map(pairs) = &outcome.result else { return };
@@ -288,18 +292,19 @@ fn add_note(outcome: &mut Outcome, text: String) {
     outcome.result = Value::map(others.chain([(key.clone(), Value::str(text))]));
 }
 
-/// The workload of this name.
+/// Returns the workload called `name`.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Workload> {
     WORKLOADS.iter().find(|workload| workload.name == name).copied()
 }
 
-/// A field of a reply that must be there.
+/// Returns a required field of a reply.
 fn field<'b>(reply: &Body<'b>, key: &str) -> Result<&'b RawValue, String> {
     reply.field(key).ok_or_else(|| format!("the reply has no {key:?}"))
 }
 
-/// A list of integers, where `null` is an empty list (Go's nil slices).
+/// Validates a list of integers. `null` counts as an empty list, since Go encodes nil slices that
+/// way.
 fn integers(raw: &RawValue, key: &str) -> Result<String, String> {
     let text = raw.get();
     if text == "null" {
@@ -314,13 +319,13 @@ fn integers(raw: &RawValue, key: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Whether a JSON text is an integer, of any size.
+/// Returns whether `text` is a JSON integer of any size.
 pub(crate) fn is_integer(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text);
     !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// A text for a message, shortened.
+/// Truncates `text` to 80 characters for use in a message.
 pub(crate) fn shown(text: &str) -> String {
     if text.chars().count() <= 80 {
         return text.to_owned();

@@ -1,4 +1,4 @@
-//! `placement`: clients ask where keys belong, before and after a server is added.
+//! `placement`: clients ask which server owns each key, before and after a server is added.
 
 use serde_json::{Value, json};
 use squall_check::placement;
@@ -7,10 +7,10 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 
-/// Keys are spread evenly, and few of them move.
+/// The `placement` workload.
 pub(super) static PLACEMENT: Workload = Workload {
     name: "placement",
-    help: "all nodes place a key on the same server, evenly, and few keys move to a new one",
+    help: "nodes agree on each key's server, load is even, and few keys move to a new server",
     functions: &[Function { name: "place", is_idempotent: true }],
     has_final: false,
     shows_progress: false,
@@ -25,8 +25,8 @@ pub(super) static PLACEMENT: Workload = Workload {
     figures: &["moved-percent", "fullest-percent"],
     options: &["key_count"],
     promise: "each key has one place, servers get even shares, and few keys move to a new one",
-    rpcs: "place {\"key\":str,\"servers\":[str]} -> place_ok {\"server\":str}: which of these \
-           servers has the key",
+    rpcs: "place {\"key\":str,\"servers\":[str]} -> place_ok {\"server\":str}: the server that \
+         owns the key",
 };
 
 const SERVERS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -38,7 +38,7 @@ struct Questions {
     keys: u64,
 }
 
-/// Asks where a key belongs among the first servers.
+/// Builds a request to place `key` on one of the first `servers` servers.
 pub(super) fn place(key: &str, servers: usize) -> Request {
     let servers = &SERVERS[..servers.clamp(1, SERVERS.len())];
     Request::of_map("place", &json!({ "key": key, "servers": servers }))

@@ -1,4 +1,4 @@
-//! `presence`: people say again and again that they are there, and stop for a while now and then.
+//! `presence`: users send regular heartbeats, and periodically go offline for a while.
 
 use serde_json::{Value, json};
 use squall_check::presence;
@@ -8,10 +8,10 @@ use squall_world::Plan;
 use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 
-/// Who is there is shown, and nobody else.
+/// The `presence` workload.
 pub(super) static PRESENCE: Workload = Workload {
     name: "presence",
-    help: "who is there is shown, and who has left is not",
+    help: "online users are listed, and users who have left are not",
     functions: &[
         Function { name: "alive", is_idempotent: false },
         Function { name: "online", is_idempotent: true },
@@ -33,14 +33,14 @@ pub(super) static PRESENCE: Workload = Workload {
     figures: &[],
     options: &[],
     promise: "who says to be there is shown everywhere, and who has been silent for long is not",
-    rpcs: "alive {\"user\":str} -> alive_ok: this user is there; online -> online_ok \
-           {\"users\":[str]}: who has said so in the last 4 seconds, and nobody who has been \
-           silent for 8",
+    rpcs: "alive {\"user\":str} -> alive_ok: a heartbeat from this user; online -> online_ok \
+         {\"users\":[str]}: every user seen in the last 4 seconds, and none who has been silent \
+         for 8 seconds",
 };
 
-/// News may need so many messages until every node has it.
+/// Maximum number of hops that an update may need to reach every node.
 const HOPS: u64 = 4;
-/// Somebody is there for so long, and then silent for as long.
+/// How long a user stays online, and then how long they stay offline.
 const STAY_NS: u64 = 15_000_000_000;
 
 fn latency_ns(plan: &Plan) -> u64 {
@@ -53,12 +53,12 @@ struct People {
     slot_ns: u64,
 }
 
-/// Somebody is there.
+/// Builds a heartbeat request for `user`.
 pub(super) fn alive(user: &str) -> Request {
     Request::of_map("alive", &json!({ "user": user }))
 }
 
-/// Asks who is there.
+/// Builds a request for the list of online users.
 pub(super) fn online() -> Request {
     Request::bare("online")
 }
@@ -68,7 +68,7 @@ impl Machine for People {
         if at.is_down {
             return None;
         }
-        // Every second one comes when the others leave.
+        // Half of the users come online when the other half leave.
         let stays = at.slot * self.slot_ns / STAY_NS + at.worker as u64;
         let is_there = stays.is_multiple_of(2);
         let user = format!("user-{}", at.worker);
@@ -86,7 +86,7 @@ impl Machine for People {
         let users = field(reply, "users")?.get();
         reply.only(&["users"])?;
         match serde_json::from_str(users) {
-            // A list without elements in Go.
+            // Go encodes a nil slice as null.
             Ok(Value::Null) => Ok("[]".to_owned()),
             Ok(Value::Array(all)) if all.iter().all(Value::is_string) => Ok(users.to_owned()),
             _ => Err(format!("\"users\" must be a list of names, got {}", shown(users))),

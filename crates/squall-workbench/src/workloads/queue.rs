@@ -1,9 +1,8 @@
-//! `queue`: producers put jobs into a queue, and workers do them.
+//! `queue`: producers enqueue jobs, and workers process them.
 //!
-//! A worker that has got a job mostly completes it. Sometimes it fails, needs more time, works
-//! longer than its lease, or goes away for good. Who enqueues a job and is not answered enqueues it
-//! again, with the same key. In the end the workers do what is left, until it is known what has
-//! become of every job that was accepted.
+//! A worker usually completes its job. Sometimes it fails the job, extends the lease, overruns the
+//! lease, or crashes. A producer that gets no response enqueues the job again with the same key. In
+//! the final phase, workers drain the queue until the outcome of every accepted job is known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +14,10 @@ use squall_world::Plan;
 use super::{CRASH, Function, Machine, Request, Turn, Workload, field, is_integer, shown};
 use crate::body::Body;
 
-/// Jobs are done, by one worker at a time.
+/// The `queue` workload.
 pub(super) static QUEUE: Workload = Workload {
     name: "queue",
-    help: "every job is done, by one worker at a time",
+    help: "every job is processed, by one worker at a time",
     functions: &[
         Function { name: "enqueue", is_idempotent: false },
         Function { name: "dequeue", is_idempotent: false },
@@ -37,27 +36,28 @@ pub(super) static QUEUE: Workload = Workload {
     figures: &["accepted-count", "completed-count", "dead-count", "attempt-count", "late-count"],
     options: &[],
     promise: "a job that was accepted is done, by one worker at a time",
-    rpcs: "enqueue {\"job\":any,\"priority\":int,\"delay_ms\":int,\"attempts\":int,\"key\":str,\
-           \"limit\":int} -> enqueue_ok {\"id\":int}, or error 22 if as many wait; dequeue \
-           {\"lease_ms\":int} -> dequeue_ok {\"id\":int,\"job\":any,\"token\":int}, or error 15 \
-           if nothing is ready; complete {\"id\":int,\"token\":int} -> complete_ok, or error 22 \
-           if the lease is over; fail {\"id\":int,\"token\":int} -> fail_ok; heartbeat \
-           {\"id\":int,\"token\":int} -> heartbeat_ok; dead_letters -> dead_letters_ok \
-           {\"jobs\":[any]}",
+    rpcs: "enqueue {\"job\":any,\"priority\":int,\"delay_ms\":int,\"attempts\":int,\
+         \"key\":str,\"limit\":int} \
+         -> enqueue_ok {\"id\":int}, or error 22 if the queue is at its limit; dequeue \
+         {\"lease_ms\":int} -> dequeue_ok {\"id\":int,\"job\":any,\"token\":int}, or error 15 if \
+         no job is ready; complete {\"id\":int,\"token\":int} -> complete_ok, or error 22 if the \
+         lease has expired; fail {\"id\":int,\"token\":int} -> fail_ok; heartbeat \
+         {\"id\":int,\"token\":int} -> heartbeat_ok; dead_letters -> dead_letters_ok \
+         {\"jobs\":[any]}",
 };
 
-/// A lease lasts for so many operations of a worker, within these bounds in ms.
+/// The lease time as a number of worker operations, and its bounds in ms.
 const LEASE: u64 = 4;
 const LEASE_MS_MIN: u64 = 100;
 const LEASE_MS_MAX: u64 = 3_000;
-/// How often a job is tried, and how many may wait.
+/// Maximum attempts per job, and maximum number of waiting jobs.
 const ATTEMPTS: u64 = 3;
 const LIMIT: u64 = 10;
-/// One of so many jobs is enqueued twice by somebody who has no reason to.
+/// One in this many jobs is enqueued again even though it was acknowledged.
 const REPEATED: u64 = 8;
-/// So often a worker says the same of its job if it is not obeyed.
+/// Maximum number of requests for a job before a worker gives up on completing or failing it.
 const SAID_MAX: u32 = 2;
-/// In the end a worker that has found nothing asks again after a pause, so often at most.
+/// In the final phase, the pause after an empty dequeue and the maximum number of retries.
 const PAUSE: Duration = Duration::from_millis(200);
 const LAST_MAX: u32 = 50;
 
@@ -65,31 +65,31 @@ const LAST_MAX: u32 = 50;
 struct Work {
     lease_ms: u64,
     jobs_count: u64,
-    /// By process: what it works on.
+    /// The job that each process holds.
     held: BTreeMap<i64, Held>,
-    /// By worker: what it has asked last, if that was not answered well.
+    /// Each worker's last request, unless it succeeded.
     asked: BTreeMap<usize, (i64, Request)>,
-    /// By worker: a job that it enqueues again.
+    /// The job that each worker will enqueue again.
     doubtful: BTreeMap<usize, Request>,
-    /// Jobs that were accepted, and of which nobody knows yet that they are done.
+    /// Accepted jobs that are not yet known to be finished.
     open: BTreeSet<String>,
-    /// Those of which it is known, or that are dead letters.
+    /// Jobs that are known to be finished or are dead letters.
     settled: BTreeSet<String>,
     /// Clients that have just completed a job.
     fresh: BTreeSet<i64>,
-    /// By worker: how often it has found nothing in the end.
+    /// Each worker's number of empty responses in the final phase.
     in_vain: BTreeMap<usize, u32>,
-    /// Jobs completed in the final phase.
+    /// Number of jobs completed in the final phase.
     drained: usize,
 }
 
-/// A job that a worker has.
+/// A job leased to a worker.
 #[derive(Clone, Debug)]
 struct Held {
     job: Value,
     id: Value,
     token: Value,
-    /// So many slots pass before the worker says something.
+    /// Number of slots that the worker skips before its next request.
     sleeps: u64,
     said: u32,
 }
@@ -122,7 +122,7 @@ impl Work {
         enqueue(&json!(job), random.below(3), delay_ms)
     }
 
-    /// What a worker says of its job.
+    /// Builds a `complete`, `fail` or `heartbeat` request for the job that `process` holds.
     fn say(&mut self, process: i64, f: &'static str) -> Option<Request> {
         let held = self.held.get_mut(&process)?;
         held.said += 1;
@@ -134,8 +134,8 @@ impl Work {
         Some(Request { f, value, fields })
     }
 
-    /// What a worker has asked last, if that was not answered well: of a job that it was about to
-    /// complete nobody knows whether it is done, and it may have enqueued one in vain.
+    /// Handles a worker's last request if it did not succeed. An enqueue is retried. A job whose
+    /// completion has an unknown outcome is no longer waited for.
     fn look_back(&mut self, at: Turn) {
         let Some((process, request)) = self.asked.remove(&at.worker) else { return };
         match request.f {
@@ -145,7 +145,7 @@ impl Work {
         }
     }
 
-    /// It is known what has become of these jobs.
+    /// Marks jobs as finished.
     fn settle(&mut self, jobs: impl IntoIterator<Item = String>) {
         for job in jobs {
             self.open.remove(&job);
@@ -159,7 +159,7 @@ impl Work {
     }
 }
 
-/// Enqueues a job.
+/// Builds a request to enqueue a job.
 pub(super) fn enqueue(job: &Value, priority: u64, delay_ms: u64) -> Request {
     let fields = [
         ("job", job.to_string()),
@@ -172,12 +172,12 @@ pub(super) fn enqueue(job: &Value, priority: u64, delay_ms: u64) -> Request {
     request("enqueue", &fields)
 }
 
-/// Wants a job, for so long.
+/// Builds a request to lease a job for `lease_ms`.
 pub(super) fn dequeue(lease_ms: u64) -> Request {
     request("dequeue", &[("lease_ms", lease_ms.to_string())])
 }
 
-/// A request whose value in the history has the same fields.
+/// Builds a request whose value in the history has the same fields as its body.
 fn request(f: &'static str, fields: &[(&str, String)]) -> Request {
     let fields: Vec<String> =
         fields.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect();
@@ -185,13 +185,13 @@ fn request(f: &'static str, fields: &[(&str, String)]) -> Request {
     Request { f, value: format!("{{{fields}}}"), fields }
 }
 
-/// The job that a request is about, as JSON.
+/// Returns the job that a request refers to, as JSON.
 fn job_of(request: &Request) -> Option<String> {
     let value: Value = serde_json::from_str(&request.value).ok()?;
     value.get("job").map(Value::to_string)
 }
 
-/// The value of an operation with what was answered.
+/// Returns the request's value, extended with the given fields of the reply.
 fn with(request: &Request, reply: &Body<'_>, keys: &[&str]) -> Result<String, String> {
     let mut value = request.value.trim_end_matches('}').to_owned();
     for key in keys {
@@ -253,7 +253,7 @@ impl Machine for Work {
         }
         let in_vain = self.in_vain.entry(at.worker).or_default();
         *in_vain += 1;
-        // Every other time it looks whether what it misses is a dead letter.
+        // On every other attempt, check whether the missing jobs are dead letters.
         if *in_vain % 2 == 1 {
             let request = Request::bare("dead_letters");
             return Some((Duration::ZERO, request));
@@ -277,7 +277,7 @@ impl Machine for Work {
                 reply.only(&["jobs"])?;
                 match serde_json::from_str(jobs) {
                     Ok(Value::Array(_)) => Ok(jobs.to_owned()),
-                    // A list without elements in Go.
+                    // Go encodes a nil slice as null.
                     Ok(Value::Null) => Ok("[]".to_owned()),
                     _ => Err(format!("\"jobs\" must be a list of jobs, got {}", shown(jobs))),
                 }
@@ -297,7 +297,7 @@ impl Machine for Work {
                 let job = job_of(request)?;
                 let is_chosen = job.parse().is_ok_and(|job: u64| job.is_multiple_of(REPEATED));
                 let is_new = !self.settled.contains(&job) && self.open.insert(job);
-                // Some enqueue a job again although they know that it was accepted.
+                // Occasionally enqueue an accepted job again, to test deduplication.
                 if let Some((worker, (_, asked))) = worker.zip(asked)
                     && is_new
                     && is_chosen
@@ -307,7 +307,8 @@ impl Machine for Work {
             }
             "dequeue" => {
                 let (job, id, token) = (value("job")?, value("id")?, value("token")?);
-                // One of eight workers is slow: its lease is over before it says anything.
+                // One lease in eight simulates a slow worker, and expires before the worker
+                // responds.
                 let sleeps = if token.as_u64()?.is_multiple_of(8) { 2 * LEASE } else { 0 };
                 self.held.insert(process, Held { job, id, token, sleeps, said: 0 });
             }
@@ -326,7 +327,7 @@ impl Machine for Work {
         None
     }
 
-    /// Who asks again for a job may get another one, and who gives one back again is refused.
+    /// A retried `dequeue` may lease a second job, and a retried `fail` is rejected.
     fn may_repeat(&self, f: &str) -> bool {
         f != "dequeue" && f != "fail"
     }

@@ -1,7 +1,8 @@
-//! `store`: keys that are read, written and deleted, as consistently as `--consistency` says.
+//! `store`: clients read, write and delete keys, with the consistency that `--consistency` selects.
 //!
-//! A few keys are in use at a time, and they change all the time: so every fault leaves keys behind
-//! whose last write it has met. In the end each key is read at several nodes.
+//! Only a few keys are active at a time, and they are replaced continuously, so every fault
+//! coincides with the last write to some key. In the final phase, each key is read from several
+//! nodes.
 
 use squall_check::Outcome;
 use squall_check::checkers::Reading;
@@ -12,10 +13,10 @@ use squall_world::Plan;
 use super::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field};
 use crate::body::Body;
 
-/// Keys with a chosen consistency.
+/// The `store` workload.
 pub(super) static STORE: Workload = Workload {
     name: "store",
-    help: "keys are as consistent as chosen: linearizable, fresh, durable or eventual",
+    help: "keys have the chosen consistency: linearizable, fresh, durable or eventual",
     functions: &[
         Function { name: "read", is_idempotent: true },
         Function { name: "write", is_idempotent: false },
@@ -35,10 +36,10 @@ pub(super) static STORE: Workload = Workload {
            {\"key\":K,\"value\":V} -> write_ok; delete {\"key\":K} -> delete_ok",
 };
 
-/// Keys in use at a time, and operations after which the oldest of them gives way to a new one.
+/// Number of active keys, and the number of operations after which the oldest is replaced.
 const KEYS_IN_USE: u64 = 2;
 const SLOTS_PER_KEY: u64 = 16;
-/// So many workers read each key in the end. Neighbours ask different nodes.
+/// Number of workers that read each key in the final phase. Adjacent workers use different nodes.
 const FINAL_READERS: u64 = 5;
 
 fn check(seen: &Evidence<'_>) -> Outcome {
@@ -46,15 +47,16 @@ fn check(seen: &Evidence<'_>) -> Outcome {
     let promise = named.unwrap_or(Promise::Linearizable);
     let reading = Reading { is_keyed: Some(true), ..Reading::usual() };
     let mut outcome = seen.judged_as(promise.checker(), &reading);
-    add_note(&mut outcome, format!("judged as {}: {}", promise.name(), promise.text()));
+    add_note(&mut outcome, format!("checked as {}: {}", promise.name(), promise.text()));
     outcome
 }
 
 #[derive(Clone)]
 struct Keys {
-    /// One more than the greatest key so far.
+    /// One more than the largest key so far.
     keys: u64,
-    /// By worker: the keys below this one were read in the final phase, or left to others.
+    /// Each worker's progress in the final phase: all smaller keys have been read or left to other
+    /// workers.
     read_upto: Vec<u64>,
 }
 
@@ -106,7 +108,7 @@ impl Machine for Keys {
         if request.f != "read" {
             return reply.only(&[]).map(|()| request.value.clone());
         }
-        // JavaScript leaves out what is undefined.
+        // JavaScript omits undefined fields.
         let value = field(reply, "value").map_or("null", |value| value.get());
         reply.only(&["value"])?;
         let key = request.value.split([',', '[']).nth(1).unwrap_or("null");

@@ -1,8 +1,8 @@
 //! `txn-list-append` and `txn-rw-register`: transactions that are isolated from each other.
 //!
-//! A transaction reads and writes one to four times. Its keys are drawn from ten that are in use,
-//! the last about half the time. What is written to a key is its next integer, from 1; a key that
-//! has got enough is replaced by a new one.
+//! A transaction has one to four reads and writes. Its keys are drawn from ten active keys, the
+//! last of which is chosen about half the time. The values written to a key are consecutive
+//! integers from 1, and a key that reaches its write limit is replaced by a new one.
 
 use std::collections::BTreeMap;
 
@@ -59,19 +59,19 @@ fn check(seen: &Evidence<'_>, checker: &str) -> Outcome {
     let count = seen.history.events.iter().filter(|event| is_zero(event)).count();
     if count > 0 {
         let text = format!(
-            "{count} transactions read 0 where nothing was written; that counts as null, which the \
-             protocol asks for"
+            "{count} transactions read 0 from a key that was never written; this was treated as \
+             null, which the protocol requires"
         );
         add_note(&mut outcome, text);
     }
     outcome
 }
 
-/// The field of an event whose transaction has read 0: how often.
+/// The event field that counts a transaction's reads of 0.
 const ZERO_READS: &str = "zero-reads";
 
-/// What is asked depends on all slots before, also on those that are left out: so leaving one out
-/// changes no other.
+/// The workload state. It advances through all slots, including omitted ones, so omitting a slot
+/// does not change any other request.
 #[derive(Clone)]
 struct Transactions {
     seed: u64,
@@ -79,7 +79,7 @@ struct Transactions {
     next_slot: u64,
     keys: Keys,
     length_max: u64,
-    /// How often the last transaction of a client has read 0, if it has.
+    /// Number of reads of 0 in each client's last transaction, if there were any.
     zero_reads: BTreeMap<i64, usize>,
 }
 
@@ -91,8 +91,8 @@ impl Transactions {
         Self { seed, write, next_slot, keys, length_max, zero_reads }
     }
 
-    /// The places of reads that say 0. Nobody writes 0 to a register: it is what maps of integers
-    /// in Go and C++ give for a key that they don't have.
+    /// Returns the indices of the reads that returned 0. No client writes 0, but integer maps in Go
+    /// and C++ return it for a missing key.
     fn zeros(&self, steps: &[[Value; 3]]) -> Vec<usize> {
         let is_zero = |step: &[Value; 3]| self.write == "w" && step[0] == "r" && step[2] == 0;
         (0..steps.len()).filter(|&at| is_zero(&steps[at])).collect()
@@ -111,7 +111,7 @@ impl Transactions {
     }
 }
 
-/// The keys in use, and how often each was written.
+/// The active keys, each with its number of writes.
 #[derive(Clone, Debug)]
 pub(super) struct Keys {
     keys: Vec<(u64, u64)>,
@@ -125,13 +125,13 @@ impl Keys {
         Self { keys, writes_max: knob("max_writes_per_key", 16) }
     }
 
-    /// A key to be read.
+    /// Draws a key to read.
     pub(super) fn draw(&self, random: &mut Random) -> u64 {
         self.keys[self.place(random)].0
     }
 
-    /// A key to be written, with its next value. One that was written often enough is replaced, and
-    /// drawn anew.
+    /// Draws a key to write, and returns it with its next value. A key that has reached its write
+    /// limit is replaced, and the draw is repeated.
     pub(super) fn write(&mut self, random: &mut Random) -> (u64, u64) {
         let mut place = self.place(random);
         while self.keys[place].1 >= self.writes_max {
@@ -144,7 +144,7 @@ impl Keys {
         (*key, *count)
     }
 
-    /// Each place is drawn twice as often as the one before it.
+    /// Draws a key index. Each index is twice as likely as the one before it.
     fn place(&self, random: &mut Random) -> usize {
         let mut place = self.keys.len() - 1;
         while place > 0 && random.below(2) == 0 {
@@ -165,7 +165,7 @@ impl Machine for Transactions {
         Some(request(&steps))
     }
 
-    /// All keys in use are read once more.
+    /// Reads all active keys one last time.
     fn last(&mut self, _at: Turn) -> Option<Request> {
         let keys = self.keys.keys.iter();
         Some(request(&keys.map(|(key, _)| json!(["r", key, null])).collect()))

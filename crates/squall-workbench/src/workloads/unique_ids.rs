@@ -1,4 +1,4 @@
-//! `unique-ids`: no id is given out twice.
+//! `unique-ids`: no id is generated twice.
 
 use squall_check::checkers::Reading;
 use squall_node::Random;
@@ -6,7 +6,7 @@ use squall_node::Random;
 use super::{Function, Machine, Request, Turn, Workload, field};
 use crate::body::Body;
 
-/// No id is given out twice.
+/// The `unique-ids` workload.
 pub(super) static UNIQUE_IDS: Workload = Workload {
     name: "unique-ids",
     help: "all ids are unique",

@@ -1,4 +1,4 @@
-//! The rules of the store that can be switched off, by its level.
+//! The store's rules that can be disabled, by consistency level.
 
 use squall_replica::groups::{Level, Mistake};
 
@@ -10,7 +10,7 @@ const SLOW: &str =
 const LOSSY: &str =
     "--node-count 3 --rate 100 --time-limit 3 --recovery 3 --latency 20 --nemesis drop,partition";
 
-/// Declares the rules of a level, and the mistake that is made without each.
+/// Declares the rules of a level, and the mistake that disabling each one introduces.
 macro_rules! rules {
     ($rules:ident, $mistakes:ident;
      $($name:literal $mistake:ident $anomaly:literal $flags:expr, without $without:literal;)*) => {
@@ -20,17 +20,17 @@ macro_rules! rules {
     };
 }
 
-/// Without these, a store that promises linearizability serves a weaker level.
+/// Without any one of these rules, a store that claims linearizability provides a weaker level.
 pub(in crate::nodes) const OF_LEADER: &[Rule] = &[
     Rule {
         name: "wait-for-copies",
-        without: "the leader acknowledges a write that only it has",
+        without: "the leader acknowledges a write before replicating it",
         anomaly: "stale-read",
         flags: CUTS,
     },
     Rule {
         name: "ask-the-leader",
-        without: "any node answers a read from its own copy",
+        without: "any node serves a read from its own replica",
         anomaly: "stale-read",
         flags: CUTS,
     },
@@ -39,36 +39,36 @@ pub(in crate::nodes) const OF_LEADER: &[Rule] = &[
 rules! {
     OF_R2W2, MISTAKES_OF_R2W2;
     "newest" FirstAnswer "stale-read" CUTS,
-        without "a read returns the first answer of its quorum";
+        without "a read returns the first response from its quorum";
     "read-quorum" OneRead "stale-read" CUTS,
-        without "a read asks one copy";
+        without "a read queries only one replica";
     "write-quorum" OneWrite "stale-read" SLOW,
-        without "a write is acknowledged when one copy has it";
+        without "a write is acknowledged as soon as one replica has it";
     "write-back" NoWriteBack "not-linearizable" SLOW,
-        without "a read returns a value that only one copy has";
+        without "a read returns a value that only one replica has";
     "ask-first" ClockOnly "stale-read" "--node-count 3 --rate 50 --nemesis clock-skew",
         without "a write takes its version from the clock alone";
     "unknown" FalseRefusal "aborted-read" LOSSY,
-        without "a write that too few copies have acknowledged is reported as not done";
+        without "a write that misses its quorum is reported as definitely failed";
     "tombstones" NoTombstones "stale-read" CUTS,
-        without "a copy forgets that a key was deleted";
+        without "a replica forgets that a key was deleted";
     "newer-only" LastArrival "stale-read" SLOW,
-        without "a copy keeps the write that comes last, whatever its version";
+        without "a replica keeps the write that arrives last, regardless of its version";
 }
 
 rules! {
     OF_R1W1, MISTAKES_OF_R1W1;
     "disk" NoDisk "forgotten-write" "--node-count 3 --rate 50 --nemesis partition,kill",
-        without "a copy acknowledges a write that it has only in memory";
+        without "a replica acknowledges a write that it has only in memory";
     "hand-over" NoHandOver "diverged" CUTS,
-        without "copies never tell each other what they have missed";
+        without "replicas never exchange the writes that they missed";
     "hand-over-deletes" NoRemovals "diverged" CUTS,
-        without "copies tell each other values, but no deletes";
+        without "replicas exchange values but not deletes";
     "keep-version" NewVersion "forgotten-write" CUTS,
-        without "an old write gets a new version when it is passed on";
+        without "an old write gets a new version when it is forwarded";
 }
 
-/// The level that is served without a rule of this one, and the mistake that is made.
+/// Returns the level to serve and the mistake to introduce when `rule` is disabled at `level`.
 pub(super) fn changed(rule: &str, level: Level) -> (Level, Option<Mistake>) {
     let mut mistakes = MISTAKES_OF_R2W2.iter().chain(MISTAKES_OF_R1W1);
     match rule {

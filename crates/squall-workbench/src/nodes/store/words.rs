@@ -1,4 +1,4 @@
-//! Requests in JSON, over the state of `squall run store`: keys and values are JSON texts.
+//! Maps JSON requests onto the state machine of `squall run store`. Keys and values are JSON text.
 
 use std::borrow::Cow;
 
@@ -12,20 +12,20 @@ use squall_replica::{Ask, Service};
 use crate::nodes::kv::Message;
 use crate::nodes::raft::Registers;
 
-/// A request or an answer.
+/// A request or response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
-    /// One of `lin-kv`.
+    /// A message of the `lin-kv` protocol.
     Register(Message),
     Delete {
         key: String,
     },
     DeleteOk,
-    /// What members hand to their groups themselves.
+    /// An internal command that a member submits to its own group.
     Own(Word),
 }
 
-/// The service.
+/// The key-value service that the groups replicate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Keys;
 
@@ -53,7 +53,8 @@ impl Service for Keys {
     fn ask(request: &Request) -> Result<Ask<Kv>, Refusal> {
         match request {
             Request::Register(request) => Registers::ask(request),
-            // The answer to a transaction is the only one that no other request has.
+            // Wrap the delete in a transaction, so that its response can be distinguished from all
+            // others.
             Request::Delete { key } => {
                 let words = vec![Word::Del(vec![key.as_bytes().to_vec()])];
                 Ok(Ask::Change(Word::Exec(Transaction { watched: Vec::new(), words })))
@@ -158,7 +159,7 @@ impl Wire for Request {
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
         match name {
             _ if form == Form::Binary => Word::decode(name, form, body).map(Self::Own),
-            // It has the fields of a read.
+            // A delete has the same fields as a read.
             "delete" => match Message::decode("read", form, body)? {
                 Message::Read { key } => Ok(Self::Delete { key }),
                 _ => Err(WireError::UnknownName),
