@@ -157,7 +157,7 @@ impl Finder<'_, '_> {
             found.add(&G1B, || {
                 let (k, e) = (self.key_of(mop).to_edn(), element.value.to_edn());
                 let (saw, write) = ((self.words.saw)(&k, &e), self.words.write);
-                let title = format!("T2 read {saw}, an intermediate state between T1's {write}s");
+                let title = format!("T2 read {saw}, an intermediate {write} by T1");
                 let details =
                     [("key", self.key_of(mop).clone()), ("element", element.value.clone())];
                 self.about(&G1B, title, [writer, reader], &details)
