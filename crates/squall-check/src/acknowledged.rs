@@ -1,65 +1,67 @@
-//! Answers of functions without a result: they say at most whether something was done.
+//! Normalizes acknowledgements: responses that carry no result and at most indicate success or
+//! failure.
 //!
-//! | as it was written | as it is read |
+//! | as recorded | interpreted as |
 //! |---|---|
 //! | `write 1` → `"OK"`, `remove 1` → `true` | no value |
-//! | `append "a"` → 3, the new length; `add 5` → 1, `enqueue 7` → 3, as Redis answers | no value |
+//! | `append "a"` → 3, the new length; `add 5` → 1, `enqueue 7` → 3, as in Redis | no value |
 //! | `write 5` → 1, the number of rows | no value |
-//! | `add 4` → 7 of a counter, the new total | no value |
-//! | `cas [1 2]` or `acquire` → `false`, `"busy"`, or nil where others get `"OK"` | one that failed |
-//! | `cas [1 2]` → 1, the value that was there | done; another value: it failed |
-//! | `add 1` or `remove 1` → `false` | one of which nobody knows whether it happened; its client goes on as another |
+//! | `add 4` → 7 on a counter, the new total | no value |
+//! | `cas [1 2]` or `acquire` → `false`, `"busy"`, or nil where others get `"OK"` | a failure |
+//! | `cas [1 2]` → 1, the previous value | a success; any other value is a failure |
+//! | `add 1` or `remove 1` → `false` | an unknown outcome; the client continues as a new process |
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Ending, Event, History, Kind, Process, Value};
 
-/// Functions that have an argument and return nothing.
+/// Functions that take an argument and return nothing.
 const CHANGING: [&str; 7] = ["write", "put", "append", "enqueue", "add", "broadcast", "remove"];
-/// Functions that say `false` if nothing was changed.
+/// Functions that return `false` if they changed nothing.
 const REFUSING: [&str; 5] = ["cas", "acquire", "try-acquire", "release", "transfer"];
 
-/// What an answer says that is no value of the object.
+/// The meaning of a response that is not a value of the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Said {
     Done,
-    /// It was refused: a `cas` that met another value, a lock that somebody else has.
+    /// The request was rejected: a `cas` found a different value, or another client holds the lock.
     Refused,
-    /// `false` for an `add` may say that it was refused, or that the element was there before; for
-    /// a `remove`, that it was not there.
+    /// The response is ambiguous: `false` may mean a rejection, or that the element was already
+    /// present (`add`) or absent (`remove`).
     Unclear,
-    /// A number. It is one if that cannot be what was asked for.
+    /// A number, treated as a count if it cannot be the request's argument.
     Count,
-    /// The value that a `cas` has met: if that is the expected one, it was done.
+    /// The value that a `cas` found; the operation succeeded if this is the expected value.
     Met,
-    /// Nothing at all, which is a refusal where others were told that it was done.
+    /// An empty response, which counts as a rejection if other requests were explicitly
+    /// acknowledged.
     Nothing,
 }
 
-/// What numbers in answers are, by the other events.
+/// The meaning of numeric responses, as inferred from the rest of the history.
 #[derive(Default)]
 struct Numbers<'h> {
-    /// Whether clients add or write texts, so that a number is none of them.
+    /// Whether clients add or write strings, in which case a number cannot be one of their values.
     asks_texts: bool,
-    /// Functions whose answers can be how many there are now, or how many were changed.
+    /// Functions whose responses may be the new size or the number of items changed.
     count: BTreeSet<&'h str>,
-    /// Functions that have said in words that something was done.
+    /// Functions for which some response explicitly reported success.
     say_yes: BTreeSet<&'h str>,
 }
 
-/// The numbers that a function was answered with.
+/// A summary of one function's numeric responses.
 #[derive(Default)]
 struct Counted {
-    /// The largest that can be a count.
+    /// The largest plausible count.
     max: i64,
     is_too_large: bool,
-    /// Whether one is something else than what was asked for.
+    /// Whether any response differs from its request's argument.
     differs: bool,
 }
 
 impl Counted {
-    /// The largest count that a function may be answered with; inside `None` if that is how often
-    /// it was called. A write changes one row.
+    /// Returns the largest count that `f` may return, or `Some(None)` if the bound is its number of
+    /// calls. A write changes one row.
     fn max_of(f: &str, is_sum: bool) -> Option<Option<i64>> {
         match f {
             "enqueue" => Some(None),
@@ -71,7 +73,7 @@ impl Counted {
 }
 
 impl<'h> Numbers<'h> {
-    /// `None`: no answer has to be changed. `is_sum`: see [`drop_acknowledgements`].
+    /// Returns `None` if no response needs rewriting. See [`drop_acknowledgements`] for `is_sum`.
     fn of(history: &'h History, is_sum: bool) -> Option<Self> {
         let (mut all, mut has_words, mut has_counts) = (Self::default(), false, false);
         let (mut has_sum, mut has_nothing) = (false, false);
@@ -92,7 +94,7 @@ impl<'h> Numbers<'h> {
                 continue;
             }
             if event.kind == Kind::Ok && event.f == "acquire" && inner.as_int().is_some() {
-                // Others got tokens.
+                // A token is an explicit acknowledgement.
                 all.say_yes.insert(&event.f);
             }
             let Some(said) = said(event) else { continue };
@@ -118,8 +120,8 @@ impl<'h> Numbers<'h> {
     }
 }
 
-/// Removes answers that only say whether something was done. What was refused has failed.
-/// `is_sum`: the history is of a counter, which may answer with its total.
+/// Removes response values that only indicate success, and marks rejected operations as failed.
+/// `is_sum` means that the object is a counter, whose adds may return the new total.
 pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
     let Some(Numbers { asks_texts, count, say_yes }) = Numbers::of(history, is_sum) else {
         return;
@@ -127,7 +129,7 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
     let own = |names: BTreeSet<&str>| names.into_iter().map(str::to_owned).collect();
     let (count, say_yes): (BTreeSet<String>, BTreeSet<String>) = (own(count), own(say_yes));
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
-    // How often a client went on after an answer that nobody understands.
+    // The number of ambiguous responses that each client has received so far.
     let mut lives: BTreeMap<Process, u32> = BTreeMap::new();
     for event in &mut history.events {
         let process = event.process.clone();
@@ -154,16 +156,16 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
     }
 }
 
-/// Why nobody knows what became of a request that was answered.
+/// Returns the error recorded for a request whose response is ambiguous.
 fn unclear() -> Value {
-    "the answer says neither that it was done nor that it was refused".into()
+    "the response indicates neither success nor failure".into()
 }
 
-/// Makes an answer what it says.
+/// Rewrites a completion's kind and value to match the meaning of its response.
 fn settle(event: &mut Event, said: Said, argument: &Value) {
     let said = match (said, inner(argument).as_pair().or_else(|| argument.as_pair())) {
         (Said::Met, Some((expected, _))) if inner(&event.value) == expected => Said::Done,
-        // It may be what was there before, or what is there now.
+        // The response could be either the old value or the new one.
         (Said::Met, Some((_, new))) if inner(&event.value) == new => Said::Unclear,
         (Said::Met, _) => Said::Refused,
         _ => said,
@@ -171,7 +173,7 @@ fn settle(event: &mut Event, said: Said, argument: &Value) {
     let is_tried = event.f == "try-acquire" && said == Said::Done;
     let bare = if is_tried { Value::Bool(true) } else { Value::Nil };
     event.value = match (event.value.as_pair(), argument.as_pair()) {
-        // It repeats what was written.
+        // The response echoes the argument.
         _ if event.value == *argument && said != Said::Nothing => return,
         (None, _) => bare,
         (Some((own, _)), Some((key, _))) if own == key => Value::list([key.clone(), bare]),
@@ -202,11 +204,11 @@ fn said(event: &Event) -> Option<Said> {
             Some(Ending::Done) => Some(Said::Done),
             Some(Ending::Refused | Ending::Failed) => Some(no),
             Some(Ending::Unknown) => Some(Said::Unclear),
-            // It says why not: a transfer has no other answer.
+            // A transfer returns no data, so any other string must be the reason for a rejection.
             None if event.f == "transfer" => Some(Said::Refused),
             None => None,
         },
-        // How long the text or the list is now.
+        // The new length of the string or list.
         Value::Int(_) if event.f == "append" => Some(Said::Done),
         Value::Int(_) if event.f == "cas" => Some(Said::Met),
         Value::Int(_) if !is_tried => Some(Said::Count),

@@ -1,4 +1,4 @@
-//! The registry of anomaly classes, and what is said about one that was found.
+//! The registry of anomaly classes, and the types that describe a detected anomaly.
 
 use std::collections::BTreeMap;
 
@@ -7,24 +7,24 @@ use squall_history::{Kind, Operation, Value, shorten};
 use crate::minimal::Core;
 use crate::phrases;
 
-/// Anomalies of one class that an outcome carries; the count stays exact.
+/// Maximum number of anomalies per class in an outcome. Further ones are only counted.
 const SHOWN_MAX: usize = 8;
-/// Letters of a title.
+/// Maximum length of a title, in characters.
 const TITLE_MAX: usize = 600;
-/// Operations that one anomaly carries, and edges.
+/// Maximum number of operations, and of edges, in one anomaly.
 pub(crate) const OPS_MAX: usize = 64;
 
-/// A kind of anomaly. Only those of [`ANOMALIES`] exist.
+/// A kind of anomaly. [`ANOMALIES`] lists all of them.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Class {
-    /// The name in every output.
+    /// The name used in all output.
     pub name: &'static str,
-    /// What it means, in one sentence.
+    /// A one-sentence definition.
     pub meaning: &'static str,
-    /// 5: data lost or wrong; 1: cosmetic.
+    /// Severity, from 1 (cosmetic) to 5 (lost or corrupt data).
     pub severity: u8,
-    /// A place to look; never a diagnosis.
+    /// A hint on where to start debugging, not a diagnosis.
     pub suggestion: &'static str,
 }
 
@@ -41,301 +41,301 @@ macro_rules! classes {
                 suggestion: $suggestion,
             };
         )*
-        /// Every class that a checker of this crate can name.
+        /// Every class that this crate's checkers can report.
         pub static ANOMALIES: &[&Class] = &[$(&$ident),*];
     };
 }
 
 classes! {
     NO_ANSWER: "no-answer", 4,
-        "No request of this type was ever answered, although no fault was in force.",
-        "look whether the node has a handler for this message and sends its reply";
+        "No request of this type ever got a response, although no fault was active.",
+        "check that the node has a handler for this message and sends a reply";
     NO_PROGRESS: "no-progress", 4,
-        "A node answers nothing although every fault is over and there was time to recover.",
-        "look at what the node waits for: a leader, a majority, or an answer that was lost";
+        "A node is unresponsive even though all faults have ended and it had time to recover.",
+        "check what the node is waiting for: a leader, a majority, or a lost response";
     MOSTLY_REFUSED: "mostly-refused", 4,
-        "Every node refused most requests although no fault was in force.",
-        "look at the condition under which the handler returns an error";
+        "Every node rejected most requests although no fault was active.",
+        "check the conditions under which the handler returns an error";
     REQUEST_MISMATCH: "request-mismatch", 4,
-        "A reply does not belong to its request.",
-        "compare the reply with its request: the answer belongs to another one, or was changed";
+        "A reply does not match its request.",
+        "compare the reply with its request: it was altered, or belongs to another request";
     NOT_ANSWERED: "not-answered", 3,
-        "While no fault was in force, a request got an error, an unreadable reply, or no reply.",
-        "look at what the node does between reading the request and writing the reply";
+        "A request got an error, a malformed reply or no reply while no fault was active.",
+        "check what the node does between reading the request and writing the reply";
     UNAVAILABLE: "unavailable", 3,
-        "Fewer operations succeeded than promised.",
-        "look at the errors of the operations that did not succeed";
+        "Fewer operations succeeded than the availability target requires.",
+        "check the errors of the operations that did not succeed";
     DUPLICATE_ID: "duplicate-id", 5,
-        "An id was given out more than once.",
-        "look at what makes the ids of two nodes, or of two moments, differ";
+        "An id was issued more than once.",
+        "check what keeps ids distinct across nodes and over time";
     NON_MONOTONIC_ID: "non-monotonic-id", 4,
-        "An id is not greater than one that had been given before it was asked for.",
-        "look at whether a node can give ids of a range that others have already left behind";
+        "An id is not greater than one that was issued before it was requested.",
+        "check whether a node can issue ids from an older range than the other nodes";
     ID_GAP: "id-gap", 3,
-        "Ids without gaps were promised, and more are missing than were asked for in vain.",
-        "look at what becomes of an id that is taken and not given";
+        "Ids must be consecutive, but more are missing than unsuccessful requests can explain.",
+        "check what happens to an id that is allocated but never returned to a client";
     LOST: "lost", 5,
-        "An element that was acknowledged or seen is missing from every later read.",
-        "look at what a node does with an element before it acknowledges it";
+        "An element that was acknowledged or read is missing from every later read.",
+        "check how a node stores and replicates an element before acknowledging it";
     NOT_CONVERGED: "not-converged", 4,
-        "At the end a node lacks an element that others know.",
-        "look at whether a message that was not delivered is sent again";
+        "At the end of the run, a node is missing an element that other nodes have.",
+        "check whether undelivered messages are retried";
     DUPLICATED: "duplicated", 3,
         "A read contains an element more than once.",
-        "look at whether an element that comes twice is stored twice";
+        "check whether an element that is received twice is stored twice";
     PHANTOM: "phantom", 5,
-        "A read contains an element that nobody ever added.",
-        "look at where the elements of a reply come from";
+        "A read contains an element that was never added.",
+        "check where the elements in a reply come from";
     COUNTER_OUT_OF_BOUNDS: "counter-out-of-bounds", 5,
-        "A read of a counter is no sum of what was added.",
-        "look at whether an add can count twice, or be lost when a node fails";
+        "A read of a counter returned a value that the adds cannot account for.",
+        "check whether an add can be counted twice, or lost when a node fails";
     NON_MONOTONIC_READ: "non-monotonic-read", 4,
-        "A client read less of a growing counter than it had read before or added itself.",
-        "look at whether a client can be answered from a state older than the one it knows";
+        "A client read a grow-only counter as less than it had already read or added itself.",
+        "check whether a client can be served from a state older than one it has already seen";
     UNEXPECTED_KEY: "unexpected-key", 4,
-        "A read has an account that does not exist.",
-        "look at where the accounts of a reply come from";
+        "A read returned an account that does not exist.",
+        "check where the accounts in a reply come from";
     NIL_BALANCE: "nil-balance", 4,
-        "An account was read without a balance.",
-        "look at whether a read can come before the accounts are set up";
+        "A read returned an account with no balance.",
+        "check whether a read can run before the accounts are initialized";
     WRONG_TOTAL: "wrong-total", 5,
-        "A read found another total than there is.",
-        "look at whether both sides of a transfer become visible at one moment";
+        "The balances in a read do not add up to the expected total.",
+        "check whether both sides of a transfer become visible atomically";
     NEGATIVE_VALUE: "negative-value", 4,
-        "A balance is below zero.",
-        "look at whether the balance is tested in the transaction that takes from it";
+        "A balance is negative.",
+        "check whether the balance is tested and debited in the same transaction";
     ABORTED_READ: "aborted-read", 5,
-        "A read returned what only a failed operation wrote.",
-        "look at what is undone when an operation is refused";
+        "A read returned a value that only a failed operation wrote.",
+        "check what is rolled back when an operation is rejected";
     FUTURE_READ: "future-read", 5,
-        "A read returned a value before anybody began to write it.",
-        "look at where the value of the reply comes from";
+        "A read returned a value before any write of that value began.",
+        "check where the value in the reply comes from";
     THIN_AIR_READ: "thin-air-read", 5,
-        "A read returned a value that nobody wrote.",
-        "look at where the value of the reply comes from";
+        "A read returned a value that was never written.",
+        "check where the value in the reply comes from";
     NOT_LINEARIZABLE: "not-linearizable", 4,
-        "No order of the operations explains what they returned.",
-        "look at whether a read can be answered from a state that others have already replaced";
+        "No valid order of the operations explains their results.",
+        "check whether a read can be served from stale state";
     G1A: "G1a", 5,
-        "A committed transaction read what an aborted one wrote.",
-        "look at what is undone when a transaction is refused, and at who can see it before that";
+        "A committed transaction read a value written by an aborted transaction.",
+        "check what is rolled back on abort, and whether uncommitted writes are visible";
     G1B: "G1b", 4,
-        "A transaction read what another wrote and then wrote over: a state in the middle of it.",
-        "look at whether the writes of a transaction become visible all at once";
+        "A transaction read an intermediate value, which its writer overwrote before committing.",
+        "check whether a transaction's writes become visible atomically";
     INTERNAL: "internal", 5,
         "A transaction's read contradicts its own earlier reads or writes.",
-        "look at whether a transaction reads through its own writes";
+        "check whether a transaction sees its own writes";
     DUPLICATE_ELEMENTS: "duplicate-elements", 5,
         "A read contains an element more than once.",
-        "look at whether a write that is sent again is applied again";
+        "check whether a retried write is applied twice";
     INCOMPATIBLE_ORDER: "incompatible-order", 5,
-        "Reads show the writes of a key in orders that contradict each other or the writer.",
-        "look at whether all replicas apply the writes of a key in one order";
+        "Reads show a key's writes in orders that conflict with each other or with the writer.",
+        "check whether all replicas apply a key's writes in the same order";
     CYCLIC_VERSIONS: "cyclic-versions", 5,
-        "What transactions read and wrote orders the versions of a key in a cycle.",
-        "look at whether all replicas apply the writes of a key in one order";
+        "The transactions' reads and writes imply a cycle in a key's version order.",
+        "check whether all replicas apply a key's writes in the same order";
     DIRTY_UPDATE: "dirty-update", 5,
-        "A committed transaction built on what an aborted one wrote.",
-        "look at what is undone when a transaction is refused";
+        "A committed transaction updated a value written by an aborted transaction.",
+        "check what is rolled back when a transaction aborts";
     LOST_UPDATE: "lost-update", 5,
-        "Transactions read the same version of a key and each wrote the next.",
-        "look at whether what a transaction read is compared again when it commits";
+        "Several transactions read the same version of a key, and each then updated it.",
+        "check whether a transaction's reads are validated when it commits";
     G0: "G0", 5,
-        "The writes of some transactions are ordered in a cycle.",
-        "look at whether the writes of a transaction are applied in one order on all keys";
+        "The write-write dependencies between some transactions form a cycle.",
+        "check whether transactions' writes are applied in the same order on all keys";
     G1C: "G1c", 5,
         "Transactions depend on each other's writes in a cycle.",
-        "look at whether a transaction's writes can be seen before it commits";
+        "check whether a transaction's writes are visible before it commits";
     G_SINGLE_ITEM: "G-single-item", 4,
-        "A transaction did not see a write, but depends on what comes after that write.",
-        "look at whether all reads of a transaction come from one snapshot";
+        "A transaction missed a write, yet depends on something that followed that write.",
+        "check whether all of a transaction's reads come from the same snapshot";
     G_NONADJACENT_ITEM: "G-nonadjacent-item", 4,
-        "Transactions saw some of each other's writes and not others, and no order explains that.",
-        "look at whether all transactions see commits in one order";
+        "Transactions saw some of each other's writes but not others; no order explains this.",
+        "check whether all transactions see commits in the same order";
     G2_ITEM: "G2-item", 3,
-        "Transactions did not see each other's writes: no order of them explains that.",
-        "look at whether what a transaction read is compared again when it commits";
+        "Transactions missed each other's writes, which no serial order explains.",
+        "check whether a transaction's reads are validated when it commits";
     G0_PROCESS: "G0-process", 4,
-        "Writes and the order of a client's transactions form a cycle.",
-        "look at whether a client's next transaction can be applied before its last one";
+        "The order of writes contradicts the order of a client's transactions.",
+        "check whether a client's transaction can be applied before its previous one";
     G1C_PROCESS: "G1c-process", 4,
-        "What transactions saw and the order of a client's transactions form a cycle.",
-        "look at whether a client can see what comes after its own next transaction";
+        "Read and write dependencies contradict the order of a client's transactions.",
+        "check whether a client can see effects that follow its own next transaction";
     G_SINGLE_ITEM_PROCESS: "G-single-item-process", 4,
-        "A transaction did not see a write that its client had seen or made before.",
-        "look at whether a client can be answered from a state older than the one it knows";
+        "A transaction missed a write that its client had already seen or made.",
+        "check whether a client can be served from a state older than one it has already seen";
     G_NONADJACENT_ITEM_PROCESS: "G-nonadjacent-item-process", 4,
-        "What transactions did not see and the order of a client's transactions form a cycle.",
-        "look at whether a client can be answered from a state older than the one it knows";
+        "Missed writes and the order of a client's transactions form a dependency cycle.",
+        "check whether a client can be served from a state older than one it has already seen";
     G2_ITEM_PROCESS: "G2-item-process", 3,
-        "Transactions did not see each other's writes, given the order of a client's transactions.",
-        "look at whether a client can be answered from a state older than the one it knows";
+        "Transactions missed each other's writes, contradicting a client's transaction order.",
+        "check whether a client can be served from a state older than one it has already seen";
     G0_REALTIME: "G0-realtime", 4,
-        "The order of writes contradicts real time.",
-        "look at whether a transaction can be put before one that had already ended";
+        "The order of writes contradicts real-time order.",
+        "check whether a transaction can be ordered before one that had already completed";
     G1C_REALTIME: "G1c-realtime", 4,
-        "What transactions saw contradicts real time.",
-        "look at whether a transaction can be put before one that had already ended";
+        "Read and write dependencies between transactions contradict real-time order.",
+        "check whether a transaction can be ordered before one that had already completed";
     G_SINGLE_ITEM_REALTIME: "G-single-item-realtime", 4,
-        "A transaction did not see a write that had been acknowledged before it began.",
-        "look at whether a read can be answered from a state that others have already replaced";
+        "A transaction missed a write that was acknowledged before the transaction began.",
+        "check whether a read can be served from stale state";
     G_NONADJACENT_ITEM_REALTIME: "G-nonadjacent-item-realtime", 4,
-        "What transactions saw and did not see contradicts real time.",
-        "look at whether a read can be answered from a state that others have already replaced";
+        "The writes that transactions saw and missed contradict real-time order.",
+        "check whether a read can be served from stale state";
     G2_ITEM_REALTIME: "G2-item-realtime", 3,
-        "Transactions did not see each other's writes, which contradicts real time.",
-        "look at whether a read can be answered from a state that others have already replaced";
+        "Transactions missed each other's writes in a way that contradicts real-time order.",
+        "check whether a read can be served from stale state";
     DOUBLE_CAS: "double-cas", 5,
-        "Two compare-and-sets took one value that was there once.",
-        "look at whether another write can come between the comparison and the write";
+        "Two compare-and-sets succeeded against a value that was written only once.",
+        "check whether another write can occur between the comparison and the write";
     ORDER: "order", 4,
-        "What came first did not stay first.",
-        "look at what decides the order of two requests, and where it can be decided twice";
+        "Items were returned in a different order than they were submitted.",
+        "check what determines the order of two requests, and whether that order can change";
     EMPTY: "empty", 4,
-        "Something was found empty that was empty at no moment.",
-        "look at whether an answer can come from a replica that lags behind";
+        "A collection was reported as empty, but it was never empty during the operation.",
+        "check whether a response can come from a lagging replica";
     DUPLICATE: "duplicate", 5,
-        "What may happen once happened twice: a job was taken again, or a log has a message twice.",
-        "look at whether a request that is sent again is done again";
+        "An item was duplicated, such as a job delivered again or a message logged twice.",
+        "check whether a retried request is executed twice";
     INCOMPARABLE_READS: "incomparable-reads", 4,
-        "Of two reads of a set that only grows, each lacks an element of the other.",
-        "look at whether two nodes can acknowledge what they have not told each other";
+        "Two reads of a grow-only set each contain an element that the other lacks.",
+        "check whether two nodes can acknowledge adds before replicating them to each other";
     MUTUAL_EXCLUSION: "mutual-exclusion", 5,
-        "Two clients certainly held one lock at the same time.",
-        "look at whether the lock can be given away while its holder may still be alive";
+        "Two clients held the same lock at the same time.",
+        "check whether the lock can be granted again while its holder may still be alive";
     FOREIGN_RELEASE: "foreign-release", 4,
-        "A client released a lock that it certainly did not hold.",
-        "look at whether a release is compared with the holder";
+        "A client released a lock that it did not hold.",
+        "check whether a release verifies that the client holds the lock";
     TOKEN_NOT_INCREASING: "token-not-increasing", 5,
-        "A token is not greater than one that had been given before it was asked for.",
-        "look at where the next token comes from, and whether it survives a restart";
+        "A token is not greater than one that was issued before it was requested.",
+        "check how the next token is chosen, and whether the counter survives a restart";
     TOKEN_REUSED: "token-reused", 5,
-        "Two clients were given one token.",
-        "look at whether two nodes can give out tokens at once";
+        "Two clients received the same token.",
+        "check whether two nodes can issue tokens concurrently";
     STALE_WRITE_ACCEPTED: "stale-write-accepted", 5,
-        "A write was accepted although one with a greater token had been accepted before it.",
-        "look at whether the store compares tokens, and remembers the greatest one";
+        "A write was accepted after another write with a higher token had been accepted.",
+        "check whether the store compares tokens and remembers the highest one";
     LOST_JOB: "lost-job", 5,
-        "A job was accepted, and in the end it was neither done, nor to be had, nor a dead letter.",
-        "look at what becomes of a job whose worker fails or dies, and of one that has no room";
+        "An accepted job disappeared: it ended up neither completed, queued nor dead-lettered.",
+        "check what happens to a job when its worker fails or dies, or when the queue is full";
     TWO_WORKERS: "two-workers", 5,
-        "A job was handed out while the lease of another worker was certainly valid.",
-        "look at whether a job that is handed out can still be found by the next worker";
+        "A job was delivered while another worker still held a valid lease on it.",
+        "check whether a leased job is still visible to other workers";
     LATE_WORKER: "late-worker", 5,
-        "A worker was obeyed although another one had already got its job.",
-        "look at whether the token of a request is compared with that of the last lease";
+        "A worker's request was accepted after its job had been delivered to another worker.",
+        "check whether a request's token is compared with the token of the latest lease";
     TOO_MANY_ATTEMPTS: "too-many-attempts", 4,
-        "A job was handed out more often than it may be tried.",
-        "look at whether a lease that runs out counts as a failed attempt";
+        "A job was delivered more times than its attempt limit allows.",
+        "check whether an expired lease counts as a failed attempt";
     WRONGLY_REFUSED: "wrongly-refused", 4,
-        "A worker with a valid lease was refused, or a queue with free space claimed to be full.",
-        "look at how the token, the end of the lease and the queue's length are checked";
+        "A worker with a valid lease was rejected, or a queue with space reported being full.",
+        "review the checks on the token, the lease expiry and the queue length";
     COMPLETED_AND_DEAD: "completed-and-dead", 4,
-        "A job that was completed is listed as a dead letter.",
-        "look at whether a successful last attempt is counted as a failed one";
+        "A completed job is listed as a dead letter.",
+        "check whether a successful final attempt is counted as a failure";
     GIVEN_UP_EARLY: "given-up-early", 4,
-        "A job became a dead letter although it may be tried more often.",
-        "look at whether one failure can count twice";
+        "A job became a dead letter before it had used all of its attempts.",
+        "check whether one failure can be counted twice";
     TOO_EARLY: "too-early", 4,
-        "A delayed job was handed out before its time.",
-        "look at whose clock decides, and whether a new leader knows of the delay";
+        "A delayed job was delivered before its delay had elapsed.",
+        "check which node's clock is used, and whether a new leader knows about the delay";
     WRONG_PRIORITY: "wrong-priority", 4,
-        "A job was handed out while one with a better priority was certainly ready.",
-        "look at what orders the jobs that are ready";
+        "A job was delivered while a more urgent job was ready.",
+        "check how ready jobs are ordered";
     OVERFULL: "overfull", 3,
-        "A job was accepted although certainly as many waited as may.",
-        "look at whether delayed jobs count, and when the limit is compared with them";
+        "A job was accepted although the queue was full.",
+        "check whether delayed jobs count toward the limit, and when the limit is enforced";
     INCONSISTENT_OFFSETS: "inconsistent-offsets", 5,
-        "One offset of a log holds different messages.",
-        "look at what gives a message its offset, and whether two nodes can do so at once";
+        "Different messages appear at the same offset of a log.",
+        "check how offsets are assigned, and whether two nodes can assign them concurrently";
     LOST_WRITE: "lost-write", 5,
-        "A message was never polled, although a later one of its log was.",
-        "look at what a node does with a message before it acknowledges it";
+        "A message was never polled, although a later message in the same log was.",
+        "check how a node stores and replicates a message before acknowledging it";
     PRECOMMITTED_READ: "precommitted-read", 4,
-        "An operation polled a message that it was about to send itself.",
-        "look at whether a message can be seen before the operation that sends it has ended";
+        "An operation polled its own message before sending it.",
+        "check whether a message is visible before the operation that sends it completes";
     POLL_SKIP: "poll-skip", 4,
-        "A process polled a message, and next one that is not the next.",
-        "look at what becomes of the messages between two polls";
+        "A process skipped messages between two consecutive polls.",
+        "check whether each poll resumes where the previous one ended";
     NONMONOTONIC_POLL: "nonmonotonic-poll", 4,
-        "A process polled a message, and next one that does not come after it.",
-        "look at whether a poll can be answered from an offset before the one asked for";
+        "A process polled a message that does not come after the one it polled last.",
+        "check whether a poll can return messages from before the requested offset";
     INT_POLL_SKIP: "int-poll-skip", 4,
-        "One poll returned messages between which others are missing.",
-        "look at whether a poll returns all messages from an offset on";
+        "A single poll skipped messages between the ones that it returned.",
+        "check whether a poll returns consecutive messages from the requested offset";
     INT_NONMONOTONIC_POLL: "int-nonmonotonic-poll", 4,
-        "One poll returned messages that are not in the order of their log.",
-        "look at what orders the messages of an answer";
+        "A single poll returned messages out of log order.",
+        "check how the messages in a response are ordered";
     NONMONOTONIC_SEND: "nonmonotonic-send", 4,
-        "A process sent two messages, and the second stands before the first.",
-        "look at whether a message can get an offset that is lower than one already given";
+        "A process sent two messages, and the second precedes the first in the log.",
+        "check whether a message can get a lower offset than one already assigned";
     INT_NONMONOTONIC_SEND: "int-nonmonotonic-send", 4,
-        "One operation sent two messages, and the second stands before the first.",
-        "look at whether the messages of an operation are appended in its order";
+        "One operation sent two messages, and the second precedes the first in the log.",
+        "check whether an operation's messages are appended in the order they were sent";
     INT_SEND_SKIP: "int-send-skip", 1,
-        "Between two messages that one operation sent stand those of others.",
-        "nothing needs to be done: messages of several operations may be mixed";
+        "The messages sent by one operation are interleaved with other messages in the log.",
+        "no action is needed: messages from different operations may be interleaved";
     UNSEEN: "unseen", 5,
-        "A message was acknowledged, and nobody had polled it by the end.",
-        "look at whether every node learns of a message that one has acknowledged";
+        "An acknowledged message had not been read by any client by the end of the run.",
+        "check whether an acknowledged message reaches every node";
     REPEATED_MESSAGE: "repeated-message", 5,
-        "A reader got a message that it already had.",
-        "look at the first message of an answer: it must be the one after the reader's last";
+        "A reader received the same message twice.",
+        "check that a response starts with the message after the last one the reader received";
     SKIPPED_MESSAGE: "skipped-message", 5,
-        "A reader got a message, and not the one before it.",
-        "look at where a reader goes on that has missed many messages, and what gives them numbers";
+        "A reader received a message without receiving the one before it.",
+        "check where a reader resumes after missing many messages, and how they are numbered";
     WRONG_SENDER: "wrong-sender", 5,
-        "A message has the name of somebody who has not said it.",
-        "look at where the name of a message comes from";
+        "A message is attributed to a user who did not send it.",
+        "check where a message's sender name comes from";
     COMMITTED_PHANTOM: "committed-phantom", 5,
         "A listed offset is ahead of every commit, so a consumer that resumes skips messages.",
-        "look at whether the listing returns the committed offset or the end of the log";
+        "check whether the listing returns the committed offset or the end of the log";
     COMMITTED_REGRESSION: "committed-regression", 4,
-        "A committed offset was forgotten, or replaced by a lower one.",
-        "look at what orders the commits of two clients, and where they are kept";
+        "A committed offset was lost, or replaced by a lower one.",
+        "check how commits from two clients are ordered, and where they are stored";
     EFFECT_BEFORE_CAUSE: "effect-before-cause", 5,
-        "An event has a stamp that is not greater than that of one that led to it.",
-        "look at what a node does with the stamp of a letter that it gets";
+        "An event's timestamp is not greater than that of an event that happened before it.",
+        "check how a node updates its clock when it receives a letter";
     FALSE_ORDER: "false-order", 4,
-        "By their stamps one event led to another, and it did not.",
-        "look at which number of its vector a node raises, and where it takes the others from";
+        "The timestamps imply that one event happened before another, but it did not.",
+        "check which entry of its vector a node increments, and how it merges the others";
     TWO_LEADERS: "two-leaders", 5,
         "A term has two leaders.",
-        "look at whether a node can vote twice in a term, and at how many votes are enough";
+        "check whether a node can vote twice in a term, and how many votes a candidate needs";
     TERM_WENT_BACK: "term-went-back", 4,
-        "A node was in a term, and later in an earlier one.",
-        "look at whether a node still knows its term when it starts again";
+        "A node went back to an earlier term.",
+        "check whether a node remembers its term after a restart";
     NO_LEADER: "no-leader", 4,
-        "At the end the nodes know no leader, or not all the same one.",
-        "look at when a node asks for votes, and at what a leader does that hears of a later term";
+        "At the end of the run, the nodes have no leader or disagree on who it is.",
+        "check when a node starts an election, and what a leader does on seeing a later term";
     NOT_SHOWN: "not-shown", 4,
-        "Somebody who is there is not shown.",
-        "look at how a node learns of those who talk to another one, and how soon";
+        "An active user is not listed as online.",
+        "check how, and how quickly, a node learns about users connected to other nodes";
     GHOST: "ghost", 4,
-        "Somebody who has been silent for long is still shown.",
-        "look at whether news from another node count as new, and at who forgets";
+        "A user who has been inactive for a long time is still listed as online.",
+        "check whether gossip from other nodes counts as new activity, and how entries expire";
     STALE_READ: "stale-read", 4,
         "A read returned a value that an acknowledged write had replaced before the read began.",
-        "look at which copies a read asks, and at which of them a write has reached";
+        "check which replicas a read queries, and which of them a write has reached";
     FORGOTTEN_WRITE: "forgotten-write", 5,
-        "In the end a key has a value that an acknowledged write had replaced.",
-        "look at where a write is when it is acknowledged, and at what can overwrite it";
+        "At the end of the run, a key holds a value that an acknowledged write had replaced.",
+        "check where a write is stored when it is acknowledged, and what can overwrite it";
     DIVERGED: "diverged", 4,
-        "In the end nodes return different values of a key.",
-        "look at how a copy learns of the writes and deletes that it has missed";
+        "At the end of the run, nodes return different values for the same key.",
+        "check how a replica catches up on the writes and deletes that it missed";
     TWO_PLACES: "two-places", 5,
-        "A key was placed on two different servers, although the servers were the same.",
-        "look at whether the place depends on anything but the key and the servers";
+        "A key was placed on two different servers, although the server list was the same.",
+        "check whether placement depends on anything other than the key and the server list";
     TOO_MANY_MOVED: "too-many-moved", 4,
         "Far more keys than necessary move when a server is added.",
-        "look at whether the place of a key depends on the number of servers";
+        "check whether a key's placement depends on the number of servers";
     UNBALANCED: "unbalanced", 3,
-        "A server has far more or far fewer keys than its share.",
-        "look at how many points on the ring each server has";
+        "A server has far more or far fewer keys than its fair share.",
+        "check how many points each server has on the hash ring";
 }
 
-/// Classes of which each anomaly stays one whatever else clients did: the answers that it names
-/// contradict each other, or what was promised of every answer.
+/// Classes whose anomalies no missing operation can explain: the responses involved contradict each
+/// other, or violate an invariant that applies to every response.
 pub(crate) static CERTAIN: &[&Class] = &[
     &DUPLICATE_ID,
     &NON_MONOTONIC_ID,
@@ -382,23 +382,23 @@ pub(crate) static CERTAIN: &[&Class] = &[
     &TERM_WENT_BACK,
 ];
 
-/// Why one operation must come before another.
+/// The reason why one operation must precede another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EdgeKind {
-    /// The second wrote the version after the first's.
+    /// The second operation overwrote the version that the first wrote.
     Ww,
-    /// The second read what the first wrote.
+    /// The second operation read a version that the first wrote.
     Wr,
-    /// The second wrote the version after the one that the first read.
+    /// The second operation overwrote the version that the first read.
     Rw,
-    /// One process did both, in this order.
+    /// The same process performed both operations, in this order.
     Process,
-    /// The first had ended when the second began.
+    /// The first operation completed before the second began.
     Realtime,
 }
 
 impl EdgeKind {
-    /// The word in every output.
+    /// Returns the name used in all output.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -411,25 +411,25 @@ impl EdgeKind {
     }
 }
 
-/// That one operation of an anomaly must come before another. The operations are called T1, T2, …
+/// An ordering constraint between two operations of an anomaly. The operations are named T1, T2, …
 /// in the order of [`Anomaly::ops`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edge {
-    /// Place of the first in [`Anomaly::ops`].
+    /// Index of the first operation in [`Anomaly::ops`].
     pub from: usize,
-    /// Place of the second.
+    /// Index of the second operation in [`Anomaly::ops`].
     pub to: usize,
-    /// Why.
+    /// The kind of dependency.
     pub kind: EdgeKind,
-    /// The key that it is about.
+    /// The key involved.
     pub key: Option<Value>,
-    /// The value that it is about: written by the first, or for `rw` by the second.
+    /// The value involved, written by the first operation or, for `rw`, by the second.
     pub value: Option<Value>,
-    /// Place of the micro-operation in the first.
+    /// Index of the micro-operation within the first operation.
     pub from_mop: Option<u32>,
-    /// Place of the micro-operation in the second.
+    /// Index of the micro-operation within the second operation.
     pub to_mop: Option<u32>,
-    /// Why, in one sentence.
+    /// A one-sentence explanation of the dependency.
     pub why: String,
 }
 
@@ -452,32 +452,32 @@ impl Edge {
     }
 }
 
-/// An operation that takes part in an anomaly.
+/// An operation involved in an anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpRef {
-    /// Index of its completion, or of its invocation if it has none.
+    /// History index of the completion, or of the invocation if there is no completion.
     pub index: u64,
-    /// Index of its invocation.
+    /// History index of the invocation.
     pub invoke: u64,
-    /// Who: the process as in the history.
+    /// The process, as recorded in the history.
     pub process: Value,
-    /// The function.
+    /// The function name.
     pub f: String,
-    /// How it ended; `Info` if nobody knows.
+    /// The outcome; `Info` if it is unknown.
     pub outcome: Kind,
-    /// The operation in one phrase of at most 120 characters.
+    /// A description of the operation in at most 120 characters.
     pub text: String,
 }
 
 impl OpRef {
-    /// What is shown of an operation.
+    /// Summarizes an operation for display.
     #[must_use]
     pub fn of(operation: &Operation<'_>) -> Self {
         let last = operation.last_event();
         let is_empty = |value: &Value| {
             value.is_nil() || value.as_pair().is_some_and(|(_, inner)| inner.is_nil())
         };
-        // An answer without a value repeats what was asked.
+        // If the response has no value, show the request's argument instead.
         let repeats = operation.outcome() == Kind::Ok && is_empty(&last.value);
         let says_more = repeats && !is_empty(&operation.invocation.value);
         Self {
@@ -490,7 +490,7 @@ impl OpRef {
         }
     }
 
-    /// With the name that the edges of an anomaly use.
+    /// Returns the operation as a map, including the `name` by which edges refer to it.
     fn to_value(&self, name: Option<String>) -> Value {
         let name = name.map(|name| ("name", Value::from(name)));
         Value::record(name.into_iter().chain([
@@ -504,29 +504,29 @@ impl OpRef {
     }
 }
 
-/// Who did something, as titles begin.
+/// Formats an operation's client for use in a title, such as `client 3`.
 pub(crate) fn client(operation: &Operation<'_>) -> String {
     format!("client {}", operation.invocation.process.to_value().to_edn())
 }
 
-/// One thing that must not be.
+/// A violation found in a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// Which kind.
+    /// The kind of anomaly.
     pub class: &'static Class,
-    /// What happened, in one sentence.
+    /// A one-sentence description of what happened.
     pub title: String,
-    /// How many of this class the history has; not all of them are carried along.
+    /// Total number of anomalies of this class in the history, including those not reported.
     pub count: u64,
-    /// Whether it is only told, and breaks no promise here.
+    /// Whether the anomaly is only informational, because the checked guarantee allows it.
     pub is_allowed: bool,
-    /// The operations that prove it.
+    /// The operations that demonstrate the anomaly.
     pub ops: Vec<OpRef>,
-    /// Why some of them must come before others; a circle, if there are any.
+    /// Ordering constraints between the operations. If there are any, they form a cycle.
     pub edges: Vec<Edge>,
-    /// The smallest part of the history that is broken in the same way, if it was looked for.
+    /// The smallest part of the history that shows the same anomaly, if it was computed.
     pub core: Option<Core>,
-    /// More, by name; depends on the class.
+    /// A map of further details, specific to the class.
     pub details: Value,
 }
 
@@ -544,7 +544,8 @@ impl Anomaly {
         }
     }
 
-    /// An anomaly of something that has this name and value, with each of the operations once.
+    /// Creates an anomaly about the subject `(name, value)`, such as a key or job. The operations
+    /// are sorted and deduplicated.
     pub(crate) fn about<'h>(
         class: &'static Class,
         title: String,
@@ -569,7 +570,7 @@ impl Anomaly {
         self
     }
 
-    /// The anomaly as a map.
+    /// Returns the anomaly as a map.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let has_names = !self.edges.is_empty();
@@ -595,19 +596,19 @@ impl Anomaly {
     }
 }
 
-/// Collects anomalies: keeps the first eight of each class, counts all.
+/// Collects anomalies, keeping the first eight of each class and counting all of them.
 #[derive(Default)]
 pub(crate) struct Anomalies {
     by_class: BTreeMap<(u8, &'static str), (u64, Vec<Anomaly>)>,
 }
 
 impl Anomalies {
-    /// Adds one; it is built only if it will be shown.
+    /// Adds an anomaly. `build` is called only if the anomaly will be kept.
     pub(crate) fn add(&mut self, class: &'static Class, build: impl FnOnce() -> Anomaly) {
         self.add_counted(1, class, build);
     }
 
-    /// Adds one that stands for so many.
+    /// Adds an anomaly that counts as `number` occurrences.
     pub(crate) fn add_counted(
         &mut self,
         number: u64,
@@ -629,7 +630,7 @@ impl Anomalies {
         self.by_class.is_empty()
     }
 
-    /// The gravest first, then by class and in the order they were added.
+    /// Returns the anomalies ordered by descending severity, then class name, then insertion order.
     pub(crate) fn into_vec(self) -> Vec<Anomaly> {
         let mut all = Vec::new();
         for (count, shown) in self.by_class.into_values() {

@@ -1,11 +1,11 @@
-//! Answers: a function that was called while nothing was broken is answered, and every function did
-//! something.
+//! Checks that every function invoked in the absence of faults gets a response, and that every
+//! function succeeds at least once.
 //!
-//! | what happened to a function | verdict |
+//! | calls of a function | verdict |
 //! |---|---|
-//! | one call succeeded (or was refused, for a function whose refusal is a result) | held |
-//! | a call was under way while no fault was in force, and no call was answered at all | broken |
-//! | never called; or only under faults; or answered with errors only | not exercised |
+//! | one succeeded (or was rejected, if a rejection is a valid result of the function) | held |
+//! | one ran while no fault was active, and none got a response | broken |
+//! | there were none, all ran during faults, or all responses were errors | not exercised |
 //!
 //! Result: `:by-f`, per function `:invoked-count`, `:invoked-without-fault-count`,
 //! `:answered-count`, `:ok-count`, `:definite-error-count`, `:indefinite-error-count` and
@@ -20,7 +20,7 @@ use crate::faults::{FaultSpan, in_force};
 use crate::statistics::EXEMPT;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// Names of Maelstrom's errors that say that the operation certainly did not happen.
+/// Names of the Maelstrom errors that mean the operation definitely did not take effect.
 const DEFINITE_ERRORS: &[&str] = &[
     "node-not-found",
     "not-supported",
@@ -34,39 +34,40 @@ const DEFINITE_ERRORS: &[&str] = &[
     "txn-conflict",
 ];
 
-/// The error of a call that nobody answered in time.
+/// The error of a call that timed out.
 pub(crate) const NET_TIMEOUT: &str = "net-timeout";
 
-/// What the checker has to know beside the history.
+/// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The functions that the run promises to call.
+    /// The functions that the run is expected to call.
     pub functions: Vec<Name>,
-    /// Those of which a definite refusal is a result as well: a compare-and-set that did not meet
-    /// its value.
+    /// Functions for which a definite rejection is also a valid result, such as a compare-and-set
+    /// that found a different value.
     pub refusals_count: Vec<Name>,
-    /// When faults were in force.
+    /// The periods in which faults were active.
     pub faults: Vec<FaultSpan>,
 }
 
-/// How the calls of one function ended.
+/// Counts of one function's calls, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Counts {
-    /// Calls.
+    /// Total number of calls.
     invoked: u64,
-    /// Calls that no fault can have kept from their answer.
+    /// Calls that did not overlap any fault.
     invoked_without_fault: u64,
-    /// Calls that got any answer, also one that could not be understood.
+    /// Calls that got a response, even a malformed one.
     answered: u64,
     /// Calls that succeeded.
     ok: u64,
-    /// Answers which say that it certainly did not happen.
+    /// Error responses that mean the call definitely did not take effect.
     definite: u64,
-    /// Other errors among the answers.
+    /// All other error responses.
     indefinite: u64,
 }
 
-/// Counts per function; functions without a call have counts of zero if the options name them.
+/// Counts the calls of each function. Functions that `options` lists are included even if they were
+/// never called.
 fn count(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
     let mut by_f: BTreeMap<Name, Counts> = BTreeMap::new();
     for f in &options.functions {
@@ -76,7 +77,7 @@ fn count(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
     let asked = |operation: &&Operation<'_>| !EXEMPT.contains(&&*operation.invocation.f);
     for operation in operations.list.iter().filter(asked) {
         let counts = by_f.entry(operation.invocation.f.clone()).or_default();
-        // Nobody knows how long the client of an open call would have waited.
+        // It is unknown how long the client of a pending call would have waited.
         let begin = operation.invocation.time;
         let end = operation.completion.map_or(begin, |completion| completion.time);
         counts.invoked += 1;
@@ -99,7 +100,7 @@ enum Answer {
     Indefinite,
 }
 
-/// Whether an operation was answered at all, if only with an error.
+/// Returns whether an operation got any response, including an error.
 pub(crate) fn is_answered(operation: &Operation<'_>) -> bool {
     !matches!(answer(operation), Answer::None)
 }
@@ -127,7 +128,7 @@ fn answer(operation: &Operation<'_>) -> Answer {
     }
 }
 
-/// Judges every function of the options and of the history.
+/// Checks every function that appears in `options` or in the history.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let by_f = count(history, options);
@@ -148,7 +149,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, [("by-f", Value::record(rows))]);
     outcome.anomalies = anomalies.into_vec();
     if verdict == Verdict::NotExercised {
-        let text = format!("not one successful call of: {}", idle.join(", "));
+        let text = format!("no successful calls of {}", idle.join(", "));
         let how = Remedy::MoreSuccesses;
         outcome.reason = Some(Reason::new(ReasonCode::Empty, text, how));
     }
@@ -179,8 +180,8 @@ fn row(counts: &Counts, verdict: Verdict) -> Value {
 
 fn no_answer(history: &History, f: &Name, counts: &Counts) -> Anomaly {
     let title = match counts.invoked {
-        1 => format!("the one call of {f} was not answered"),
-        n => format!("{n} calls of {f}, and not one was answered"),
+        1 => format!("the only {f} request got no response"),
+        n => format!("none of the {n} {f} requests got a response"),
     };
     let operations = history.operations();
     let of_f = operations.list.iter().filter(|operation| operation.f() == f);

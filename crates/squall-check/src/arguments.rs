@@ -1,6 +1,7 @@
-//! Arguments that a history gives in another place or shape than the checkers expect.
+//! Normalizes arguments that a history records in a different position or shape than the checkers
+//! expect.
 //!
-//! | as it was written | as it is read |
+//! | as recorded | interpreted as |
 //! |---|---|
 //! | `add nil` → `1`, in every `add` | `add 1` |
 //! | `cas ["a" 1 2]` | `cas ["a" [1 2]]` |
@@ -60,7 +61,7 @@ pub(crate) fn nest_cas(history: &mut History) {
     }
 }
 
-/// Reads Go's zero value of a string as no value.
+/// Treats the empty string, Go's zero value, as a missing value.
 pub(crate) fn empty_is_missing(history: &mut History) {
     let is_empty =
         |event: &Event| event.value.as_pair().is_some_and(|(_, value)| value.as_text() == Some(""));

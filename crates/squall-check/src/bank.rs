@@ -1,18 +1,19 @@
-//! Bank: transfers move money, and every read of all accounts finds the same total.
+//! Checks a bank: transfers move money, and every read of all accounts returns the same total.
 //!
-//! Operations are `transfer` (value: `{from, to, amount}`) and `read` (its `ok` value: a map from
-//! account to balance). Only successful reads are judged; of what transfers did nothing is assumed.
+//! Operations are `transfer` (value: `{from, to, amount}`) and `read` (`ok` value: a map from
+//! account to balance). Only successful reads are checked; the effects of transfers are not
+//! modeled.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `unexpected-key` | a read has an account that is none |
+//! | `unexpected-key` | a read contains an unknown account |
 //! | `nil-balance` | an account has no balance |
 //! | `wrong-total` | the balances do not add up to the total |
-//! | `negative-value` | a balance is below zero, unless that is allowed |
-//! | `request-mismatch` | a transfer was answered as another one |
+//! | `negative-value` | a balance is negative, unless that is allowed |
+//! | `request-mismatch` | the response to a transfer describes a different transfer |
 //!
-//! Sound; complete for these rules. Takes linear time. Result: `:read-count`, `:error-count`,
-//! `:total`, `:first-error` (the first read that is wrong, or nil).
+//! Sound, and complete for these rules. Runs in linear time. Result: `:read-count`, `:error-count`,
+//! `:total`, `:first-error` (the first invalid read, or nil).
 
 use std::collections::BTreeSet;
 
@@ -24,18 +25,18 @@ use crate::anomaly::{
 use crate::requests;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// What is known about the bank.
+/// The configuration of the bank.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The accounts there are; if it is empty, those of the first read and of transfers.
+    /// The valid accounts. If empty, they are inferred from the first read and the transfers.
     pub accounts: Vec<Value>,
-    /// What all balances add up to; `None`: as much as in the first read.
+    /// The expected sum of all balances; `None` uses the sum in the first read.
     pub total: Option<i64>,
-    /// Whether a balance may be below zero.
+    /// Whether balances may be negative.
     pub may_be_negative: bool,
 }
 
-/// Judges a history of transfers and reads.
+/// Checks a history of transfers and reads.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -50,13 +51,13 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             continue;
         }
         let Some(balances) = operation.value().as_pairs() else {
-            problems.push(operation.misfit("a read returns a map from account to balance"));
+            problems.push(operation.misfit("a read must return a map from account to balance"));
             continue;
         };
         let is_odd =
             |(_, balance): &(&Value, &Value)| !balance.is_nil() && balance.as_int().is_none();
         if balances.iter().any(is_odd) {
-            problems.push(operation.misfit("a balance is an integer of 64 bits"));
+            problems.push(operation.misfit("a balance must be a 64-bit integer"));
             continue;
         }
         read_count += 1;
@@ -81,7 +82,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         let (text, how) = ("no read succeeded", Remedy::MoreReads);
         (Verdict::NotExercised, Some(Reason::new(ReasonCode::Empty, text, how)))
     } else if read_count == 1 && options.total.is_none() {
-        let text = "a single read succeeded, and there is nothing to compare it with";
+        let text = "only one read succeeded, so there is nothing to compare it with";
         let how = Remedy::MoreReads;
         (Verdict::NotExercised, Some(Reason::new(ReasonCode::Empty, text, how)))
     } else {
@@ -102,14 +103,14 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome.broken_by(mismatches).capped_by(problems)
 }
 
-/// Accounts that transfers name: one of them may open it.
+/// Returns the accounts that transfers mention, since a transfer may create an account.
 fn named<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
     let transfers = operations.iter().filter(|operation| operation.f() == "transfer");
     let asked = transfers.map(|operation| &operation.invocation.value);
     asked.flat_map(|value| ["from", "to"].into_iter().filter_map(|side| value.get(side)))
 }
 
-/// The first thing that is wrong with a read.
+/// Returns the first rule that a read violates, with a description.
 fn wrong(
     balances: &[(&Value, &Value)],
     accounts: &BTreeSet<&Value>,

@@ -1,26 +1,26 @@
-//! Chats: everybody sees the same messages in the same order, without a gap or a repeat.
+//! Checks a chat: all clients see the same messages in the same order, without gaps or duplicates.
 //!
-//! | operation | value | in its `ok` value, too |
+//! | operation | value | additional fields in the `ok` value |
 //! |---|---|---|
 //! | `say` | `room`, `user`, `text`, `id` | `sequence` |
 //! | `history` | `room`, `since`, `limit` | `messages`: each `[sequence, user, text]` |
 //!
-//! A message is named by its room and its text; whoever says it again means the same one. Messages
-//! of a room are numbered from 1 on, and `history` asks for those after `since`.
+//! A message is identified by its room and text, so sending the same text again is a retry. Each
+//! room numbers its messages from 1, and `history` requests those after `since`.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `inconsistent-offsets` | a number of a room has two messages, or an acknowledgement names another one or a number below 1 |
-//! | `skipped-message` | a reader got a message, and not the one before it |
-//! | `duplicate` | a message has two numbers, in reads or in acknowledgements |
-//! | `repeated-message` | a reader got one that it had |
-//! | `phantom` | a reader got a message that nobody had said |
-//! | `wrong-sender` | a message has the name of somebody else |
-//! | `order` | a message that was said after another one was acknowledged has a lower number |
-//! | `unseen` | a message was acknowledged, and a reader that asked in the end did not get it |
+//! | `inconsistent-offsets` | two messages share a sequence number, or an acknowledgement has another message's number or one below 1 |
+//! | `skipped-message` | a reader received a message but not the one before it |
+//! | `duplicate` | a message has two sequence numbers, in reads or in acknowledgements |
+//! | `repeated-message` | a reader received a message twice |
+//! | `phantom` | a reader received a message that was never sent |
+//! | `wrong-sender` | a message is attributed to the wrong user |
+//! | `order` | a message sent after another was acknowledged has a lower sequence number |
+//! | `unseen` | an acknowledged message is missing from a final read |
 //!
-//! A server may tell its clients later than others, until the final phase. Sound, and takes
-//! `n log n` steps. Result: `:say-count` (acknowledged), `:room-count`, `:read-count` (messages).
+//! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
+//! `:say-count` (acknowledged), `:room-count`, `:read-count` (messages).
 
 use std::collections::BTreeMap;
 
@@ -33,20 +33,20 @@ use crate::anomaly::{
 use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// What the values of a chat look like.
-const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, answered with \
-                        \"sequence\":1 as well; or {\"room\":\"r\",\"since\":0}, answered with \
-                        \"messages\":[[1,\"u\",\"hi\"]] as well";
+/// The hint for a malformed value.
+const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
+     \"sequence\":1 in the response; or {\"room\":\"r\",\"since\":0}, plus \
+     \"messages\":[[1,\"u\",\"hi\"]] in the response";
 
-/// What somebody has said.
+/// A message that a client sent.
 struct Said<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
-    /// Its number, if that was acknowledged.
+    /// The sequence number, if the message was acknowledged.
     sequence: Option<i64>,
 }
 
-/// A message that a reader got.
+/// A message that a reader received.
 struct Got<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
@@ -55,15 +55,15 @@ struct Got<'h> {
 
 #[derive(Default)]
 struct Room<'h> {
-    /// By text.
+    /// Sent messages, by text.
     said: BTreeMap<&'h Value, Vec<Said<'h>>>,
-    /// By number: the first reader that got this message.
+    /// The first read of each sequence number.
     got: BTreeMap<i64, Got<'h>>,
-    /// Final reads that found nothing more, with where they began.
+    /// Final reads that returned no messages, each with its `since`.
     ends: Vec<(i64, &'h Operation<'h>)>,
 }
 
-/// Judges a history of people who chat.
+/// Checks a chat history.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
@@ -92,15 +92,13 @@ pub fn check(history: &History) -> Outcome {
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
     } else if say_count == 0 || read_count == 0 {
-        let text = "no message was acknowledged and read";
+        let text = "no message was both acknowledged and read";
         let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
         (Verdict::NotExercised, Some(reason))
     } else if undecided > 0 {
         let text = match undecided {
-            1 => "nobody has read in the end whether the last message is there".to_owned(),
-            _ => format!(
-                "nobody has read in the end whether the last {undecided} messages are there"
-            ),
+            1 => "no final read shows whether the last message was stored".to_owned(),
+            _ => format!("no final read shows whether the last {undecided} messages were stored"),
         };
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, Remedy::MoreRecovery)))
     } else {
@@ -116,7 +114,7 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// `None`: it lacks something.
+/// Records a `say` operation. Returns `None` if a required field is missing.
 fn say<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> Option<()> {
     if op.outcome() == Kind::Fail {
         return Some(());
@@ -156,8 +154,7 @@ fn read<'h>(
         if sequence <= last {
             found.add(&REPEATED_MESSAGE, || {
                 let title = format!(
-                    "{} asked room {} for what comes after message {last} and got message \
-                     {sequence}",
+                    "{} asked room {} for messages after {last}, but received message {sequence}",
                     client(op),
                     name.to_edn()
                 );
@@ -166,7 +163,7 @@ fn read<'h>(
         } else if sequence > last + 1 {
             found.add(&SKIPPED_MESSAGE, || {
                 let title = format!(
-                    "{} got message {sequence} of room {} after message {last}, and none between",
+                    "{} received message {sequence} in room {} directly after message {last}",
                     client(op),
                     name.to_edn()
                 );
@@ -179,7 +176,7 @@ fn read<'h>(
             let (other, first) = (got.op, got.text);
             found.add(&INCONSISTENT_OFFSETS, || {
                 let title = format!(
-                    "message {sequence} of room {} has the text {} for {} and {} for {}",
+                    "message {sequence} in room {} was read as {} by {} but as {} by {}",
                     name.to_edn(),
                     first.to_edn(),
                     client(other),
@@ -192,7 +189,7 @@ fn read<'h>(
             let (other, first) = (got.op, got.user);
             found.add(&WRONG_SENDER, || {
                 let title = format!(
-                    "message {sequence} of room {} has the sender {} for {} and {} for {}",
+                    "message {sequence} in room {} shows the sender {} to {} but {} to {}",
                     name.to_edn(),
                     first.to_edn(),
                     client(other),
@@ -206,7 +203,7 @@ fn read<'h>(
     Some(())
 }
 
-/// Messages that nobody had said, or somebody else.
+/// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
 fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     let mut places: BTreeMap<&Value, (i64, &Got<'_>)> = BTreeMap::new();
     for (&sequence, got) in &room.got {
@@ -216,7 +213,7 @@ fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
         let Some(said) = said else {
             found.add(&PHANTOM, || {
                 let title =
-                    format!("{} got the text {text}, which nobody had said", client(got.op));
+                    format!("{} received the message {text}, which was never sent", client(got.op));
                 about(&PHANTOM, title, name, [got.op])
             });
             continue;
@@ -224,7 +221,7 @@ fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
         if said.user != got.user {
             found.add(&WRONG_SENDER, || {
                 let title = format!(
-                    "{} said the text {text}, and {} got it as a message of {}",
+                    "{} sent the message {text}, but {} received it as a message from {}",
                     said.user.to_edn(),
                     client(got.op),
                     got.user.to_edn()
@@ -234,15 +231,17 @@ fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
         }
         if let Some((other, first)) = places.insert(got.text, (sequence, got)) {
             found.add(&DUPLICATE, || {
-                let title =
-                    format!("the text {text} was said once, and is message {other} and {sequence}");
+                let title = format!(
+                    "the message {text} was sent once, but appears as both number {other} and \
+                         number {sequence}"
+                );
                 about(&DUPLICATE, title, name, [said.op, first.op, got.op])
             });
         }
     }
 }
 
-/// Acknowledgements that name the place of another message.
+/// Finds acknowledgements whose sequence number belongs to another message.
 fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     for (text, said) in &room.said {
         for said in said {
@@ -252,7 +251,8 @@ fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
             };
             found.add(&INCONSISTENT_OFFSETS, || {
                 let title = format!(
-                    "{} was told that the text {} is message {sequence}, and {} got {} there",
+                    "{} sent {}, acknowledged as message {sequence}, but {} read {} at that \
+                     position",
                     client(said.op),
                     text.to_edn(),
                     client(got.op),
@@ -264,7 +264,7 @@ fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     }
 }
 
-/// Acknowledgements that are impossible whatever the readers got.
+/// Finds acknowledgements that are invalid regardless of any read.
 fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     for (text, said) in &room.said {
         let mut numbered = said.iter().filter_map(|it| Some((it.sequence?, it.op)));
@@ -273,17 +273,19 @@ fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
         if first < 1 {
             found.add(&INCONSISTENT_OFFSETS, || {
                 let title = format!(
-                    "the text {text} was acknowledged as message {first}; numbers start at 1"
+                    "the text {text} was acknowledged as message {first}, but numbers start at 1"
                 );
                 about(&INCONSISTENT_OFFSETS, title, name, [op])
             });
         } else if let Some((second, again)) = numbered.find(|(sequence, _)| *sequence != first) {
-            // If readers got both numbers, `sources` has reported them.
+            // If both numbers were read, `sources` has already reported them.
             let is_read = |sequence| room.got.contains_key(&sequence);
             if !is_read(first) || !is_read(second) {
                 found.add(&DUPLICATE, || {
-                    let title =
-                        format!("the text {text} was acknowledged as message {first} and {second}");
+                    let title = format!(
+                        "the text {text} was acknowledged as both message {first} and message \
+                             {second}"
+                    );
                     about(&DUPLICATE, title, name, [op, again])
                 });
             }
@@ -291,15 +293,15 @@ fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     }
 }
 
-/// Messages that were said after another one was acknowledged, and stand before it.
+/// Finds messages that precede one that was acknowledged before they were sent.
 fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     let numbered = |said: &'_ Vec<Said<'_>>| -> Option<(usize, Option<usize>, i64)> {
-        // Who says it again may hear of it late: the first time counts.
+        // A retry may be acknowledged late, so the first attempt counts.
         let (start, end) = (said.first()?.op.start, said.iter().filter_map(|it| it.op.end).min());
         Some((start, end, said.iter().find_map(|it| it.sequence)?))
     };
     let all: Vec<_> = room.said.values().filter_map(|it| Some((numbered(it)?, it))).collect();
-    // Beginnings and acknowledgements in their order.
+    // Invocations and acknowledgements, in history order.
     let mut moments: Vec<(usize, bool, usize)> = Vec::new();
     for (at, ((start, _, _), said)) in all.iter().enumerate() {
         moments.push((*start, false, at));
@@ -318,7 +320,7 @@ fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
             let (first, second) = (&all[other].1[0], &all[at].1[0]);
             found.add(&ORDER, || {
                 let title = format!(
-                    "message {} was said after message {} was acknowledged",
+                    "message {} was sent after message {} had been acknowledged",
                     sequence(at),
                     sequence(other)
                 );
@@ -328,7 +330,8 @@ fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     }
 }
 
-/// Messages that are not there in the end. Returns of how many nobody has looked.
+/// Finds acknowledged messages that final reads lack. Returns the number of messages that no read
+/// covers.
 fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
     let mut undecided = 0;
     for (text, said) in &room.said {
@@ -342,13 +345,14 @@ fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
             if room.got.get(&sequence).is_some_and(|got| got.text == *text) {
                 continue;
             }
-            // Somebody got a later message: that was told above.
+            // If a later message was read, the gap has already been reported.
             undecided += u64::from(room.got.keys().next_back().is_none_or(|last| *last < sequence));
             continue;
         };
         found.add(&UNSEEN, || {
             let title = format!(
-                "{} was acknowledged as message {sequence}, and in the end {} found nothing there",
+                "{} was acknowledged as message {sequence}, but the final read by {} did not \
+                 return it",
                 text.to_edn(),
                 client(end)
             );
@@ -358,7 +362,8 @@ fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
     undecided
 }
 
-/// A message comes and goes with all who have it.
+/// Returns the dependencies for minimization: all operations that involve a message are kept or
+/// removed together.
 pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {

@@ -1,7 +1,7 @@
-//! Checkers by name, for those who have a history and nothing else.
+//! A registry of named checkers that need no input other than a history.
 //!
-//! A checker is a line in [`CHECKERS`]. It can tell by the functions of a history whether that is
-//! one of its own, and takes from a [`Reading`] what the form of the file leaves open.
+//! Each checker is an entry in [`CHECKERS`]. It recognizes its histories by their functions, and
+//! uses a [`Reading`] to resolve whatever the file format leaves ambiguous.
 
 use std::collections::BTreeSet;
 
@@ -28,23 +28,23 @@ use crate::{
     spellings, store, unique_ids,
 };
 
-/// What the form of a history leaves open, or its owner knows better.
+/// Settings for interpreting a history, taken from its file format or supplied by the user.
 #[derive(Clone, Debug)]
 pub struct Reading {
     /// See [`linear::NilRead`].
     pub nil_read: linear::NilRead,
     /// See [`linear::FailedCas`].
     pub failed_cas: linear::FailedCas,
-    /// Whether values are pairs of a key and the value proper; `None`: the history tells.
+    /// Whether values are `[key value]` pairs; `None` infers this from the history.
     pub is_keyed: Option<bool>,
-    /// Whether the order of the events is that of real time. Otherwise only the order within each
-    /// process means something.
+    /// Whether the events are in real-time order. If not, only the order within each process is
+    /// meaningful.
     pub has_real_time: bool,
-    /// The consistency models that transactions were promised. If empty: strict serializability,
-    /// or where there is no real time, strong session serializability.
+    /// The consistency models to check transactions against. If empty, defaults to strict
+    /// serializability, or to strong session serializability if there is no real-time order.
     pub models: Vec<Model>,
-    /// What is known of registers in transactions. What they hold at first counts for `register`
-    /// and `txn-map`, too: there the pair of the key nil is for every key without one of its own.
+    /// Known facts about the registers in transactions. The initial values also apply to `register`
+    /// and `txn-map`; there, the entry for the key nil is the default for all other keys.
     pub registers: isolation::Registers,
     /// See [`linear::Options::steps_max`].
     pub steps_max: u64,
@@ -53,8 +53,8 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// As of a history of Jepsen or of a run here: a read of nil says nothing, a failed
-    /// compare-and-set did not happen, and the order of the events is that of real time.
+    /// Returns the defaults for histories from Jepsen or squall: a nil read carries no information,
+    /// a failed compare-and-set had no effect, and events are in real-time order.
     #[must_use]
     pub fn usual() -> Self {
         Self {
@@ -69,9 +69,9 @@ impl Reading {
         }
     }
 
-    /// The same for this history, with what it tells itself: whether its values have keys, and that
-    /// there is no real time without invocations, whatever its form. Numbers in what is known of
-    /// registers become as [`Checker::respell`] writes those of the history.
+    /// Refines the settings from `history`: infers whether values have keys, and disables real-time
+    /// order if there are no invocations, whatever the format. Numbers in the register facts are
+    /// normalized as [`Checker::respell`] normalizes those in the history.
     #[must_use]
     pub fn of(mut self, history: &History) -> Self {
         let has_real_time = self.has_real_time && isolation::has_invocations(history);
@@ -85,23 +85,24 @@ impl Reading {
         Self { has_real_time, is_keyed: Some(self.has_keys(history)), ..self }
     }
 
-    /// Whether the values of a history are pairs of a key and the value proper.
+    /// Returns whether the history's values are `[key value]` pairs.
     #[must_use]
     pub fn has_keys(&self, history: &History) -> bool {
         self.is_keyed.unwrap_or_else(|| looks_keyed(history))
     }
 
-    /// The models that are asked for.
+    /// Returns the requested consistency models, or the default if there are none.
     #[must_use]
     pub fn models(&self) -> Vec<Model> {
         if !self.models.is_empty() {
             return self.models.clone();
         }
-        let session = Model::named("strong-session-serializable").expect("a name of `MODELS`");
+        let session = Model::named("strong-session-serializable").expect("the name is in `MODELS`");
         vec![if self.has_real_time { Model::STRICT_SERIALIZABLE } else { session }]
     }
 
-    /// Judges the object of each key by itself, if values have keys.
+    /// Runs `check` separately for each key if values have keys, and on the whole history
+    /// otherwise.
     fn by_key(&self, history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
         if self.has_keys(history) { independent::by_key(history, check) } else { check(history) }
     }
@@ -112,44 +113,45 @@ impl Reading {
     }
 }
 
-/// A checker that can be asked for by name.
+/// A checker that can be selected by name.
 #[derive(Debug)]
 pub struct Checker {
-    /// Its name.
+    /// The name that selects the checker.
     pub name: &'static str,
-    /// What it checks, in one sentence.
+    /// The guarantee that it checks, in one sentence.
     pub promise: &'static str,
-    /// The functions of its histories, with what their values are; what comes back is behind `->`.
+    /// A synopsis of the supported functions and their arguments, with results after `->`.
     pub calls: &'static str,
-    /// The functions of its histories.
+    /// The names of the supported functions.
     pub functions: &'static [&'static str],
-    /// Whether it judges transactions for the consistency models of [`Reading::models`].
+    /// Whether it checks transactions against the consistency models in [`Reading::models`].
     pub has_models: bool,
-    /// Whether it matters which client does something, as with a lock that has an owner.
+    /// Whether the identity of a client matters, as for a lock with an owner.
     pub has_owners: bool,
-    /// Whether a history that looks so is one of its own, unless its [`Details`] say otherwise; see
-    /// [`guess`].
+    /// Returns whether a history with this summary suits the checker. Its [`Details`] may override
+    /// the result; see [`guess`].
     pub fits: fn(&Sight<'_>) -> bool,
-    /// Which operations rest on which, for the search of a core.
+    /// Computes the dependencies between operations, for history minimization.
     pub(crate) traffic: Traffics,
-    /// Judges a history.
+    /// Checks a history.
     pub check: fn(&History, &Reading) -> Outcome,
 }
 
 impl Checker {
-    /// Whether a function is among its [`functions`](Self::functions), or another name of one.
+    /// Returns whether `function` is one of the checker's [`functions`](Self::functions), or an
+    /// alias of one.
     #[must_use]
     pub fn knows(&self, function: &str) -> bool {
         self.functions.contains(&function)
             || self.name == "register" && spellings::of_register(function).is_some()
     }
 
-    /// Whether a history is one of its own.
+    /// Returns whether the checker applies to a history with this summary.
     fn is_for(&self, sight: &Sight<'_>, details: Details) -> bool {
         match self.name {
             "multi-register" => details.reads_names && sight.has_only(self.functions),
             "register" if details.collects || details.reads_names => false,
-            // What a `get` does not find is missing, with keys and without.
+            // A `get` that finds nothing indicates a missing key, whether or not keys are named.
             "register"
                 if details.names_no_key && !details.finds_nothing && !details.finds_empty =>
             {
@@ -157,14 +159,15 @@ impl Checker {
             }
             "kv" | "kv-delete" if details.has_revisions => false,
             "kv-delete" if details.finds_nothing && sight.has_only(&["get"]) => true,
-            // Texts are no amounts.
+            // Strings cannot be added to a counter.
             "counter" if details.adds_texts => false,
             "set-full" if details.adds_texts => sight.has_only(&["add", "broadcast", "read"]),
             _ => (self.fits)(sight),
         }
     }
 
-    /// Whether an event may be one of its own: by its function, or as a transaction by its value.
+    /// Returns whether the checker supports an event, based on its function or, for a transaction,
+    /// its value.
     #[must_use]
     pub fn knows_event(&self, event: &Event) -> bool {
         let judges_transactions = self.has_models || self.name == "txn-map";
@@ -174,8 +177,8 @@ impl Checker {
             || judges_transactions && micro_operation::is_transaction(&event.value)
     }
 
-    /// Judges a history, and says which operations it leaves out because it does not know what they
-    /// do. They may explain whatever looks broken, and what they promised was not looked at.
+    /// Checks a history, and reports operations with unsupported functions as problems. These are
+    /// skipped, so they could explain an apparent violation, and their own results go unchecked.
     #[must_use]
     pub fn judge(&self, history: &History, reading: &Reading) -> Outcome {
         let outcome = (self.check)(history, reading);
@@ -186,33 +189,33 @@ impl Checker {
         let operations = history.operations();
         let strange = operations.list.iter().filter(|op| is_strange(op.invocation));
         let problem = |op: &Operation<'_>| {
-            op.left_out(&format!("{} has no function `{}`", self.name, op.f()))
+            op.left_out(&format!("{} does not support the function `{}`", self.name, op.f()))
         };
         let strange: Vec<Problem> = strange.take(PROBLEMS_MAX).map(problem).collect();
-        // What a bank does not know may bring money, or open an account.
+        // An unknown bank operation might deposit money or open an account.
         let certain = if self.name == "bank" { &[] } else { CERTAIN };
         let mut outcome = outcome.capped_but(certain, strange);
-        // The checker may have told some of them in its own words.
+        // The checker may already have reported some of these events itself.
         let mut told = BTreeSet::new();
         outcome.problems.retain(|problem| problem.event.is_none_or(|event| told.insert(event)));
         outcome
     }
 
-    /// Objects with a specification leave open what they cannot read, and judge the rest. Locks
-    /// have rules beside theirs.
+    /// Returns whether the checker handles unsupported operations itself, as those with a
+    /// sequential specification do. Locks are excluded because they have additional rules.
     fn says_what_it_does_not_know(&self) -> bool {
         let is_lock = self.functions.contains(&"acquire");
         self.name == "register" || linear::named(self.name).is_some() && !is_lock
     }
 
-    /// Makes values what this checker reads, where others usually write them in another way: the
-    /// key of a read alone, an answer without its key, whole numbers as `1.0`, numbers as names in
-    /// JSON.
+    /// Rewrites common alternative notations into the one that this checker expects: a bare key as
+    /// a read's argument, a response without its key, integers written as `1.0`, and numeric keys
+    /// written as JSON strings.
     pub fn respell(&self, history: &mut History) {
         self.respell_as(history, None);
     }
 
-    /// As [`Checker::respell`], for somebody who knows whether values have keys.
+    /// Like [`Checker::respell`], for callers that know whether values have keys.
     pub fn respell_as(&self, history: &mut History, is_keyed: Option<bool>) {
         self.respell_values(history, is_keyed);
         if let Some(keys) = self.place_of_keys() {
@@ -223,7 +226,7 @@ impl Checker {
         }
     }
 
-    /// Where the keys stand in its values, if they have any.
+    /// Returns where keys appear in this checker's values, or `None` if it has no keys.
     pub(crate) fn place_of_keys(&self) -> Option<Keys> {
         match self.has_models || self.name == "txn-map" {
             true => Some(Keys::InSteps),
@@ -240,7 +243,7 @@ impl Checker {
         outcomes::doubt_successes(history);
         spellings::unify_numbers(history);
         let is_sum = ["counter", "g-counter", "pn-counter"].contains(&self.name);
-        // Transactions are answered with their steps.
+        // The response to a transaction lists its steps, so it is never a bare acknowledgement.
         if !self.has_models {
             drop_acknowledgements(history, is_sum);
         }
@@ -290,13 +293,14 @@ impl Checker {
         }
     }
 
-    /// Puts the arguments of appends back where they were answered with the length of the list, as
-    /// Redis does it. Such a history looks broken before. Whether there were any.
+    /// Restores the arguments of appends whose completions hold the list's new length, as in Redis;
+    /// otherwise such a history appears broken. Returns whether any were restored.
     pub fn restore_arguments(&self, history: &mut History) -> bool {
         self.name == "list-append" && lengths::restore_arguments(history)
     }
 
-    /// Whether its histories are of one thing, whatever their values look like.
+    /// Returns whether the checker always treats a history as a single object, never splitting it
+    /// by key.
     pub(crate) fn is_whole(&self) -> bool {
         const WHOLE: [&str; 12] = [
             "placement",
@@ -315,7 +319,8 @@ impl Checker {
         self.has_models || WHOLE.contains(&self.name)
     }
 
-    /// Whether there is an object for each key: values are pairs, or the names of locks.
+    /// Returns whether there is one object per key, that is, whether values are pairs or lock
+    /// names.
     #[must_use]
     pub fn has_keys(&self, history: &History, reading: &Reading) -> bool {
         let are_names =
@@ -323,24 +328,24 @@ impl Checker {
         !self.is_whole() && (are_names || reading.has_keys(history))
     }
 
-    /// Gives the first anomaly of each class in an outcome of this checker the smallest part of the
-    /// history that is broken in the same way. Takes about as long as judging a million events.
-    /// A history without invocations has no cores.
+    /// Attaches a minimal counterexample to the first anomaly of each class in `outcome`, which
+    /// must come from this checker. Takes about as long as checking a million events. Does nothing
+    /// if the history has no invocations.
     pub fn find_cores(&self, history: &History, reading: &Reading, outcome: &mut Outcome) {
         if isolation::has_invocations(history) {
             minimal::add_to(outcome, self, history, reading);
         }
     }
 
-    /// The history without these operations (indices of their invocations) and all that rest on
-    /// them. If the history is right, so is this.
+    /// Returns the history without the operations in `gone` (indices of invocations) and all that
+    /// depend on them. A valid history stays valid.
     #[must_use]
     pub fn leave_out(&self, history: &History, reading: &Reading, gone: &[u64]) -> History {
         minimal::leave_out(self, history, reading, gone)
     }
 }
 
-/// Every checker that judges a history by itself.
+/// All checkers that need no input other than a history.
 pub static CHECKERS: &[Checker] = &[
     Checker {
         name: "register",
@@ -394,7 +399,7 @@ pub static CHECKERS: &[Checker] = &[
     Checker {
         name: "etcd-kv",
         promise: "a linearizable key-value store with revisions, as in etcd",
-        calls: "put, get, delete, txn, with etcd's answers",
+        calls: "put, get, delete, txn, with etcd's responses",
         functions: &["put", "get", "delete", "txn"],
         has_models: false,
         has_owners: false,
@@ -448,7 +453,7 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "chat",
-        promise: "everybody sees the same messages in the same order, without a gap or a repeat",
+        promise: "all clients see the same messages in the same order, without gaps or duplicates",
         calls: "say, history, with maps as values",
         functions: TALK,
         has_models: false,
@@ -461,8 +466,8 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "clocks",
-        promise: "whatever led to an event has a smaller stamp",
-        calls: "post, diary, with the node that was asked as the field \"node\"",
+        promise: "a cause has a smaller timestamp than its effect",
+        calls: "post, diary, with the target node in the field \"node\"",
         functions: &["post", "diary"],
         has_models: false,
         has_owners: false,
@@ -472,8 +477,8 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "election",
-        promise: "a term has one leader at most, and in the end all know the same one",
-        calls: "leader -> {TERM, LEADER}, with the node that was asked as the field \"node\"",
+        promise: "each term has at most one leader, and all nodes eventually agree on it",
+        calls: "leader -> {TERM, LEADER}, with the target node in the field \"node\"",
         functions: &["leader"],
         has_models: false,
         has_owners: false,
@@ -485,7 +490,7 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "presence",
-        promise: "who is there is shown, and who has been silent for long is not",
+        promise: "active users are listed as online, and long-inactive users are not",
         calls: "alive, with a user; online -> a list of users",
         functions: &["alive", "online"],
         has_models: false,
@@ -509,8 +514,8 @@ pub static CHECKERS: &[Checker] = &[
     of_store(Promise::Eventual, |history, reading| keys(history, Promise::Eventual, reading)),
     Checker {
         name: "placement",
-        promise: "each key has one place, servers get even shares, and few keys move to a new one",
-        calls: "place, with a key and servers -> the same, and the server that has it",
+        promise: "each key maps to one server, load is even, and adding a server moves few keys",
+        calls: "place, with a key and servers -> the same fields plus the chosen server",
         functions: &["place"],
         has_models: false,
         has_owners: false,
@@ -520,7 +525,7 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "queue",
-        promise: "a job that was accepted is done, by one worker at a time",
+        promise: "every accepted job is processed, by one worker at a time",
         calls: "enqueue, dequeue, complete, fail, heartbeat, dead_letters, with maps as values",
         functions: WORK,
         has_models: false,
@@ -581,7 +586,7 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["acquire", "release", "try-acquire"],
         has_models: false,
         has_owners: true,
-        // Nothing tells it from a lock that its holder may not take again.
+        // Its histories are indistinguishable from those of a non-reentrant lock.
         fits: |_| false,
         traffic: locks::owned,
         check: |history, reading| locks(lock::Kind::Reentrant, history, reading),
@@ -593,7 +598,8 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["acquire", "release", "try-acquire"],
         has_models: false,
         has_owners: false,
-        // Nothing tells it from a lock that its holder releases.
+        // Its histories are indistinguishable from those of a lock that only its holder may
+        // release.
         fits: |_| false,
         traffic: locks::anybody,
         check: |history, reading| locks(lock::Kind::Mutex, history, reading),
@@ -640,7 +646,7 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["add", "read"],
         has_models: false,
         has_owners: false,
-        // Nothing tells it from a counter that may shrink.
+        // Its histories are indistinguishable from those of a counter that may decrease.
         fits: |_| false,
         traffic: ties::state,
         check: |history, reading| {
@@ -701,7 +707,7 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         name: "tso",
-        promise: "a linearizable timestamp source: every number is greater than the ones before",
+        promise: "a linearizable timestamp source: every number is greater than all earlier ones",
         calls: "ts -> NUMBER",
         functions: &["ts"],
         has_models: false,
@@ -717,7 +723,7 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["read", "write"],
         has_models: false,
         has_owners: false,
-        // Only the details tell it from a register whose values are lists.
+        // Only `Details` can distinguish it from a register whose values are lists.
         fits: |_| false,
         traffic: ties::whole,
         check: |history, reading| {
@@ -732,7 +738,7 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["txn"],
         has_models: false,
         has_owners: false,
-        // list-append and rw-register judge the same, and far longer histories.
+        // list-append and rw-register check the same guarantee, and handle far longer histories.
         fits: |_| false,
         traffic: ties::transactions,
         check: |history, reading| {
@@ -771,10 +777,11 @@ pub static CHECKERS: &[Checker] = &[
     },
 ];
 
-/// What the clients of a store do.
+/// The functions of a key-value store.
 const KEYS: &[&str] = &["read", "write", "delete"];
 
-/// The checker of a store. No history tells that less than linearizability was promised.
+/// Returns the checker for a store guarantee. It is never guessed by default, since a history
+/// cannot show that the guarantee is weaker than linearizability.
 const fn of_store(promise: Promise, check: fn(&History, &Reading) -> Outcome) -> Checker {
     Checker {
         name: promise.checker(),
@@ -796,13 +803,13 @@ fn keys(history: &History, promise: Promise, reading: &Reading) -> Outcome {
     store::check(history, promise, &options(reading, reading.has_keys(history)))
 }
 
-/// What people in a chat do.
+/// The functions of a chat.
 const TALK: &[&str] = &["say", "history"];
-/// What producers and workers do.
+/// The functions of a work queue.
 const WORK: &[&str] =
     &["enqueue", "dequeue", "complete", "fail", "heartbeat", "dead_letters", "crash"];
 
-/// What the clients of a log do.
+/// The functions of a Kafka-style log.
 const LOG: &[&str] = &[
     "send",
     "poll",
@@ -815,8 +822,7 @@ const LOG: &[&str] = &[
     "debug-topic-partitions",
 ];
 
-/// What is known of registers in transactions; what every key holds at first is there for each key
-/// of the history.
+/// Returns the register facts, with the default initial value expanded to every key in the history.
 fn with_initial_of_each(history: &History, reading: &Reading) -> isolation::Registers {
     let mut registers = reading.registers.clone();
     let of_all = registers.initial.iter().position(|(key, _)| key.is_nil());
@@ -834,21 +840,21 @@ fn with_initial_of_each(history: &History, reading: &Reading) -> isolation::Regi
     registers
 }
 
-/// An object with a sequential specification.
+/// Checks an object against the named sequential specification.
 fn object(name: &str, history: &History, reading: &Reading) -> Outcome {
     if !reading.has_real_time {
         return not_timed();
     }
     let options = options(reading, reading.has_keys(history));
-    linear::named(name).expect("a name of `SPECS`").check(history, &options)
+    linear::named(name).expect("the name is in `SPECS`").check(history, &options)
 }
 
-/// An object whose values are lists, and no pairs of a key and something.
+/// Checks a single object whose values are lists rather than `[key value]` pairs.
 fn whole(name: &str, history: &History, reading: &Reading) -> Outcome {
     object(name, history, &Reading { is_keyed: Some(false), ..reading.clone() })
 }
 
-/// A lock, one of its kind per key if values have keys.
+/// Checks a lock, or one lock per key if values have keys.
 fn locks(kind: lock::Kind, history: &History, reading: &Reading) -> Outcome {
     if !reading.has_real_time {
         return not_timed();
@@ -859,12 +865,12 @@ fn locks(kind: lock::Kind, history: &History, reading: &Reading) -> Outcome {
     lock::check(history, kind, &options(reading, reading.has_keys(history)))
 }
 
-/// Which of two operations was first is what linearizability is about.
+/// Returns the outcome for a history without real-time order, which linearizability requires.
 fn not_timed() -> Outcome {
-    let text = "linearizability is about real time, and a history of this form has none: it knows \
-                only the order within each session";
-    let how = "write a line with the type `invoke` when an operation begins, and another one when \
-               it ends; transactions are judged without, as list-append or rw-register";
+    let text = "linearizability depends on real-time order, but this format records only the order \
+         within each session";
+    let how = "record a line of type `invoke` when an operation begins and another line when it \
+         ends; list-append and rw-register can check transactions without them";
     let mut outcome = Outcome::new(Verdict::NotExercised, []);
     outcome.reason = Some(Reason::new(ReasonCode::NoRealTime, text, how));
     outcome
@@ -876,7 +882,8 @@ fn options(reading: &Reading, is_keyed: bool) -> linear::Options {
     linear::Options { is_keyed, nil_read, failed_cas, steps_max, memo_bytes_max, ..usual }
 }
 
-/// The first request that succeeded with an error. [`Checker::respell`] makes it one that did not.
+/// Returns the first `ok` completion that also carries an error. [`Checker::respell`] marks such
+/// operations as unsuccessful.
 #[must_use]
 pub fn success_with_error(history: &History) -> Option<&Event> {
     let is_it =
@@ -884,28 +891,27 @@ pub fn success_with_error(history: &History) -> Option<&Event> {
     parallel::parts(&history.events, |part| part.iter().find(is_it)).into_iter().flatten().next()
 }
 
-/// The field of a request that succeeded which says that it ended with an error: its name and
-/// value.
+/// Returns the name and value of the field that reports an error in an `ok` completion.
 #[must_use]
 pub fn error_of_success(event: &Event) -> Option<(&str, &Value)> {
     outcomes::error_of_success(event)
 }
 
-/// Whether a field only tells how a request ended, and was understood.
+/// Returns whether a field is a recognized status field, which only reports how a request ended.
 #[must_use]
 pub fn tells_outcome(field: &str, value: &Value) -> bool {
     Ending::of_field(field, value).is_some()
 }
 
-/// The checker of this name. A register is one with compare-and-set, whatever it is called.
+/// Returns the checker with this name. `cas-register` is an alias of `register`.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Checker> {
     let name = if name == "cas-register" { "register" } else { name };
     CHECKERS.iter().find(|checker| checker.name == name)
 }
 
-/// The first checker that a history looks like one of. Transactions are known by their values,
-/// whatever their functions are called.
+/// Returns the first checker that fits the history. Transactions are recognized by their values,
+/// regardless of function names.
 #[must_use]
 pub fn guess(history: &History) -> Option<&'static Checker> {
     match micro_operation::writes_of(history) {
@@ -918,8 +924,8 @@ pub fn guess(history: &History) -> Option<&'static Checker> {
         return None;
     }
     let fits = CHECKERS.iter().find(|checker| checker.is_for(&sight, details));
-    // If only one knows all functions, there is nothing to choose. Under another name a read that
-    // returns collections may be one of something else than a register.
+    // Fall back to the only checker that supports all functions, if there is exactly one. Ignore
+    // aliases if reads return collections, since the object may not be a register.
     let knows = |one: &Checker, f: &str| match details.collects {
         true => one.functions.contains(&f),
         false => one.knows(f),

@@ -1,28 +1,28 @@
-//! Logical clocks: whatever led to an event has a smaller stamp.
+//! Checks logical clocks: a cause has a smaller timestamp than its effect.
 //!
 //! | operation | value |
 //! |---|---|
-//! | `post` | `to`, `letter`: the node that is asked sends this letter |
-//! | `diary` | of its `ok`: what the node sent and got, in its order |
+//! | `post` | `to`, `letter`: the target node sends this letter |
+//! | `diary` | in the `ok`: the letters that the node sent and received, in order |
 //!
-//! An event of a diary is `["sent", letter, stamp]` or `["got", letter, stamp]`.
-//! The field `node` of an event names the node that was asked; without it each client has its own.
-//! A stamp is a number (Lamport 1978) or a vector, a map from nodes to numbers (Fidge and Mattern
-//! 1988), in which a missing number is 0. One event led to another if it came before it on one
-//! node, if it sent the letter that the other one got, or by several such steps. Nothing but
-//! letters may carry a clock from node to node.
+//! A diary entry is `["sent", letter, stamp]` or `["got", letter, stamp]`. An event's `node` field
+//! names the target node; without it, each client is assumed to have its own node. A stamp is a
+//! number (Lamport 1978) or a vector (Fidge and Mattern 1988), which maps nodes to numbers and
+//! defaults to 0. One event *happened before* another if it came earlier on the same node, if it
+//! sent the letter that the other received, or by a chain of such steps. Only letters may carry
+//! clock values between nodes.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `effect-before-cause` | an event has no greater stamp than one that led to it |
-//! | `false-order` | a vector is greater than another one, whose event did not lead there |
-//! | `lost` | a letter was acknowledged, and is not in the diary of the node that sent it |
-//! | `phantom` | a node got a letter that nobody had sent there |
+//! | `effect-before-cause` | an event's stamp is not greater than that of an event that happened before it |
+//! | `false-order` | a vector is greater than that of an event that did not happen before it |
+//! | `lost` | an acknowledged letter is missing from its sender's diary |
+//! | `phantom` | a node received a letter that was never sent to it |
 //!
-//! Sound, and complete where the diaries of all nodes were read; of each node the last one counts.
-//! It takes as many steps as there are events, times the number of nodes. Result: `:event-count`,
-//! `:letter-count` (letters that arrived), `:concurrent-count` (pairs of events of which neither
-//! led to the other, if the stamps tell them: 0 for numbers), `:concurrent` (eight such pairs of
+//! Sound, and complete if every node's diary was read; the last diary of each node is used. Takes
+//! time proportional to the number of events times the number of nodes. Result: `:event-count`,
+//! `:letter-count` (delivered letters), `:concurrent-count` (pairs of concurrent events; 0 for
+//! Lamport clocks, which cannot detect them), `:concurrent` (up to eight pairs of concurrent
 //! letters).
 
 use std::cmp::Ordering;
@@ -34,12 +34,12 @@ use crate::anomaly::{Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST,
 use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post, and for diary \
-                        [[\"sent\",7,3],[\"got\",9,5]], with numbers or maps like {\"n1\":3} as \
-                        stamps";
+const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
+     [[\"sent\",7,3],[\"got\",9,5]] for diary, where each timestamp is a number or a map such as \
+     {\"n1\":3}";
 const CONCURRENT_MAX: usize = 8;
 
-/// When an event happened, as its node says.
+/// The logical timestamp that a node assigned to an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Stamp<'h> {
     Number(i64),
@@ -57,7 +57,7 @@ impl<'h> Stamp<'h> {
         pairs.collect::<Option<_>>().map(Self::Vector)
     }
 
-    /// `None`: neither is greater, or they are of different kinds.
+    /// Compares two stamps. Returns `None` if they are concurrent or of different kinds.
     fn compare(&self, other: &Self) -> Option<Ordering> {
         let (mine, theirs) = match (self, other) {
             (Self::Number(mine), Self::Number(theirs)) => return Some(mine.cmp(theirs)),
@@ -79,7 +79,7 @@ impl<'h> Stamp<'h> {
     }
 }
 
-/// A line of a diary.
+/// An entry in a diary.
 struct Entry<'h> {
     is_sent: bool,
     letter: &'h Value,
@@ -92,32 +92,32 @@ struct Diary<'h> {
     entries: Vec<Entry<'h>>,
 }
 
-/// A letter that clients asked for.
+/// A client's request to send a letter.
 struct Post<'h> {
     op: &'h Operation<'h>,
     from: &'h Value,
     to: &'h Value,
 }
 
-/// By letter. Who does not know whether it was sent may ask again.
+/// The requests for each letter. A client may retry a request whose outcome is unknown.
 type Posts<'h> = BTreeMap<&'h Value, Vec<Post<'h>>>;
 
-/// An event: the number of its diary, and its place there.
+/// The position of an event: the index of its diary, and its index in that diary.
 type Place = (usize, usize);
 
 struct World<'h> {
     nodes: Vec<&'h Value>,
     diaries: Vec<Diary<'h>>,
     posts: Posts<'h>,
-    /// Where each letter was sent, first if a node did so twice. `None`: by several nodes.
+    /// The first send event of each letter, or `None` if several nodes sent it.
     sent: BTreeMap<&'h Value, Option<Place>>,
 }
 
-/// Judges a history of nodes that send each other letters and write down when.
+/// Checks a history in which nodes exchange letters and record their timestamps.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
-    // Names for nodes whose events do not say them.
+    // Fallback node names, for events without a `node` field.
     let clients: Vec<Value> = operations.list.iter().map(client).collect();
     let (mut diaries, mut posts) = (BTreeMap::new(), Posts::new());
     let mut problems = Vec::new();
@@ -148,7 +148,7 @@ pub fn check(history: &History) -> Outcome {
     let undecided = world.letters(&mut found);
     let letter_count = world.causes(&mut found);
     let pasts = world.pasts();
-    // Else there may be a way from event to event that nobody knows.
+    // Otherwise there may be a causal path that the diaries do not show.
     if undecided == 0 {
         world.vectors(&pasts, &mut found);
     }
@@ -157,11 +157,12 @@ pub fn check(history: &History) -> Outcome {
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
     } else if letter_count == 0 {
-        let text = "no letter arrived";
+        let text = "no letter was delivered";
         let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
         (Verdict::NotExercised, Some(reason))
     } else if undecided > 0 {
-        let text = format!("of {undecided} letters nobody has read when they were sent");
+        let text =
+            format!("no diary that was read shows when {undecided} of the letters were sent");
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, Remedy::MoreRecovery)))
     } else {
         (Verdict::Held, None)
@@ -183,7 +184,8 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// Adds to the outcome of a run without faults: most acknowledged letters must have arrived.
+/// Adds a check for fault-free runs to `outcome`: most acknowledged letters must have been
+/// delivered.
 #[must_use]
 pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
     const POSTS_MIN: usize = 10;
@@ -199,7 +201,7 @@ pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
     let (mut found, count) = (Anomalies::default(), delivered.len() + lost.len());
     if count >= POSTS_MIN && lost.len() > delivered.len() {
         let title = format!(
-            "{} of {count} letters never arrived although no fault was in force",
+            "{} of {count} letters were never delivered, although no fault was active",
             lost.len()
         );
         found.add(&LOST, || Anomaly::new(&LOST, title, vec![OpRef::of(lost[0])]));
@@ -207,23 +209,23 @@ pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
     outcome.broken_by(found)
 }
 
-/// The node that was asked, if an event says so.
+/// Returns the operation's target node, if one of its events records it.
 pub(crate) fn node<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     let of = |event: &'h Event| event.other.iter().find(|(name, _)| name == "node");
     of(op.last_event()).or_else(|| of(op.invocation)).map(|(_, node)| node)
 }
 
-/// A name for the node of a client that has one of its own.
+/// Returns a placeholder name for the node of a client, for events that name no node.
 pub(crate) fn client(op: &Operation<'_>) -> Value {
     Value::from(format!("the node of {}", crate::anomaly::client(op)))
 }
 
-/// A name in a sentence.
+/// Formats a name for use in a sentence, without quotes.
 pub(crate) fn name(value: &Value) -> String {
     value.as_text().map_or_else(|| value.to_edn(), str::to_owned)
 }
 
-/// Whether it could be read.
+/// Records a `post` operation. Returns `false` if it is malformed.
 fn post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut Posts<'h>) -> bool {
     let asked = &op.invocation.value;
     let (Some(to), Some(letter)) = (asked.get("to"), asked.get("letter")) else { return false };
@@ -254,7 +256,7 @@ impl<'h> World<'h> {
         all.flat_map(|(node, diary)| (0..diary.entries.len()).map(move |at| (node, at))).collect()
     }
 
-    /// The events that led to one without any between.
+    /// Returns an event's immediate causal predecessors.
     fn direct(&self, place: Place) -> impl Iterator<Item = Place> {
         let (node, at) = place;
         let entry = self.entry(place);
@@ -262,7 +264,7 @@ impl<'h> World<'h> {
         at.checked_sub(1).map(|before| (node, before)).into_iter().chain(letter)
     }
 
-    /// An event in a sentence: `letter 7 left n2 at 5`.
+    /// Describes an event, such as `letter 7 left n2 at 5`.
     fn told(&self, place: Place) -> String {
         let Entry { is_sent, letter, shown, .. } = self.entry(place);
         let what = if *is_sent { "left" } else { "reached" };
@@ -270,17 +272,18 @@ impl<'h> World<'h> {
         format!("letter {} {what} {node} at {}", letter.to_edn(), shown.to_json())
     }
 
-    /// Two events of which the first led to the second.
+    /// Describes a cause and its effect in one sentence.
     fn told_in_order(&self, cause: Place, effect: Place) -> String {
         let before = self.told(cause);
         if cause.0 == effect.0 {
-            return format!("{before}, and after that {}", self.told(effect));
+            return format!("{before}, and then {}", self.told(effect));
         }
         let (node, shown) = (name(self.nodes[effect.0]), self.entry(effect).shown);
         format!("{before}, but reached {node} at {}", shown.to_json())
     }
 
-    /// An anomaly of some events, with those who had them sent or read them.
+    /// Creates an anomaly about these events, with the `post` and `diary` operations that involve
+    /// them.
     fn about(&self, class: &'static crate::Class, title: String, places: &[Place]) -> Anomaly {
         let mut ops: Vec<&Operation<'_>> = Vec::new();
         for &place in places {
@@ -293,8 +296,8 @@ impl<'h> World<'h> {
         Anomaly::new(class, title, ops.into_iter().map(OpRef::of).collect())
     }
 
-    /// Letters that are missing, and those that came from nowhere. Returns of how many nobody has
-    /// read when they were sent.
+    /// Finds lost and phantom letters. Returns the number of letters whose send event was never
+    /// read.
     fn letters(&self, found: &mut Anomalies) -> u64 {
         let mut undecided = 0;
         let posts =
@@ -312,7 +315,7 @@ impl<'h> World<'h> {
             found.add(&LOST, || {
                 let (node, letter) = (name(from), letter.to_edn());
                 let title = format!(
-                    "letter {letter} was sent by {node}, as it said, but is not in its diary"
+                    "{node} acknowledged sending letter {letter}, but its diary does not list it"
                 );
                 Anomaly::new(&LOST, title, vec![OpRef::of(op), OpRef::of(diary.op)])
             });
@@ -321,14 +324,14 @@ impl<'h> World<'h> {
             let entry = self.entry(place);
             let asked = self.posts.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
             let me = self.nodes[place.0];
-            // A client that does not say which node it asks does not say either who that is.
+            // Without a `node` field, the recipient's name cannot be matched to a diary.
             let is_known =
                 |post: &Post<'_>| entry.is_sent || post.to == me || node(post.op).is_none();
             let sent = self.sent.get(entry.letter).copied().flatten();
             undecided += u64::from(!entry.is_sent && sent.is_none());
             if !asked.iter().any(is_known) {
                 found.add(&PHANTOM, || {
-                    let title = format!("{}, and nobody had sent it there", self.told(place));
+                    let title = format!("{}, but was never sent there", self.told(place));
                     self.about(&PHANTOM, title, &[place])
                 });
             }
@@ -336,8 +339,8 @@ impl<'h> World<'h> {
         undecided
     }
 
-    /// Stamps that are not greater than those of what led to them. Returns of how many letters that
-    /// arrived it is known where they were sent.
+    /// Finds stamps that are not greater than those of their causes. Returns the number of
+    /// delivered letters whose send event is known.
     fn causes(&self, found: &mut Anomalies) -> u64 {
         let mut letter_count = 0;
         for place in self.places() {
@@ -356,8 +359,9 @@ impl<'h> World<'h> {
         letter_count
     }
 
-    /// For each event how many events of each node led to it, or are itself. Empty if diaries
-    /// contradict each other: then some stamp is wrong anyway.
+    /// Returns each event's causal past: how many events of each node happened before it, counting
+    /// the event itself. Empty if the diaries contradict each other, in which case some stamp is
+    /// wrong anyway.
     fn pasts(&self) -> Vec<Vec<Vec<usize>>> {
         let count = self.nodes.len();
         let mut pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
@@ -391,14 +395,14 @@ impl<'h> World<'h> {
         entries.all(|entry| matches!(entry.stamp, Stamp::Vector(_)))
     }
 
-    /// The first event of each other node that did not lead to this one.
+    /// Returns the first event of each node that is not in the causal `past`.
     fn first_strangers<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = Place> + 'p {
         let is_there = |&(node, at): &Place| at < self.diaries[node].entries.len();
         past.iter().copied().enumerate().filter(is_there)
     }
 
-    /// Vectors that name a cause which is none. The stamps of a node grow, so it is enough to look
-    /// at the first event of each node that did not lead to this one.
+    /// Finds vectors that imply a nonexistent causal order. A node's stamps increase, so it
+    /// suffices to check each node's first event outside the causal past.
     fn vectors(&self, pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
         if !self.are_vectors() {
             return;
@@ -412,16 +416,18 @@ impl<'h> World<'h> {
             for stranger in self.first_strangers(past).filter(is_before) {
                 found.add(&FALSE_ORDER, || {
                     let (one, other) = (self.told(stranger), self.told(place));
-                    let title =
-                        format!("{one}, and {other}: this looks like cause and effect, and is not");
+                    let title = format!(
+                        "{one}, and {other}: the timestamps imply a causal order that does \
+                             not exist"
+                    );
                     self.about(&FALSE_ORDER, title, &[stranger, place])
                 });
             }
         }
     }
 
-    /// How many pairs of events have nothing to do with each other, and some of them: letters that
-    /// were sent without knowing of each other.
+    /// Returns the number of pairs of concurrent events, and a sample of letters that were sent
+    /// concurrently.
     fn concurrent(&self, pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
         if !self.are_vectors() || pasts.is_empty() {
             return (0, Vec::new());
@@ -444,7 +450,7 @@ impl<'h> World<'h> {
     }
 }
 
-/// A letter comes and goes with all diaries that have it.
+/// Returns the dependencies for minimization: a diary depends on the posts of all its letters.
 pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let traffic = |op: &Operation<'_>| {
         let mut traffic = Traffic::default();

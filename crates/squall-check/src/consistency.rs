@@ -1,28 +1,28 @@
-//! Consistency models, what each of them forbids, and what an anomaly rules out.
+//! Consistency models, the anomalies that each forbids, and the models that an anomaly rules out.
 //!
-//! Three relations, written down as tables: a model implies weaker models; a model forbids
-//! anomalies; an anomaly implies others (where it is present, so are they). Everything else is
-//! derived: what some models [`prohibited`], and what some anomalies [`ruled_out`].
+//! Three relations are defined as tables: a model implies weaker models, a model forbids anomalies,
+//! and an anomaly implies other anomalies. [`prohibited`], [`ruled_out`] and everything else are
+//! derived from these.
 //!
-//! Names are those of Adya's thesis (1999) and of Jepsen. A history never shows that a model is
-//! satisfied: the word is *not ruled out*.
+//! Names follow Adya's thesis (1999) and Jepsen. A history can never prove that a model is
+//! satisfied, only that it is *not ruled out*.
 
 use std::collections::BTreeSet;
 
-/// Models that [`not_ruled_out`] names; the others are counted.
+/// Maximum number of models that [`not_ruled_out`] lists. The rest are only counted.
 const STRONGEST_MAX: usize = 3;
 
 /// A consistency model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Model(u8);
 
-/// What is written down about a model.
+/// The definition of a model.
 struct Row {
     canonical: &'static str,
     friendly: &'static str,
-    /// Weaker models that every history of this one satisfies: direct ones.
+    /// The weaker models that this model directly implies.
     implies: &'static [&'static str],
-    /// Anomalies that no history of this model has: direct ones.
+    /// The anomalies that this model directly forbids.
     forbids: &'static [&'static str],
 }
 
@@ -35,7 +35,7 @@ const fn row(
     Row { canonical, friendly, implies, forbids }
 }
 
-/// Stronger models first.
+/// All models, stronger ones first.
 #[rustfmt::skip]
 const MODELS: &[Row] = &[
     row("PL-SS", "strict-serializable",
@@ -99,11 +99,11 @@ const MODELS: &[Row] = &[
     row("read-your-writes", "read-your-writes", &[], &[]),
 ];
 
-/// What a model forbids beside what is looked for.
+/// A phenomenon that a model forbids but no checker detects specifically.
 struct Unsought {
     model: &'static str,
     what: &'static str,
-    /// A class that is looked for and that all of it belongs to.
+    /// A broader, detectable class that includes every instance of the phenomenon.
     within: &'static str,
 }
 
@@ -111,39 +111,42 @@ const fn unsought(model: &'static str, what: &'static str, within: &'static str)
     Unsought { model, what, within }
 }
 
-/// Models that forbid more than is looked for. Where there is nothing of the wider class they hold,
-/// and where there is, nobody knows.
+/// Models that forbid phenomena that are not detected specifically. Such a model holds if the
+/// broader class is absent; otherwise the verdict is unknown.
 ///
-/// The others with rules are decided by what [`MODELS`] says. Adya (1999) defines read uncommitted,
-/// read committed, consistent view, repeatable read and serializability by the cycles that must not
-/// be. Snapshot isolation needs moments at which transactions began, which nobody recorded; there
-/// are such moments if no cycle lacks two adjacent rw edges (Cerone and Gotsman, *Analysing
-/// Snapshot Isolation*, 2018). The strong forms are the same with one more kind of edges.
+/// All other models with rules are decided by [`MODELS`]. Adya (1999) defines read uncommitted,
+/// read committed, consistent view, repeatable read and serializability in terms of forbidden
+/// cycles. Snapshot isolation requires transaction start times, which are not recorded, but
+/// suitable times exist if every cycle has two adjacent rw edges (Cerone and Gotsman, *Analysing
+/// Snapshot Isolation*, 2018). The strong variants add one more kind of edge.
 const UNSOUGHT: &[Unsought] = &[
-    // A cycle of one key with one rw edge. It is looked for among those who read and then write.
-    unsought("PL-CS", "updates that are lost to a blind write (G-cursor)", "G-single"),
-    // One rw edge, from a read that comes after what the cycle comes back to.
-    unsought("PL-2L", "reads that see less than earlier ones (G-monotonic)", "G-single"),
+    // A single-key cycle with one rw edge, detected only for transactions that read before writing.
+    unsought("PL-CS", "updates lost to a blind write (G-cursor)", "G-single"),
+    // A cycle with one rw edge, from a read that follows the point at which the cycle re-enters its
+    // transaction.
+    unsought("PL-2L", "non-monotonic reads (G-monotonic)", "G-single"),
     unsought("monotonic-atomic-view", "fractured reads", "G-single"),
     unsought("read-atomic", "fractured reads", "G-single"),
     unsought("update-atomic", "fractured reads", "G-single"),
-    // Who saw a write must see what its writer had seen: one rw edge, if not.
+    // A transaction that sees a write must see all that its writer saw; a violation has one rw
+    // edge.
     unsought("causal-cerone", "causality violations", "G-single"),
-    // By Cerone and Gotsman any cycle with one rw edge; Jepsen's table does not say so.
+    // According to Cerone and Gotsman, this is any cycle with one rw edge, but Jepsen's table omits
+    // it.
     unsought("parallel-snapshot-isolation", "causality violations", "G-single"),
-    // These hold where snapshot isolation does, but may allow some of what that forbids.
+    // Snapshot isolation implies these models, but they may allow anomalies that it forbids.
     unsought("prefix", "long forks", "G-nonadjacent"),
-    unsought("PL-MSR", "snapshots that go back (G-MSR)", "G-nonadjacent"),
-    unsought("PL-FCV", "snapshots that lack what had ended before them (G-SIb)", "G-nonadjacent"),
-    // Serializability but for transactions that only read.
-    unsought("PL-3U", "circles of transactions that write (G-update)", "G2"),
+    unsought("PL-MSR", "non-monotonic snapshots (G-MSR)", "G-nonadjacent"),
+    unsought("PL-FCV", "snapshots that miss earlier commits (G-SIb)", "G-nonadjacent"),
+    // Serializability, except for read-only transactions.
+    unsought("PL-3U", "cycles among update transactions (G-update)", "G2"),
 ];
 
-/// Second names of models.
+/// Alternative names of models.
 const ALIASES: &[(&str, &str)] =
     &[("conflict-serializable", "PL-3"), ("strong-serializable", "PL-SS")];
 
-/// The strongest of each family, in the order in which they are told.
+/// The strongest model of each family, in reporting order.
 const FAMILIES: &[&str] = &[
     "PL-SS",
     "strong-session-serializable",
@@ -159,8 +162,8 @@ const FAMILIES: &[&str] = &[
     "PL-1",
 ];
 
-/// Where the left is present, so are those on the right: direct implications. `G-SI` is spelt `GSI`
-/// here as it is upstream, so the two never meet.
+/// Direct implications: the anomaly on the left implies those on the right. `G-SI` is spelled `GSI`
+/// here, as it is upstream, so the two names never match.
 #[rustfmt::skip]
 const IMPLICATIONS: &[(&str, &[&str])] = &[
     ("G0", &["G1c", "G0-process"]),
@@ -202,15 +205,15 @@ const IMPLICATIONS: &[(&str, &[&str])] = &[
 ];
 
 impl Model {
-    /// Strict serializability, the promise that a transactional workload makes if nobody says less.
+    /// Strict serializability, the default guarantee of transactional workloads.
     pub const STRICT_SERIALIZABLE: Self = Self(0);
 
-    /// Every model; the stronger of two comes first.
+    /// Returns all models, with stronger ones before the ones that they imply.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..).zip(MODELS).map(|(index, _)| Self(index))
     }
 
-    /// The model of a canonical or friendly name.
+    /// Returns the model with this canonical or friendly name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |alias| alias.1);
@@ -218,33 +221,33 @@ impl Model {
         Self::all().find(is_it)
     }
 
-    /// The name in the tables: `PL-3`.
+    /// Returns the name used in the tables, such as `PL-3`.
     #[must_use]
     pub fn canonical(self) -> &'static str {
         self.row().canonical
     }
 
-    /// The name for people: `serializable`.
+    /// Returns the human-readable name, such as `serializable`.
     #[must_use]
     pub fn friendly(self) -> &'static str {
         self.row().friendly
     }
 
-    /// Whether every history of this model is one of the other, too.
+    /// Returns whether every history that satisfies this model also satisfies `weaker`.
     #[must_use]
     pub fn implies(self, weaker: Self) -> bool {
         Models::weaker_than(self).has(weaker)
     }
 
-    /// Whether it is about real time: it, or a weaker model, orders operations by it.
+    /// Returns whether this model, or one that it implies, orders operations by real time.
     #[must_use]
     pub fn needs_real_time(self) -> bool {
-        let linearizable = Self::named("linearizable").expect("a name of `MODELS`");
+        let linearizable = Self::named("linearizable").expect("the name is in `MODELS`");
         let is_timed = |name: &&str| name.ends_with("-realtime");
         self.implies(linearizable) || prohibited(&[self]).iter().any(is_timed)
     }
 
-    /// Whether all that it forbids is looked for.
+    /// Returns whether every anomaly that this model forbids can be detected.
     pub(crate) fn is_decided(self) -> bool {
         has_rules(self) && self.unsought().is_none()
     }
@@ -268,7 +271,7 @@ impl std::fmt::Debug for Model {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Models(u64);
 
-const _: () = assert!(MODELS.len() <= 64, "a set of models is a word");
+const _: () = assert!(MODELS.len() <= 64, "a set of models must fit in 64 bits");
 
 impl Models {
     fn has(self, model: Model) -> bool {
@@ -279,7 +282,7 @@ impl Models {
         self.0 |= 1 << model.0;
     }
 
-    /// A model and all that it implies.
+    /// Returns `model` and all models that it implies.
     fn weaker_than(model: Model) -> Self {
         let mut found = Self::default();
         let mut stack = vec![model];
@@ -297,16 +300,16 @@ impl Models {
     }
 }
 
-/// What some anomalies rule out.
+/// The models that a set of anomalies rules out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuledOut {
-    /// The weakest of these models.
+    /// The weakest models that are ruled out.
     pub weakest: Vec<Model>,
-    /// All others: each is stronger than one of the weakest.
+    /// The remaining ruled-out models, each stronger than one of the weakest.
     pub others: Vec<Model>,
 }
 
-/// These anomalies and all that they imply.
+/// Returns these anomalies and all anomalies that they imply.
 #[must_use]
 pub fn implied<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> BTreeSet<&'n str> {
     let mut found = BTreeSet::new();
@@ -320,8 +323,8 @@ pub fn implied<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> BTreeSet<&'n
     found
 }
 
-/// The anomalies that no history of these models has: what they and all weaker models forbid, and
-/// whatever implies one of that.
+/// Returns the anomalies that these models prohibit: those forbidden by them or by any weaker
+/// model, and any anomaly that implies one of those.
 #[must_use]
 pub fn prohibited(models: &[Model]) -> BTreeSet<&'static str> {
     let weaker = models.iter().flat_map(|&model| Models::weaker_than(model).members());
@@ -332,16 +335,17 @@ pub fn prohibited(models: &[Model]) -> BTreeSet<&'static str> {
     causes.chain(direct.iter().copied()).collect()
 }
 
-/// Whether an anomaly is known that the model, or a weaker one, forbids. Of others nothing can be
-/// said directly: *causal*, for example.
+/// Returns whether the model, or a weaker one, forbids any known anomaly. Models without rules,
+/// such as *causal*, cannot be checked directly.
 #[must_use]
 pub fn has_rules(model: Model) -> bool {
     !prohibited(&[model]).is_empty()
 }
 
-/// Whether something speaks for a model in the face of these anomalies. It has rules, and none of
-/// them can be what the model forbids and nobody looks for; or a stronger one that has rules is not
-/// ruled out. A model of real time is no witness where there is none.
+/// Returns whether there is evidence for `model` despite these anomalies. For a model with rules,
+/// none of the anomalies may hide an undetected phenomenon that it forbids. For a model without
+/// rules, a stronger, decidable model must not be ruled out; real-time models count only if
+/// `has_real_time`.
 #[must_use]
 pub fn is_backed<'n>(
     model: Model,
@@ -357,7 +361,8 @@ pub fn is_backed<'n>(
     Model::all().any(|other| other.implies(model) && can_tell(other) && !impossible.has(other))
 }
 
-/// What a model forbids and nobody looks for, and which of these anomalies may be that.
+/// Returns an undetected phenomenon that `model` forbids, and one of `anomalies` that may be an
+/// instance of it.
 pub(crate) fn doubt<'n>(
     model: Model,
     anomalies: impl IntoIterator<Item = &'n str>,
@@ -367,14 +372,14 @@ pub(crate) fn doubt<'n>(
     anomalies.into_iter().find(may_be).map(|name| (unsought.what, name))
 }
 
-/// The weakest stronger model and the strongest weaker one that are decided.
+/// Returns the closest decidable models: the weakest stronger one and the strongest weaker one.
 pub(crate) fn neighbours(model: Model) -> (Option<Model>, Option<Model>) {
     let decided = || Model::all().filter(|other| other.is_decided());
     let stronger = decided().filter(|other| other.implies(model)).last();
     (stronger, decided().find(|other| model.implies(*other)))
 }
 
-/// The models that a history with these anomalies does not satisfy.
+/// Returns the models that a history with these anomalies violates.
 #[must_use]
 pub fn ruled_out<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> RuledOut {
     let impossible = impossible(anomalies);
@@ -385,8 +390,8 @@ pub fn ruled_out<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> RuledOut {
     RuledOut { weakest, others }
 }
 
-/// The strongest models that a history with these anomalies may still satisfy, at most three, and
-/// the number of the others.
+/// Returns up to three of the strongest models that a history with these anomalies may still
+/// satisfy, and the number omitted.
 #[must_use]
 pub fn not_ruled_out<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> (Vec<Model>, usize) {
     let impossible = impossible(anomalies);
@@ -402,7 +407,8 @@ pub fn not_ruled_out<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> (Vec<M
     (strongest, others_count)
 }
 
-/// The models that forbid one of these anomalies or what it implies, and all stronger ones.
+/// Returns the models that forbid one of these anomalies or an anomaly that it implies, and all
+/// stronger models.
 fn impossible<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> Models {
     let present = implied(anomalies);
     let is_refuted = |model: Model| model.row().forbids.iter().any(|name| present.contains(name));

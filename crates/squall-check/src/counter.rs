@@ -1,27 +1,27 @@
-//! Counters: what was added, and no more, is read in the end (g-counter, pn-counter).
+//! Checks counters (g-counter, pn-counter): final reads return exactly the sum of all adds.
 //!
-//! Operations are `add` (value: an integer) and `read` (its `ok` value: an integer). An `add` of
-//! which nobody knows whether it happened, or that had not ended when the final phase began, may
-//! count or not, so every sum of some of these, added to the sum of the others, is acceptable.
+//! Operations are `add` (value: an integer) and `read` (`ok` value: an integer). An `add` is
+//! *uncertain* if its outcome is unknown or it was still pending when the final phase began. A sum
+//! is *acceptable* if it consists of all certain adds and any subset of the uncertain ones.
 //!
-//! | promise | rule |
+//! | applies | rule |
 //! |---|---|
-//! | always | every read is a sum of some of the adds that had begun when it ended |
-//! | always | every read of the final phase is one of the acceptable sums, and, if no add ran beside them, all of them are equal |
-//! | [`Options::is_bounded`] | every read lies between what must and what may have been added when it ran |
-//! | [`Options::is_grow_only`] | no client reads less than it read before, or than it added itself |
+//! | always | every read is the sum of a subset of the adds that began before it ended |
+//! | always | every final read is an acceptable sum, and all final reads are equal unless an add ran concurrently |
+//! | [`Options::is_bounded`] | every read lies between the lowest and highest totals possible while it ran |
+//! | [`Options::is_grow_only`] | no client reads less than it previously read or added itself |
 //!
-//! Sound; complete for these rules, as long as the acceptable sums lie within 2^28 of each other,
-//! and within less if there are hundreds of different uncertain amounts. Beyond that a read between
-//! the least and the greatest of them is *unknown*. Where there are too many sums for reads during
-//! the run, these only have to lie between the least and the greatest. Without a read of the final
-//! phase nothing is known either. Takes time in proportion to the history and to the range of the
-//! uncertain sums, times the number of different uncertain amounts.
+//! Sound, and complete for these rules as long as the acceptable sums span at most 2^28 (less if
+//! there are hundreds of distinct uncertain amounts). Beyond that, a final read between the lowest
+//! and highest sum yields *unknown*. If there are too many sums to check the reads during the run
+//! exactly, those need only lie between the lowest and highest. Without a final read, the verdict
+//! is also *unknown*. Takes time proportional to the length of the history, plus the range of the
+//! uncertain sums times the number of distinct uncertain amounts.
 //!
-//! Result: `:errors` (final reads that are not acceptable, or nil), `:final-reads`, `:acceptable`
-//! (the acceptable sums as inclusive ranges, nil if they were not worked out), `:certain` (the sum
-//! of what succeeded), `:uncertain-count`; `:read-count` and `:stale-read-count`, the reads that
-//! lack something acknowledged before they began, as an eventually consistent counter may.
+//! Result: `:errors` (unacceptable final reads, or nil), `:final-reads`, `:acceptable` (the
+//! acceptable sums as inclusive ranges, or nil if not computed), `:certain` (the sum of the
+//! successful adds), `:uncertain-count`, `:read-count` and `:stale-read-count` (reads that miss an
+//! add acknowledged before they began, which an eventually consistent counter allows).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,25 +33,27 @@ use crate::anomaly::{
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 use crate::{anomaly, requests};
 
-/// Sums that are looked at one by one.
+/// Maximum range of sums that is enumerated exactly.
 const SUMS_MAX: u128 = 1 << 28;
-/// Words that are gone over to work out the acceptable sums; a second has some billions.
+/// Budget of 64-bit word operations for computing the acceptable sums. A CPU performs a few billion
+/// per second.
 const WORDS_MAX: u128 = 1 << 28;
-/// The same for the sums that a read during the run may have found.
+/// Budget of 64-bit word operations for computing the sums that a read during the run may return.
 const WORDS_FOR_READS_MAX: u128 = 1 << 24;
-/// Final reads beside adds for which the acceptable sums are worked out anew.
+/// Maximum number of times that the acceptable sums are recomputed for final reads concurrent with
+/// adds.
 const SUMS_BEFORE_MAX: usize = 16;
-/// Ranges of sums that the result lists.
+/// Maximum number of ranges of sums listed in the result.
 const RANGES_SHOWN: usize = 1_000;
 
-/// What is promised.
+/// The optional guarantees to check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Whether each read must fit the adds around it, as the reads of a linearizable counter do.
-    /// Those of one that only converges may be old.
+    /// Whether each read must be consistent with the adds before and during it, as for a
+    /// linearizable counter. An eventually consistent counter may return stale reads.
     pub is_bounded: bool,
-    /// Whether amounts are never negative, so that what a client sees may not shrink. A session is
-    /// a client on one node: its reads do not fall, and contain its own acknowledged adds.
+    /// Whether amounts are never negative. If so, the reads of each session (one client on one
+    /// node) must never decrease, and must include the session's own acknowledged adds.
     pub is_grow_only: bool,
 }
 
@@ -67,7 +69,7 @@ struct Read<'h> {
     operation: &'h Operation<'h>,
 }
 
-/// Judges a history of adds and reads.
+/// Checks a history of adds and reads.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -77,8 +79,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let final_start = finals.first().map_or(usize::MAX, |read| read.operation.start);
     let sums = Sums::of(&adds, final_start);
     let wrong = Finals::of(&adds, &finals, final_start, &sums, &mut anomalies);
-    // What had come to no answer by then has arrived, or never will: that is what the final phase
-    // waits for. Between an add that is still answered and a read anything can happen.
+    // The final phase waits until timed-out adds have either arrived or been lost. Final reads may
+    // differ only if an add starts or completes after they begin.
     let is_late =
         |add: &Add<'_>| add.operation.start > final_start || add.operation.end > Some(final_start);
     let differs = |read: &&&Read<'_>| read.value != finals[0].value;
@@ -87,11 +89,11 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     }
     let begun = Running::of(adds.iter().map(|add| (add.operation.start, add.delta)).collect());
     for read in no_sums(&adds, &begun, &reads) {
-        // Some final reads are told already.
+        // Skip final reads that have already been reported.
         if !wrong.starts.contains(&read.operation.start) {
             anomalies.add(&COUNTER_OUT_OF_BOUNDS, || {
                 let adds = &adds[..begun_count(&adds, read)];
-                // None of them is certain to have arrived.
+                // Treat every add as uncertain, since none must have reached the node yet.
                 out_of_time(read, &Sums::of(adds, 0).text())
             });
         }
@@ -106,7 +108,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     if options.is_grow_only {
         fall(&adds, &reads, &mut anomalies);
         for add in adds.iter().filter(|add| add.delta < 0) {
-            problems.push(add.operation.misfit("a counter that only grows has no negative add"));
+            problems.push(add.operation.misfit("a grow-only counter does not allow negative adds"));
         }
         problems.truncate(squall_history::PROBLEMS_MAX);
     }
@@ -115,9 +117,9 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     } else if wrong.undecided.is_some() {
         (Verdict::Unknown, wrong.undecided)
     } else if finals.is_empty() {
-        let text = "no read of the final phase returned a number";
-        let how = "end the run with reads, and give it time to recover before them; an event of \
-                   theirs says `\"final\":true`, in EDN `:final? true`";
+        let text = "no read in the final phase returned a number";
+        let how = "end the run with a recovery period and then reads; mark their events with \
+             `\"final\":true`, or `:final? true` in EDN";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, how)))
     } else {
         (Verdict::Held, None)
@@ -140,16 +142,16 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome.broken_by(mismatches).capped_by(problems)
 }
 
-/// What is wrong with final reads.
+/// The result of checking the final reads.
 struct Finals {
     errors: Vec<Value>,
-    /// Where those begin.
+    /// Start positions of the invalid reads.
     starts: BTreeSet<usize>,
     undecided: Option<Reason>,
 }
 
 impl Finals {
-    /// Compares them with the acceptable sums.
+    /// Checks the final reads against the acceptable sums.
     fn of(
         adds: &[Add<'_>],
         finals: &[&Read<'_>],
@@ -157,7 +159,8 @@ impl Finals {
         sums: &Sums,
         anomalies: &mut Anomalies,
     ) -> Self {
-        // Without what began only later, if anything did.
+        // Cached sums that exclude adds begun after a read ended, keyed by the number of adds
+        // included.
         let mut sums_before: BTreeMap<usize, Sums> = BTreeMap::new();
         let mut errors = Vec::new();
         let mut told: BTreeSet<usize> = BTreeSet::new();
@@ -184,7 +187,8 @@ impl Finals {
     }
 }
 
-/// Adds that did not fail and reads that succeeded, in order of invocation, and what is neither.
+/// Splits the operations into adds that did not fail and successful reads, both in order of
+/// invocation, and problems with malformed operations.
 fn sort<'h>(operations: &'h Operations<'h>) -> (Vec<Add<'h>>, Vec<Read<'h>>, Vec<Problem>) {
     let (mut adds, mut reads, mut problems) = (Vec::new(), Vec::new(), Vec::new());
     for operation in &operations.list {
@@ -192,15 +196,15 @@ fn sort<'h>(operations: &'h Operations<'h>) -> (Vec<Add<'h>>, Vec<Read<'h>>, Vec
             ("add", Kind::Fail) => {}
             ("add", _) => match operation.value().as_int() {
                 Some(delta) => adds.push(Add { delta: delta.into(), operation }),
-                // It may have been any amount.
-                None => problems.push(operation.left_out("an add has an integer")),
+                // The add could have been of any amount.
+                None => problems.push(operation.left_out("the value of an add must be an integer")),
             },
             ("read", Kind::Ok) => match operation.value().as_int() {
                 Some(value) => reads.push(Read { value: value.into(), operation }),
-                None => problems.push(operation.misfit("a read returns an integer")),
+                None => problems.push(operation.misfit("a read must return an integer")),
             },
             ("read", _) => {}
-            _ => problems.push(operation.misfit("a counter has add and read only")),
+            _ => problems.push(operation.misfit("a counter supports only add and read")),
         }
     }
     problems.truncate(squall_history::PROBLEMS_MAX);
@@ -213,20 +217,20 @@ fn int(value: i128) -> Value {
 
 /// The acceptable sums.
 struct Sums {
-    /// What certainly was added.
+    /// The sum of the adds that definitely took effect.
     certain: i128,
-    /// The least and the greatest acceptable sum.
+    /// The lowest and highest acceptable sums.
     range: (i128, i128),
     uncertain_count: u64,
-    /// A bit for each number of the range; `None` if there are too many.
+    /// One bit per number in `range`, or `None` if the range is too large.
     bits: Option<Bits>,
-    /// The greatest divisor of all uncertain amounts; 0 if there is none.
+    /// The greatest common divisor of the uncertain amounts, or 0 if there are none.
     divisor: u128,
 }
 
 impl Sums {
-    /// Those of reads that began at `start` at the earliest: an add that had not ended by then may
-    /// come after them.
+    /// Computes the acceptable sums for reads that began at or after `start`. An add that had not
+    /// completed by then is uncertain.
     fn of(adds: &[Add<'_>], start: usize) -> Self {
         let mut certain = 0;
         let mut uncertain: BTreeMap<i128, u64> = BTreeMap::new();
@@ -266,7 +270,7 @@ impl Sums {
         }
     }
 
-    /// Whether a sum is acceptable; `None` if that was not worked out.
+    /// Returns whether `sum` is acceptable, or `None` if the sums were too many to compute.
     fn has(&self, sum: i128) -> Option<bool> {
         if !(self.range.0..=self.range.1).contains(&sum) {
             return Some(false);
@@ -284,15 +288,15 @@ impl Sums {
         bits.runs().take(RANGES_SHOWN).map(|(first, last)| (at(first), at(last))).collect()
     }
 
-    /// The acceptable sums in words.
+    /// Formats the acceptable sums for a message.
     fn text(&self) -> String {
         let ranges = self.ranges();
         if ranges.is_empty() {
-            return format!("{} at most", range_text(self.range));
+            return format!("within the range {}", range_text(self.range));
         }
         let mut shown: Vec<_> = ranges.iter().take(4).map(|&range| range_text(range)).collect();
         if ranges.len() > 4 {
-            shown.push("another one".to_owned());
+            shown.push("one of several higher values".to_owned());
         }
         let last = shown.pop().unwrap_or_default();
         if shown.is_empty() { last } else { format!("{} or {last}", shown.join(", ")) }
@@ -311,7 +315,7 @@ fn range_text((first, last): (i128, i128)) -> String {
     if first == last { first.to_string() } else { format!("{first} to {last}") }
 }
 
-/// `count` as 1 + 2 + 4 + … + rest: the sums of some of these are 0 to `count`.
+/// Splits `count` into 1 + 2 + 4 + … + remainder, whose subset sums cover 0 to `count`.
 fn parts(count: u64) -> impl Iterator<Item = u64> {
     let mut left = count;
     let mut next = 1_u64;
@@ -331,7 +335,7 @@ fn gcd(a: u128, b: u128) -> u128 {
     a
 }
 
-/// A set of numbers from 0 to a bound.
+/// A bit set of the integers from 0 to a fixed bound.
 struct Bits {
     words: Vec<u64>,
     count: usize,
@@ -350,8 +354,8 @@ impl Bits {
         bit < self.count && self.words[bit / 64] >> (bit % 64) & 1 == 1
     }
 
-    /// Joins the set with itself moved by `by`. Nothing leaves the bounds: they are the sums of all
-    /// that is ever added.
+    /// Unions the set with itself shifted by `by`. No member is shifted out of bounds, because the
+    /// bounds cover every possible sum.
     fn add(&mut self, by: i128) {
         let places = usize::try_from(by.unsigned_abs()).unwrap_or(usize::MAX);
         let (words, bits) = (places / 64, places % 64);
@@ -376,12 +380,12 @@ impl Bits {
         }
     }
 
-    /// Runs of members, each with its first and last.
+    /// Returns the runs of consecutive members as inclusive `(first, last)` pairs.
     fn runs(&self) -> impl Iterator<Item = (usize, usize)> {
         let mut at = 0;
         std::iter::from_fn(move || {
             while at < self.count && !self.has(at) {
-                // Whole words without members are passed in one step.
+                // Skip empty words in one step.
                 at = if at.is_multiple_of(64) && self.words[at / 64] == 0 {
                     at + 64
                 } else {
@@ -400,14 +404,15 @@ impl Bits {
     }
 }
 
-/// How many of the adds, which are in order of invocation, had begun when a read ended.
+/// Returns the number of adds that began before `read` ended. `adds` must be in order of
+/// invocation.
 fn begun_count(adds: &[Add<'_>], read: &Read<'_>) -> usize {
     let end = read.operation.end.unwrap_or(usize::MAX);
     adds.partition_point(|add| add.operation.start < end)
 }
 
-/// Reads that are no sum of adds that had begun when they ended, whichever of these the node knew.
-/// If there are too many sums, only what lies beyond the least and the greatest of them is found.
+/// Returns the reads that are not the sum of any subset of the adds begun before they ended. If
+/// there are too many sums, only reads outside their range are detected.
 fn no_sums<'r, 'h>(adds: &[Add<'_>], begun: &Running, reads: &'r [Read<'h>]) -> Vec<&'r Read<'h>> {
     let range = begun.before(usize::MAX);
     let width = (range.1 - range.0).unsigned_abs();
@@ -442,7 +447,7 @@ fn no_sums<'r, 'h>(adds: &[Add<'_>], begun: &Running, reads: &'r [Read<'h>]) -> 
     found
 }
 
-/// Reads outside of what must and what may have been added when they ran, with both sums.
+/// Returns the reads outside the range of totals possible while they ran, each with that range.
 fn out_of_bounds<'r, 'h>(
     adds: &[Add<'h>],
     begun: &Running,
@@ -463,7 +468,7 @@ fn out_of_bounds<'r, 'h>(
     found
 }
 
-/// Reads that are less than the session knows: its last read, or what it has added itself.
+/// Finds reads that return less than their session previously read or added itself.
 fn fall<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
     let session =
         |operation: &'h Operation<'h>| (&operation.invocation.process, &operation.invocation.node);
@@ -472,7 +477,7 @@ fn fall<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
     steps.extend(adds.iter().filter(is_ok).map(|add| (add.operation.start, Ok(add))));
     steps.extend(reads.iter().map(|read| (read.operation.start, Err(read))));
     steps.sort_by_key(|(start, _)| *start);
-    // By session: what it has added, and the greatest of its reads.
+    // Each session's sum of adds, and its highest read.
     let mut known: BTreeMap<_, (i128, Option<&Read<'h>>)> = BTreeMap::new();
     for (_, step) in steps {
         match step {
@@ -494,7 +499,7 @@ fn fall<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
     }
 }
 
-/// Sums of the negative and of the positive amounts up to each place.
+/// Prefix sums of the negative and of the positive amounts, by history position.
 struct Running {
     places: Vec<usize>,
     sums: Vec<(i128, i128)>,
@@ -533,7 +538,8 @@ fn out_of_sums(read: &Read<'_>, sums: &Sums) -> Anomaly {
         1 => "; 1 add has an unknown outcome".to_owned(),
         count => format!("; {count} adds have an unknown outcome"),
     };
-    let title = format!("{who} finally read {value}, but the sum of all adds is {sum}{why}");
+    let title =
+        format!("the final read by {who} returned {value}, but the sum of all adds is {sum}{why}");
     Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::of(read.operation)])
 }
 
@@ -563,7 +569,7 @@ fn without_own(read: &Read<'_>, own: i128) -> Anomaly {
 
 fn apart(one: &Read<'_>, other: &Read<'_>) -> Anomaly {
     let title = format!(
-        "{} finally read {}, but {} read {}",
+        "the final read by {} returned {}, but the one by {} returned {}",
         client(one),
         one.value,
         client(other),
@@ -576,10 +582,10 @@ fn apart(one: &Read<'_>, other: &Read<'_>) -> Anomaly {
 fn too_many_sums(value: i128, sums: &Sums) -> Reason {
     let (low, high) = sums.range;
     let text = format!(
-        "a final read of {value} lies between {low} and {high}, and {} uncertain adds make too \
-         many sums to look at",
+        "a final read of {value} lies between {low} and {high}, but {} adds with unknown outcomes \
+         allow too many sums to check",
         sums.uncertain_count
     );
-    let how = "let fewer adds end without an answer, or add smaller amounts";
+    let how = "reduce the number of adds that time out, or add smaller amounts";
     Reason::new(ReasonCode::BudgetMemory, text, how)
 }

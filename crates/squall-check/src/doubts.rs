@@ -1,8 +1,7 @@
-//! What a history does not say of itself, and when that matters.
+//! Detects ambiguities in a history that affect its verdict.
 //!
-//! What a history is of, and whether its values have keys, is worked out from its events. Where
-//! these allow two ways to read them, and only one of both is broken, nobody but the user can tell
-//! which verdict is right.
+//! The type of object, and whether values have keys, are inferred from the events. If the events
+//! allow two interpretations and only one of them is broken, the user must decide which is right.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,47 +17,47 @@ use crate::sight::{has_unclear_keys, known_keys};
 use crate::spellings::{of_register, with_lists_as_answers};
 use crate::verdict::{Outcome, Verdict};
 
-/// What was worked out from the events, as nobody said it.
+/// The settings that were inferred from the events rather than specified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Guessed {
-    /// What the history is of.
+    /// Whether the type of object was inferred.
     pub model: bool,
-    /// Whether values are pairs of a key and the value proper.
+    /// Whether the presence of keys in values was inferred.
     pub keys: bool,
 }
 
-/// What decides about the verdict and is not in the history.
+/// An ambiguity in the history that affects the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
-    /// Whether values of two parts are a key with its value, or lists.
+    /// Two-element values could be `[key value]` pairs or plain lists.
     Keys,
-    /// Whether the numbers that locks are acquired with are their names.
+    /// The numbers passed to `acquire` may or may not be lock names.
     Names,
-    /// Whether an answer like `["x",1]` is the value 1 of the key `"x"`, or a list.
+    /// A response such as `["x",1]` could be the value 1 of the key `"x"`, or a list.
     Answers,
-    /// Whether 0 says that a lock was refused, and 1 that it was not, or both are tokens.
+    /// The responses 0 and 1 to `acquire` could mean failure and success, or be fencing tokens.
     Tokens,
-    /// Whether keys like `1` and `"1"` are the same one.
+    /// Keys such as `1` and `"1"` may or may not be the same key.
     KeyTypes,
-    /// What the history is of: it would hold as one of this checker.
+    /// The type of object is ambiguous: the history would pass the named checker.
     Model(&'static str),
 }
 
-/// Checkers whose histories look the same as those of another one, and which allow more.
+/// For each checker, the more permissive checkers whose histories look the same.
 const RIVALS: &[(&str, &[&str])] = &[("owner-mutex", &["mutex", "reentrant"])];
 
-/// Checkers whose histories look the same as those of another one, which allows less.
+/// For each checker, a stricter checker whose histories look the same.
 const STRICTER: &[(&str, &str)] = &[("set-full", "set"), ("counter", "pn-counter")];
 
-/// Checkers of locks.
+/// The lock checkers.
 const LOCKS: &[&str] = &["fenced", "owner-mutex", "reentrant", "mutex"];
 
-/// Checkers to which the values that registers hold at first matter.
+/// The checkers that depend on the initial values of registers.
 const WITH_INITIAL: &[&str] = &["register", "rw-register", "txn-map"];
 
 impl Checker {
-    /// What the user has to say before a verdict counts. `history` and `reading` are those that it
-    /// is about.
+    /// Returns an ambiguity that the user must resolve before `verdict` can be trusted. The verdict
+    /// must come from `history` and `reading`.
     #[must_use]
     pub fn doubt(
         &self,
@@ -102,7 +101,7 @@ impl Checker {
         {
             return Some(Doubt::Tokens);
         }
-        // That values have keys does not tell whether answers repeat them.
+        // Even if values have keys, responses may or may not repeat them.
         if !self.has_models
             && known_keys(history).is_none()
             && reading.has_keys(history)
@@ -121,16 +120,16 @@ impl Checker {
         holding.map(|rival| Doubt::Model(rival.name))
     }
 
-    /// Whether a broken history would hold if everything that happened in one moment of its clock
-    /// overlapped.
+    /// Returns whether a broken history would pass if events with equal timestamps were treated as
+    /// concurrent.
     #[must_use]
     pub fn depends_on_moments(&self, history: &History, reading: &Reading) -> bool {
         let other = if self.has_owners { released_early(history) } else { overlapping(history) };
         other.is_some_and(|it| (self.check)(&it, &quick(reading)).verdict != Verdict::Broken)
     }
 
-    /// The field that says for how long a lock was taken, if a broken history would hold with locks
-    /// that are free after some time.
+    /// Returns the name of the field that holds a lock's lease time, if a broken history would pass
+    /// with expiring locks.
     #[must_use]
     pub fn lease<'h>(&self, history: &'h History, reading: &Reading) -> Option<&'h str> {
         let is_time = |name: &str| {
@@ -154,7 +153,8 @@ impl Checker {
         ((self.check)(&other, &quick(reading)).verdict != Verdict::Broken).then_some(name)
     }
 
-    /// Whether a broken history of `put` and `get` holds as one of a queue, as Python's has them.
+    /// Returns whether a broken history of `put` and `get` would pass as a queue, since Python's
+    /// queues use those names.
     #[must_use]
     pub fn may_be_queue(&self, history: &History, reading: &Reading) -> bool {
         let clients = || history.events.iter().filter(|event| event.process.is_client());
@@ -169,8 +169,8 @@ impl Checker {
         fifo.is_some_and(|it| (it.check)(&other, &quick(reading)).verdict == Verdict::Held)
     }
 
-    /// The value that a store seems to give for keys that are not there: a broken history would
-    /// hold with nil in its place.
+    /// Returns the default value that a store appears to return for missing keys, if a broken
+    /// history would pass with that value replaced by nil.
     #[must_use]
     pub fn value_of_missing(&self, history: &History, reading: &Reading) -> Option<Value> {
         if self.name != "kv-delete" {
@@ -180,7 +180,7 @@ impl Checker {
         let inner = |event: &Event| event.value.as_pair().map(|(_, inner)| inner.clone());
         candidates.into_iter().find(|value| {
             let mut other = history.clone();
-            // Keys that may hold this value, as somebody has written it.
+            // Keys to which this value was actually written.
             let mut written: BTreeSet<Value> = BTreeSet::new();
             let mut has_changed = false;
             for event in other.events.iter_mut().filter(|it| inner(it).as_ref() == Some(value)) {
@@ -196,8 +196,8 @@ impl Checker {
         })
     }
 
-    /// The first status of a request that counts as a success although nobody here knows the word,
-    /// if the verdict would be another one if it were none.
+    /// Returns the first unrecognized status on an `ok` completion, if treating such operations as
+    /// indeterminate would change the verdict.
     #[must_use]
     pub fn unclear_status<'h>(
         &self,
@@ -223,7 +223,7 @@ impl Checker {
         (is_broken(other) != is_broken(verdict)).then_some(first)
     }
 
-    /// What the outcome would be if keys like `1` and `"1"` were the same one; `None` if there are
+    /// Returns the outcome with keys such as `1` and `"1"` treated as equal, or `None` if there are
     /// no such keys.
     #[must_use]
     pub fn with_keys_of_one_type(&self, history: &History, reading: &Reading) -> Option<Outcome> {
@@ -233,8 +233,8 @@ impl Checker {
         has_keys.then(|| (self.check)(&history, reading))
     }
 
-    /// The checker that promises more of histories which look the same, if this one holds and that
-    /// one is broken. It may give up where its search takes long.
+    /// Returns a stricter checker that rejects a history that this checker accepts, if there is
+    /// one. The search has a reduced budget and may give up.
     #[must_use]
     pub fn broken_if_stricter(
         &self,
@@ -252,18 +252,18 @@ impl Checker {
         is_broken.then_some(stricter)
     }
 
-    /// Whether there may be an object for each key, or a single one.
+    /// Returns whether the checker supports both one object per key and a single object.
     fn may_have_keys(&self) -> bool {
         !self.is_whole() && !["kv", "kv-delete"].contains(&self.name)
     }
 
-    /// Whether it matters what keys hold before anybody writes ([`Reading::registers`]).
+    /// Returns whether the checker depends on the initial values of keys ([`Reading::registers`]).
     #[must_use]
     pub fn has_initial(&self) -> bool {
         WITH_INITIAL.contains(&self.name)
     }
 
-    /// The value with which a broken history holds, if every register has it at first.
+    /// Returns a value that would make a broken history pass if every register started with it.
     #[must_use]
     pub fn initial_value(
         &self,
@@ -296,13 +296,14 @@ fn unclear_status(event: &Event) -> Option<(&str, &Value)> {
     event.other.iter().find(is_it).map(|(name, value)| (&**name, value))
 }
 
-/// The same for a search that takes a hundredth of what one may that somebody asked for.
+/// Returns `reading` with a hundredth of the step budget and a tenth of the memory budget.
 fn quick(reading: &Reading) -> Reading {
     let (steps_max, memo_bytes_max) = (reading.steps_max / 100, reading.memo_bytes_max / 10);
     Reading { steps_max, memo_bytes_max, ..reading.clone() }
 }
 
-/// The history with 0 as a refusal and 1 as its opposite, if locks were given no other tokens.
+/// Returns the history with `acquire` results of 0 treated as failure and 1 as success, or `None`
+/// if there are other tokens.
 fn with_refusals(history: &History) -> Option<History> {
     let inner = |value: &Value| value.as_pair().map_or_else(|| value.clone(), |it| it.1.clone());
     let mut history = history.clone();
@@ -321,12 +322,12 @@ fn with_refusals(history: &History) -> Option<History> {
     Some(history)
 }
 
-/// Looks for the first value that was met before anybody wrote it.
+/// A search for the first value that was read before being written.
 #[derive(Default)]
 struct Unwritten<'h> {
     is_keyed: bool,
     written: BTreeSet<(&'h Value, &'h Value)>,
-    /// By process: what it asked for last.
+    /// The argument of each process's latest invocation.
     asked: BTreeMap<&'h Process, &'h Value>,
 }
 
@@ -336,7 +337,7 @@ impl<'h> Unwritten<'h> {
         clients.filter_map(|event| self.met(event)).next().cloned()
     }
 
-    /// What an event met although nobody had written it.
+    /// Returns a value that the event observed before it was written, if any.
     fn met(&mut self, event: &'h Event) -> Option<&'h Value> {
         let mut value = &event.value;
         if event.kind == Kind::Invoke {
@@ -358,7 +359,7 @@ impl<'h> Unwritten<'h> {
         found
     }
 
-    /// The key, what was met there, and what was written to it.
+    /// Returns an operation's accesses as `(key, value read, value written)`.
     fn accesses(
         &self,
         f: &str,
@@ -394,24 +395,24 @@ impl<'h> Unwritten<'h> {
 
 static NIL: Value = Value::Nil;
 
-/// A value that was read as one of another type than it was written.
+/// A value that was read with a different type than it was written with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherType {
-    /// As it was written: the number `1`.
+    /// The value as written, such as the number `1`.
     pub written: Value,
-    /// As it was read: the text `"1"`.
+    /// The value as read, such as the string `"1"`.
     pub read: Value,
 }
 
 impl OtherType {
-    /// Looks for one in the operations that a broken history was blamed for. It is none if the
-    /// value was written in the other way, too.
+    /// Searches the operations in the outcome's anomalies for such a value. A value that was
+    /// written with both types does not count.
     #[must_use]
     pub fn find(history: &History, outcome: &Outcome) -> Option<Self> {
         let blamed = outcome.anomalies.iter().filter(|anomaly| !anomaly.is_allowed);
         let blamed: BTreeSet<u64> =
             blamed.flat_map(|anomaly| anomaly.ops.iter().map(|op| op.index)).collect();
-        // What was read and is not known to be written in the same way, by its text.
+        // Values that were read but not yet seen written with the same type, keyed by spelling.
         let mut read: FixedMap<Spelling<'_>, Vec<&Value>> = FixedMap::default();
         for event in &history.events {
             if event.kind == Kind::Ok && blamed.contains(&event.index) {
@@ -427,7 +428,7 @@ impl OtherType {
             return None;
         }
         let mut written: BTreeMap<&Value, &Value> = BTreeMap::new();
-        // What a read asks for has not been written in that way.
+        // The argument of a read does not count as written.
         let writes =
             |event: &&Event| event.kind == Kind::Invoke && of_register(&event.f) != Some("read");
         for event in history.events.iter().filter(writes) {
@@ -461,10 +462,11 @@ fn each_scalar<'v>(value: &'v Value, take: &mut impl FnMut(&'v Value)) {
     }
 }
 
-/// The text of a value, whatever its type is: that of the number `1` is that of the text `"1"`.
+/// The text of a value, regardless of its type: the number `1` and the string `"1"` are spelled the
+/// same.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Spelling<'v> {
-    /// Of an integer, without the time to write it.
+    /// An integer, stored as such to avoid the cost of formatting it.
     Int(i64),
     Other(&'v str),
 }

@@ -1,9 +1,8 @@
-//! Echo: the reply carries what was sent.
+//! Checks that each echo reply contains the message that was sent.
 //!
-//! Sound and complete. Result: `:errors`, a list of
-//! `["Expected a message with :echo" sent "But received" got]`. Every operation that is not `ok` is
-//! an error, with one exception: it was not answered, and a fault was in force while it was under
-//! way. A fault takes messages away; it does not answer with an error, or wrongly.
+//! Sound and complete. Result: `:errors`, a list of `["Expected a message with :echo" sent "But
+//! received" got]`. Every operation that is not `ok` is an error, unless it overlapped a fault and
+//! got no response. A fault can drop messages, but cannot cause an error response or a wrong one.
 
 use squall_history::{History, Kind, Operation, Value};
 
@@ -12,15 +11,15 @@ use crate::answers::is_answered;
 use crate::faults::{FaultSpan, in_force_during};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// What the checker has to know beside the history.
+/// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// When faults were in force.
+    /// The periods in which faults were active.
     pub faults: Vec<FaultSpan>,
 }
 
-/// Judges the operations `echo`: the invocation's value is what was sent, the `ok` value the whole
-/// reply body, or only what it carries.
+/// Checks the `echo` operations. The invocation's value is the message sent; the `ok` value is
+/// either the whole reply body or just the echoed message.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -53,7 +52,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let (verdict, reason) = if !anomalies.is_empty() {
         (Verdict::Broken, None)
     } else if answered_count == 0 {
-        let text = "no echo was answered while the network was whole";
+        let text = "no echo request got a response while the network was healthy";
         let how = Remedy::FewerFaults;
         (Verdict::NotExercised, Some(Reason::new(ReasonCode::Empty, text, how)))
     } else {
@@ -67,7 +66,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 
 fn mismatch(operation: &Operation<'_>) -> Anomaly {
     let title = format!(
-        "{} sent {} and got {}",
+        "{} sent {} but received {}",
         client(operation),
         operation.invocation.text(),
         operation.last_event().text(),
@@ -81,13 +80,13 @@ fn not_answered(operation: &Operation<'_>) -> Anomaly {
     let title = match operation.last_event().exception.as_ref().and_then(|e| e.get("message")) {
         Some(why) => {
             let why = why.as_text().unwrap_or_default();
-            format!("{client} got no right answer to {sent}: {why}")
+            format!("{client} received an invalid response to {sent}: {why}")
         }
         None if is_answered(operation) => {
             let error = operation.error().unwrap_or(&Value::Nil).to_edn();
-            format!("{client} got an error in answer to {sent}: {error}")
+            format!("{client} received an error in response to {sent}: {error}")
         }
-        None => format!("{client} got no answer to {sent}"),
+        None => format!("{client} received no response to {sent}"),
     };
     Anomaly::new(&NOT_ANSWERED, title, vec![OpRef::of(operation)])
 }

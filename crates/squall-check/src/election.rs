@@ -1,19 +1,19 @@
-//! Elections: a term has one leader at most, and in the end all know the same one.
+//! Checks leader election: each term has at most one leader, and all nodes eventually agree on it.
 //!
-//! | operation | value of its `ok` |
+//! | operation | `ok` value |
 //! |---|---|
-//! | `leader` | `term`, and `leader`: the name of the node that leads it, or nil if the node that was asked knows none |
+//! | `leader` | `term`, and `leader`: the name of that term's leader, or nil if the queried node knows of none |
 //!
-//! The field `node` of an event names the node that was asked; without it each client has its own.
+//! An event's `node` field names the queried node. Without it, each client is assumed to have its
+//! own node.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `two-leaders` | two answers name different leaders of one term |
-//! | `term-went-back` | a node was in a term, and later in an earlier one |
-//! | `no-leader` | in the end a node knows no leader, or another one than the others |
+//! | `two-leaders` | two responses name different leaders for the same term |
+//! | `term-went-back` | a node's term decreased |
+//! | `no-leader` | in the final phase, a node knows of no leader or disagrees with the others |
 //!
-//! Sound, and takes `n log n` steps. Result: `:leader-count` (terms with a leader),
-//! `:answer-count`.
+//! Sound; takes `n log n` steps. Result: `:leader-count` (terms with a leader), `:answer-count`.
 
 use std::collections::BTreeMap;
 
@@ -23,10 +23,10 @@ use crate::anomaly::{Anomalies, Anomaly, NO_LEADER, OpRef, TERM_WENT_BACK, TWO_L
 use crate::clocks::{client, name, node};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-const EXPECTED: &str = "expected {\"term\":3,\"leader\":\"n2\"}, or nil for a leader that is not \
-                        known";
+const EXPECTED: &str =
+    "expected {\"term\":3,\"leader\":\"n2\"}, with nil as the leader if it is unknown";
 
-/// What a node said.
+/// A node's response to a `leader` request.
 #[derive(Clone, Copy)]
 struct Answer<'h> {
     op: &'h Operation<'h>,
@@ -35,7 +35,7 @@ struct Answer<'h> {
     leader: Option<&'h Value>,
 }
 
-/// Judges a history of clients that ask who leads.
+/// Checks a history of `leader` requests.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
@@ -60,7 +60,7 @@ pub fn check(history: &History) -> Outcome {
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
     } else if leader_count == 0 {
-        let text = "no node named a leader";
+        let text = "no node reported a leader";
         let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
         (Verdict::NotExercised, Some(reason))
     } else {
@@ -75,7 +75,7 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// Terms with two leaders. Returns how many have one.
+/// Finds terms with two leaders. Returns the number of terms that have a leader.
 fn leaders(answers: &[Answer<'_>], found: &mut Anomalies) -> u64 {
     let mut first: BTreeMap<i64, Answer<'_>> = BTreeMap::new();
     for answer in answers {
@@ -84,7 +84,7 @@ fn leaders(answers: &[Answer<'_>], found: &mut Anomalies) -> u64 {
         let Some(known) = other.leader.filter(|known| *known != leader) else { continue };
         found.add(&TWO_LEADERS, || {
             let title = format!(
-                "term {} has two leaders: {}, as {} says, and {}, as {} says",
+                "term {} has two leaders: {} according to {}, and {} according to {}",
                 answer.term,
                 name(known),
                 name(other.node),
@@ -97,7 +97,7 @@ fn leaders(answers: &[Answer<'_>], found: &mut Anomalies) -> u64 {
     first.len() as u64
 }
 
-/// Nodes that went back to an earlier term.
+/// Finds nodes that went back to an earlier term.
 fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
     let mut moments: Vec<(usize, usize)> = Vec::new();
     for (at, answer) in answers.iter().enumerate() {
@@ -105,7 +105,7 @@ fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
         moments.extend(answer.op.end.map(|end| (end, at)));
     }
     moments.sort_unstable();
-    // By node: the answer with the greatest term that was there before.
+    // Each node's completed response with the highest term so far.
     let mut highest: BTreeMap<&Value, &Answer<'_>> = BTreeMap::new();
     for (moment, at) in moments {
         let answer = &answers[at];
@@ -117,35 +117,35 @@ fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
         } else if let Some(before) = before {
             found.add(&TERM_WENT_BACK, || {
                 let (node, terms) = (name(answer.node), (before.term, answer.term));
-                let title = format!("after term {}, {node} was in term {} again", terms.0, terms.1);
+                let title = format!("after term {}, {node} went back to term {}", terms.0, terms.1);
                 about(&TERM_WENT_BACK, title, [before, answer])
             });
         }
     }
 }
 
-/// Nodes that do not know in the end who leads.
+/// Finds nodes that know of no leader in the final phase, or disagree with the others.
 fn ends(answers: &[Answer<'_>], found: &mut Anomalies) {
     let last = answers.iter().filter(|answer| answer.op.is_final());
     let last: BTreeMap<&Value, &Answer<'_>> = last.map(|answer| (answer.node, answer)).collect();
     let highest = last.values().filter(|answer| answer.leader.is_some());
     let Some(highest) = highest.max_by_key(|answer| answer.term) else {
         if let Some(answer) = last.values().next() {
-            let title = "at the end no node knows a leader".to_owned();
+            let title = "at the end of the run, no node knows of a leader".to_owned();
             found.add(&NO_LEADER, || about(&NO_LEADER, title, [*answer]));
         }
         return;
     };
     let leads = |answer: &Answer<'_>| match answer.leader {
-        Some(leader) => format!("{} leads term {}", name(leader), answer.term),
-        None => format!("nobody leads term {}", answer.term),
+        Some(leader) => format!("{} is the leader of term {}", name(leader), answer.term),
+        None => format!("there is no leader in term {}", answer.term),
     };
     for answer in last.values() {
         if (answer.term, answer.leader) != (highest.term, highest.leader) {
             found.add(&NO_LEADER, || {
                 let (one, other) = (name(highest.node), name(answer.node));
                 let title = format!(
-                    "at the end {} for {one}, and {} for {other}",
+                    "at the end of the run, {} according to {one}, but {} according to {other}",
                     leads(highest),
                     leads(answer)
                 );

@@ -1,25 +1,24 @@
-//! When faults were in force.
+//! The periods in which faults were active.
 
 use squall_history::{Event, History, Operation, Process, Value};
 
-/// A stretch of time in which a fault was in force, in nanoseconds of the history's own time, both
-/// ends included.
+/// An inclusive interval in which a fault was active, in nanoseconds on the history's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultSpan {
-    /// Its first moment.
+    /// The start of the interval.
     pub begin_ns: u64,
-    /// Its last moment; `u64::MAX` if it never ended.
+    /// The end of the interval; `u64::MAX` if the fault never ended.
     pub end_ns: u64,
 }
 
-/// Whether a fault was in force at some moment from `begin_ns` to `end_ns`.
+/// Returns whether any fault was active between `begin_ns` and `end_ns`, inclusive.
 #[must_use]
 pub fn in_force(faults: &[FaultSpan], begin_ns: u64, end_ns: u64) -> bool {
     faults.iter().any(|fault| fault.begin_ns <= end_ns && begin_ns <= fault.end_ns)
 }
 
-/// If the run was cut off, from the begin of the first operation that was still under way: nobody
-/// knows what would have become of it, or of those that came after it.
+/// If the run was cut off, returns an open-ended span from the start of the first pending
+/// operation, since the outcome of that operation and of later ones is unknown.
 #[must_use]
 pub fn cut_off(history: &History) -> Option<FaultSpan> {
     if history.is_whole() {
@@ -31,24 +30,24 @@ pub fn cut_off(history: &History) -> Option<FaultSpan> {
     Some(FaultSpan { begin_ns, end_ns: u64::MAX })
 }
 
-/// How long a node may take to answer again after it was started. Runs of squall know it exactly,
-/// their histories do not.
+/// Time allowed for a restarted node to respond again. squall knows the exact time during a run,
+/// but does not record it in the history.
 const START_NS: u64 = 2_000_000_000;
 
-/// When faults were in force, as the events of the nemesis tell it, and the end of a run that was
-/// cut off. What nobody ended was in force until the end.
+/// Derives fault spans from the nemesis events, plus one for the end of a run that was cut off. A
+/// fault that is never ended stays active until the end of the run.
 ///
-/// | begins | ends |
+/// | started by | ended by |
 /// |---|---|
 /// | `start-X` | `stop-X` |
-/// | `kill`, `crash`, `stop` | `start`, which begins a fault where none of these is open |
+/// | `kill`, `crash`, `stop` | `start`, which itself starts a fault if none of these is active |
 /// | `start` | `stop` |
 /// | `pause` | `resume` |
-/// | anything else | `reset-…`, `heal-…`; the latter ends `start-X`, too |
+/// | anything else | `reset-…`, `heal-…`; the latter also ends `start-X` |
 pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
     let mut spans: Vec<FaultSpan> = cut_off(history).into_iter().collect();
     let mut open: Vec<(&str, u64)> = Vec::new();
-    // What ended something is told twice, as all that a nemesis does.
+    // Like every nemesis operation, one that ends a fault is recorded twice.
     let mut ended_by = "";
     let is_fault = |event: &&Event| {
         matches!(event.process, Process::Nemesis(_)) && !matches!(&*event.f, "cut-off" | "noop")
@@ -64,7 +63,7 @@ pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
         if open.len() < open_count {
             ended_by = f;
         } else if event.value.as_list().is_some_and(<[Value]>::is_empty) {
-            // It struck nobody.
+            // The fault affected no nodes.
             open.retain(|(begin, _)| *begin != f);
         } else if f != ended_by && !only_ends(f) && open.iter().all(|(begin, _)| *begin != f) {
             open.push((f, event.time));
@@ -76,7 +75,7 @@ pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
     spans
 }
 
-/// Whether something that the nemesis did ends what it had begun.
+/// Returns whether the nemesis operation `f` ends a fault started by `begin`.
 fn ends(f: &str, begin: &str) -> bool {
     const OF_NODES: [&str; 4] = ["kill", "crash", "stop", "pause"];
     match f {
@@ -90,13 +89,13 @@ fn ends(f: &str, begin: &str) -> bool {
     }
 }
 
-/// Whether a name is never that of a begin.
+/// Returns whether the nemesis operation `f` can only end faults, never start one.
 fn only_ends(f: &str) -> bool {
     f == "resume" || ["stop-", "reset", "heal"].iter().any(|begin| f.starts_with(begin))
 }
 
-/// Whether a fault was in force while the operation was under way; an open one was under way until
-/// the end.
+/// Returns whether a fault was active during the operation. A pending operation lasts until the end
+/// of the run.
 pub(crate) fn in_force_during(faults: &[FaultSpan], operation: &Operation<'_>) -> bool {
     let end_ns = operation.completion.map_or(u64::MAX, |completion| completion.time);
     in_force(faults, operation.invocation.time, end_ns)

@@ -1,6 +1,6 @@
-//! Histories of many objects, one for each key: values are pairs of a key and the value proper.
+//! Histories of independent objects, one per key, whose values are `[key value]` pairs.
 //!
-//! Objects that have nothing to do with each other are right if each of them is.
+//! Such a history is valid if the history of each object is valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,11 +10,11 @@ use crate::anomaly::{Anomalies, Anomaly};
 use crate::sight::known_keys;
 use crate::verdict::{Outcome, Verdict};
 
-/// Judges the history of each key by itself. Result: `:results`, key to result, and `:failures`,
-/// the keys that are broken.
+/// Checks the history of each key separately. Result: `:results` (a map from key to result) and
+/// `:failures` (the keys with violations).
 pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
     let mut events_by_key: BTreeMap<&Value, Vec<Event>> = BTreeMap::new();
-    // A completion without a value belongs to the key that was asked for.
+    // A completion without a value belongs to the key of its invocation.
     let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let pair = event.value.as_pair();
@@ -26,7 +26,7 @@ pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> 
         let value = pair.map_or(Value::Nil, |(_, value)| value.clone());
         events_by_key.entry(key).or_default().push(Event { value, ..event.clone() });
     }
-    // Without any key the checker says itself that nothing happened.
+    // With no keys at all, let the checker report the empty history itself.
     if events_by_key.is_empty() {
         return check(history);
     }
@@ -34,7 +34,7 @@ pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> 
         .into_iter()
         .map(|(key, events)| (key, check(&History { header: history.header.clone(), events })))
         .collect();
-    // Where something happened under one key, it does not matter that nothing did under another.
+    // Unexercised keys do not affect the verdict as long as some key was exercised.
     let verdicts = || parts.iter().map(|(_, part)| part.verdict);
     let exercised = verdicts().filter(|verdict| *verdict != Verdict::NotExercised);
     let verdict = exercised.max().unwrap_or(Verdict::NotExercised);
@@ -49,7 +49,7 @@ pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> 
     for (key, part) in parts {
         let mut class_last = None;
         for anomaly in part.anomalies {
-            // The first of a class tells how many there are.
+            // Take the count from the first anomaly of each class only.
             let class = anomaly.class;
             let is_next = class_last.replace(class) == Some(class);
             anomalies.add_counted(if is_next { 0 } else { anomaly.count }, class, || {
@@ -64,7 +64,7 @@ pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> 
     all
 }
 
-/// Whether a lock is asked for by its name alone.
+/// Returns whether any lock is acquired by a bare name rather than a pair.
 pub(crate) fn has_plain_names(history: &History) -> bool {
     plain_names(history).next().is_some()
 }
@@ -78,8 +78,8 @@ fn plain_names(history: &History) -> impl Iterator<Item = &Value> {
     asked.map(|event| &event.value)
 }
 
-/// Whether what looks like names of several locks may be something else: a time to live, if they
-/// are numbers, or the client, if each client has its own.
+/// Returns whether values that look like lock names could be something else: TTLs, if they are
+/// numbers, or client names, if each client uses its own.
 pub(crate) fn has_unclear_names(history: &History) -> bool {
     if known_keys(history).is_some() {
         return false;
@@ -96,7 +96,7 @@ pub(crate) fn has_unclear_names(history: &History) -> bool {
     }
 }
 
-/// What clients asked of locks.
+/// Returns the clients' invocations of lock operations.
 fn asked_of_locks(history: &History) -> impl Iterator<Item = &Event> + Clone {
     let is_asked = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire", "release"].contains(&&*event.f)
@@ -104,7 +104,7 @@ fn asked_of_locks(history: &History) -> impl Iterator<Item = &Event> + Clone {
     history.events.iter().filter(|event| event.process.is_client()).filter(is_asked)
 }
 
-/// Whether each of several processes has a value of its own, which no other has.
+/// Returns whether there are several processes and they map one-to-one to the values.
 fn are_clients<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> bool {
     let (mut by_process, mut by_value) = (BTreeMap::new(), BTreeMap::new());
     let mut is_own = true;
@@ -118,8 +118,8 @@ fn are_clients<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> boo
     by_process.len() > 1
 }
 
-/// Takes the client out of pairs like `["L","client-1"]`, and makes values that are nothing but the
-/// name of their process nil.
+/// Removes the client name from pairs such as `["L","client-1"]`, and replaces values that only
+/// repeat the process name with nil.
 pub(crate) fn drop_clients(history: &mut History) {
     let asked = || asked_of_locks(history);
     let is_process = |event: &Event| event.value == event.process.to_value();
@@ -170,8 +170,8 @@ fn has_numbers_as_names(history: &History) -> bool {
         && !is_one
 }
 
-/// Makes plain values of locks no names: there is one lock. Where no event has a process, they name
-/// the clients.
+/// Clears the values of lock operations, so that all refer to a single lock. An event without a
+/// process takes its value as the process.
 pub(crate) fn drop_names(history: &mut History) {
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.f != "write") {
@@ -188,9 +188,9 @@ pub(crate) fn drop_names(history: &mut History) {
     }
 }
 
-/// The history with a pair for each name, if its locks are named by the whole value. An answer may
-/// repeat the name, unless it is a token. What is written with a token is about the lock, if there
-/// is only one.
+/// Converts bare lock names to `[name value]` pairs, or returns `None` if locks are not named that
+/// way. A response may echo the name, unless it is a token. If there is only one lock, fenced
+/// writes are attributed to it.
 pub(crate) fn with_names_as_keys(history: &History, has_tokens: bool) -> Option<History> {
     let is_plain = |event: &&Event| !event.value.is_nil() && event.value.as_pair().is_none();
     let acquires = |event: &&Event| {

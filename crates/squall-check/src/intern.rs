@@ -1,15 +1,15 @@
-//! Values to dense numbers.
+//! Interning: maps values to dense integer ids.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 
 use squall_history::Value;
 
-/// A hash map whose hash is the same in every run. It is never iterated.
+/// A hash map with a deterministic hasher. It is never iterated.
 pub(crate) type FixedMap<K, V> = HashMap<K, V, BuildHasherDefault<FixedHasher>>;
 
-/// A quick hash without a secret. Histories come from the user's own runs; somebody who makes one
-/// that collides everywhere only waits longer.
+/// A fast, unkeyed hasher. Histories come from the user's own runs, so crafted collisions would
+/// only slow down the user's own check.
 #[derive(Default)]
 pub(crate) struct FixedHasher(u64);
 
@@ -24,7 +24,7 @@ impl Hasher for FixedHasher {
         let (words, rest) = bytes.as_chunks();
         words.iter().for_each(|word| self.add(u64::from_le_bytes(*word)));
         let rest = rest.iter().fold(0, |word, &byte| word << 8 | u64::from(byte));
-        // There are at most seven of them, so the eighth byte is free for the length.
+        // At most seven bytes remain, so the eighth is free for the length.
         self.add(rest ^ (bytes.len() as u64).rotate_right(8));
     }
 
@@ -53,23 +53,23 @@ impl Hasher for FixedHasher {
     }
 }
 
-/// A table from small integers to numbers. Most values of a history are small integers, and no hash
-/// is as quick.
+/// A lookup table from small integers to ids. Most values in a history are small integers, and
+/// indexing is faster than hashing.
 #[derive(Default)]
 pub(crate) struct SmallInts {
     ids: Vec<u32>,
-    /// How many values it was asked to take.
+    /// Number of attempted insertions.
     asked_count: usize,
 }
 
-/// The table may be this many times as long as the number of values.
+/// Maximum ratio of the table's length to the number of values.
 const SPARSE_MAX: usize = 4;
-/// Length up to which it may be sparser than that.
+/// Extra table length allowed on top of [`SPARSE_MAX`].
 const FREE: usize = 64;
-/// No number.
+/// The sentinel for a missing id.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// A count or place as a number.
+/// Converts a count or index to `u32`.
 pub(crate) fn number(count: usize) -> u32 {
     u32::try_from(count).expect("a history has fewer than 2^32 values")
 }
@@ -79,14 +79,14 @@ impl SmallInts {
         value.as_int().and_then(|int| usize::try_from(int).ok())
     }
 
-    /// The number of a value, if it is here.
+    /// Returns the id of `value`, if it is in the table.
     pub(crate) fn get(&self, value: &Value) -> Option<u32> {
         let id = *self.ids.get(Self::place(value)?)?;
         (id != NONE).then_some(id)
     }
 
-    /// Takes a new value and its number, unless that would make the table too sparse. Whether it
-    /// did.
+    /// Inserts a new value with its id, unless that would make the table too sparse. Returns
+    /// whether it was inserted.
     pub(crate) fn insert(&mut self, value: &Value, id: u32) -> bool {
         self.asked_count += 1;
         let bound = self.asked_count * SPARSE_MAX + FREE;
@@ -99,17 +99,17 @@ impl SmallInts {
     }
 }
 
-/// Gives every value a number from 0, in the order of first appearance.
+/// Assigns ids to values, starting from 0 in order of first appearance.
 #[derive(Default)]
 pub(crate) struct Interner<'v> {
     small: SmallInts,
-    /// The numbers of all others.
+    /// The ids of all values that are not in `small`.
     ids: FixedMap<&'v Value, u32>,
     values: Vec<&'v Value>,
 }
 
 impl<'v> Interner<'v> {
-    /// The number of a value, a new one if it has none.
+    /// Returns the id of `value`, assigning a new one if necessary.
     #[inline]
     pub(crate) fn id(&mut self, value: &'v Value) -> u32 {
         match self.known(value) {
@@ -127,7 +127,7 @@ impl<'v> Interner<'v> {
         id
     }
 
-    /// The number of a value, if it has one.
+    /// Returns the id of `value`, if it has one.
     #[inline]
     pub(crate) fn known(&self, value: &Value) -> Option<u32> {
         let small = self.small.get(value);
@@ -137,10 +137,10 @@ impl<'v> Interner<'v> {
         self.ids.get(value).copied()
     }
 
-    /// As [`Interner::id`], for a value that is likely to be the one with this number: lists of
-    /// reads come in the order of the adds more often than not, and then no table is asked.
+    /// Like [`Interner::id`], but tries `guess` before hashing. Reads usually list elements in the
+    /// order they were added, so the guess is often right.
     pub(crate) fn id_guessed(&mut self, guess: u32, value: &'v Value) -> u32 {
-        // The guessed value lies somewhere in the history, and costs a cache miss.
+        // Try the table first, since comparing with the guessed value costs a cache miss.
         if let Some(id) = self.small.get(value) {
             return id;
         }
@@ -169,7 +169,7 @@ mod tests {
         hasher.finish()
     }
 
-    /// Texts of a history are often numbered.
+    /// Strings in a history are often numbered, and so differ in only one byte.
     #[test]
     fn every_byte_counts_in_a_hash() {
         let texts = |len: usize| {

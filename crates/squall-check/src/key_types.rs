@@ -1,22 +1,23 @@
-//! Keys that are a number in some events, and a text that spells it in others: `1` and `"1"`.
+//! Keys that appear as a number in some events and as the equivalent string in others: `1` and
+//! `"1"`.
 //!
-//! Names in JSON objects are texts, and so is what comes from a command line, so most often this is
-//! one key. Where the answer to a request for `1` is about `"1"`, that is certain.
+//! JSON object keys and command-line arguments are always strings, so the two are usually the same
+//! key. They certainly are if a request for `1` gets a response about `"1"`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// Events that are looked at. Who writes keys in two ways does so from the beginning, and to look
-/// at a million transactions would take longer than to read them.
+/// Maximum number of events to scan. A history that mixes key types does so from the start, and
+/// scanning a million transactions would take longer than parsing them.
 const EVENTS_MAX: usize = 100_000;
 
-/// Where the keys stand.
+/// The position of keys within a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Keys {
-    /// In each step of a transaction, behind its function.
+    /// In each step of a transaction, after the function name.
     InSteps,
-    /// First in a pair.
+    /// In the first element of a pair.
     InPairs,
 }
 
@@ -31,7 +32,7 @@ impl Keys {
         }
     }
 
-    /// The value with these keys as numbers.
+    /// Returns `value` with each string key that spells one of `numbers` converted to that number.
     fn numbered(self, value: &Value, numbers: &BTreeSet<i64>) -> Value {
         let number = |key: &Value| match spelled(key).filter(|number| numbers.contains(number)) {
             Some(number) => Value::Int(number),
@@ -57,13 +58,13 @@ impl Keys {
     }
 }
 
-/// The number that a text spells.
+/// Parses a string that is the canonical spelling of an integer.
 fn spelled(value: &Value) -> Option<i64> {
     let text = value.as_text()?;
     text.parse().ok().filter(|number: &i64| number.to_string() == text)
 }
 
-/// Whether one is the number that the other spells.
+/// Returns whether one value is an integer and the other is that integer as a string.
 pub(crate) fn is_spelled_otherwise(one: &Value, other: &Value) -> bool {
     let is_it = |number: &Value, text: &Value| {
         number.as_int().is_some_and(|number| spelled(text) == Some(number))
@@ -71,7 +72,7 @@ pub(crate) fn is_spelled_otherwise(one: &Value, other: &Value) -> bool {
     is_it(one, other) || is_it(other, one)
 }
 
-/// The numbers that are keys in both ways.
+/// Returns the keys that appear both as numbers and as strings.
 fn twice(history: &History, keys: Keys) -> BTreeSet<i64> {
     let events = || {
         let events = history.events.iter().take(EVENTS_MAX);
@@ -88,8 +89,8 @@ fn twice(history: &History, keys: Keys) -> BTreeSet<i64> {
     both
 }
 
-/// Makes such keys numbers where an answer shows that they are the same ones. `are_there`: whether
-/// the history has keys at this place at all.
+/// Converts mixed-type keys to numbers if a response shows that both spellings mean the same key.
+/// `are_there` returns whether the history has keys in this position at all.
 pub(crate) fn unify_answered(
     history: &mut History,
     keys: Keys,
@@ -101,7 +102,7 @@ pub(crate) fn unify_answered(
     }
 }
 
-/// Whether a request for a key was answered with its other spelling.
+/// Returns whether any response spells a key with a different type than its request did.
 fn is_answered_otherwise(history: &History, keys: Keys) -> bool {
     let mut asked: BTreeMap<&Process, &Event> = BTreeMap::new();
     history.events.iter().take(EVENTS_MAX).filter(|event| event.process.is_client()).any(|event| {
@@ -119,7 +120,7 @@ fn is_answered_otherwise(history: &History, keys: Keys) -> bool {
     })
 }
 
-/// The history with such keys as numbers; `None` if there are none.
+/// Returns the history with mixed-type keys converted to numbers, or `None` if there are none.
 pub(crate) fn unified(history: &History, keys: Keys) -> Option<History> {
     let numbers = twice(history, keys);
     let mut history = (!numbers.is_empty()).then(|| history.clone())?;

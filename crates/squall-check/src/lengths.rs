@@ -1,7 +1,8 @@
-//! Appends that were answered with the new length of the list, as Redis' RPUSH does it.
+//! Handles appends that return the list's new length, as Redis's RPUSH does.
 //!
-//! `["append","x",7]` comes back as `["append","x",3]` then, which looks like the answer to another
-//! request. Reads tell which of both it is: a length is the place of the element in its list.
+//! In such a history, `["append","x",7]` may complete as `["append","x",3]`, which looks like the
+//! response to a different request. Reads resolve the ambiguity: a length equals the element's
+//! position in the list.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,15 +11,15 @@ use squall_history::{History, Kind, Process, Value};
 
 use crate::isolation::micro_operation::{Function, MicroOperation};
 
-/// An append with its answer.
+/// An append and its response.
 struct Answered<'h> {
     key: &'h Value,
     element: &'h Value,
     answer: &'h Value,
 }
 
-/// Puts the arguments of appends in the place of such lengths. Whether there were any: one of them
-/// at least was read at that place, and none at another one.
+/// Replaces such lengths with the arguments of their appends, and returns whether it did. At least
+/// one element must have been read at the position given by its length, and none at another.
 pub(crate) fn restore_arguments(history: &mut History) -> bool {
     let restored = restored(history);
     for (place, value) in restored.iter().flatten() {
@@ -27,7 +28,7 @@ pub(crate) fn restore_arguments(history: &mut History) -> bool {
     restored.is_some()
 }
 
-/// The values of events with lengths, as they are without.
+/// Returns the index and restored value of each event that contains a length.
 fn restored(history: &History) -> Option<Vec<(usize, Value)>> {
     let has_other_answer = |(asked, said): (&Value, &Value)| {
         !is_shared(asked, said)
@@ -49,7 +50,7 @@ fn restored(history: &History) -> Option<Vec<(usize, Value)>> {
     are_lengths(&appends, &places(history)).then_some(restored)
 }
 
-/// The place of each answer, with the steps that were asked for and those that came back.
+/// Returns the index of each `ok` completion, with the requested and the returned steps.
 fn answers(history: &History) -> impl Iterator<Item = (usize, &[Value], &[Value])> {
     let mut asked: BTreeMap<&Process, &[Value]> = BTreeMap::new();
     history.events.iter().enumerate().filter_map(move |(place, event)| {
@@ -62,7 +63,8 @@ fn answers(history: &History) -> impl Iterator<Item = (usize, &[Value], &[Value]
     })
 }
 
-/// Whether both are one list in memory, as readers keep what is repeated: nothing differs then.
+/// Returns whether both values are the same allocation, and therefore equal. Parsers share repeated
+/// lists.
 fn is_shared(asked: &Value, said: &Value) -> bool {
     matches!((asked, said), (Value::List(asked), Value::List(said)) if Arc::ptr_eq(asked, said))
 }
@@ -77,7 +79,7 @@ fn answered<'h>(asked: &'h Value, said: &'h Value) -> Option<Answered<'h>> {
     })
 }
 
-/// By key and element: its place in the first list that contains it, from 1.
+/// Maps each key and element to the element's 1-based position in the first read that contains it.
 fn places(history: &History) -> BTreeMap<(&Value, &Value), i64> {
     let mut places = BTreeMap::new();
     for event in history.events.iter().filter(|event| event.kind == Kind::Ok) {

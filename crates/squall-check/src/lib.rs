@@ -1,36 +1,36 @@
-//! History in, verdict out.
+//! Checkers that take a history and return a verdict.
 //!
-//! A checker reads a [`History`] and answers with an [`Outcome`]: a [`Verdict`], the result map
-//! that the workbench keeps, the [`Anomaly`]s it found, and, when it could not decide, the
-//! [`Reason`] and how to decide. A checker has no I/O, clock or randomness, and says the same on
-//! any number of threads: equal histories give equal bytes. It is **sound**: it never says *broken*
-//! of a history that has an explanation. Where it is also complete, its module says so.
+//! A checker reads a [`History`] and returns an [`Outcome`]: a [`Verdict`], the result map that the
+//! workbench saves, any [`Anomaly`]s found and, if the verdict is inconclusive, a [`Reason`] with a
+//! suggested remedy. Checkers use no I/O, clocks or randomness, and do not depend on the number of
+//! threads: equal histories produce identical output. Every checker is **sound**: it never reports
+//! a valid history as *broken*. If a checker is also complete, its module says so.
 //!
-//! | module | promise |
+//! | module | guarantee |
 //! |---|---|
-//! | [`answers`] | every function was answered, and did something |
-//! | [`progress`] | every node answers again once all faults are over |
-//! | [`echo`] | a reply carries what was sent |
-//! | [`unique_ids`] | no id is given twice |
-//! | [`set_full`] | what was added is read by everybody from some moment on |
-//! | [`counter`] | what was added, and no more, is read in the end |
-//! | [`bank`] | every read of all accounts finds the same total |
-//! | [`lock`] | a lock has one holder at a time, and its tokens grow |
+//! | [`answers`] | every function got a response and succeeded at least once |
+//! | [`progress`] | every node responds again once all faults have ended |
+//! | [`echo`] | each reply contains the message that was sent |
+//! | [`unique_ids`] | no id is issued twice |
+//! | [`set_full`] | every added element eventually appears in all reads |
+//! | [`counter`] | final reads return exactly the sum of all adds |
+//! | [`bank`] | every read of all accounts returns the same total |
+//! | [`lock`] | a lock has one holder at a time, and its fencing tokens increase |
 //! | [`linear`] | each key is a linearizable register, or any object with a specification |
-//! | [`isolation`] | transactions see each other as their consistency model allows |
-//! | [`kafka`] | what is sent to a log is polled, once and in its order |
-//! | [`chat`] | everybody sees the same messages in the same order |
-//! | [`queue`] | a job that was accepted is done, by one worker at a time |
-//! | [`clocks`] | whatever led to an event has a smaller stamp |
-//! | [`election`] | a term has one leader at most |
-//! | [`presence`] | who is there is shown, and who has left is not |
-//! | [`store`] | keys are linearizable, fresh, durable, or equal in the end |
-//! | [`placement`] | each key has one place, shares are even, and few keys move |
+//! | [`isolation`] | transactions are isolated as their consistency model requires |
+//! | [`kafka`] | every message sent to a log is polled once and in order |
+//! | [`chat`] | all clients see the same messages in the same order |
+//! | [`queue`] | every accepted job is processed, by one worker at a time |
+//! | [`clocks`] | a cause has a smaller timestamp than its effect |
+//! | [`election`] | each term has at most one leader |
+//! | [`presence`] | active users are listed as online, and users who have left are not |
+//! | [`store`] | keys are linearizable, fresh, durable or eventually consistent |
+//! | [`placement`] | each key maps to one server, load is balanced, and few keys move |
 //! | [`statistics`] | counts, availability, exceptions |
 //!
-//! [`checkers`] has those by name that need nothing but a history; they find the smallest part of
-//! it that is as broken, too ([`checkers::Checker::find_cores`]). [`Outcome::explain`] tells people
-//! what was found.
+//! [`checkers`] looks up by name the checkers that need nothing but a history. These can also find
+//! a minimal counterexample ([`checkers::Checker::find_cores`]). [`Outcome::explain`] formats the
+//! findings as text.
 //!
 //! ```
 //! use squall_check::{Verdict, linear};
@@ -49,7 +49,7 @@
 //! assert_eq!(outcome.anomalies[0].class.name, "not-linearizable");
 //! ```
 //!
-//! What this does not do yet: judging a history while it grows.
+//! Checking a history incrementally, while it is being recorded, is not supported yet.
 
 mod verdict;
 

@@ -1,26 +1,28 @@
-//! Locks: one holder at a time, who alone releases it, and tokens that grow.
+//! Checks locks: there is one holder at a time, only the holder releases the lock, and fencing
+//! tokens increase.
 //!
-//! Operations are `acquire` (with [`Kind::Fenced`] its `ok` value is the token, an integer),
-//! `release`, `try-acquire` (its `ok` value: whether it was got), and for tokens `write` (value:
-//! token and what is written) of the store that the lock guards. The owner is the process. A
-//! **hold** is certain from the completion of a successful `acquire` to the invocation of the
-//! release that ends it, whether that succeeded or nobody knows; without one it never ends.
+//! Operations are `acquire` (for [`Kind::Fenced`], its `ok` value is an integer token), `release`,
+//! `try-acquire` (`ok` value: whether the lock was acquired) and, for fenced locks, `write` (value:
+//! the token and the data) to the store that the lock guards. The owner is the process. A lock is
+//! **definitely held** from the completion of a successful `acquire` to the invocation of the next
+//! release that did not fail, or forever if there is none.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `mutual-exclusion` | certain holds of two owners overlap; or an owner was given the lock once more than it may hold it |
-//! | `foreign-release` | a release succeeded by a process that certainly does not hold it |
-//! | `token-not-increasing` | a token is not greater than one that had been given before it was asked for |
-//! | `token-reused` | two owners were given one token |
-//! | `stale-write-accepted` | a write was accepted with a token smaller than that of one accepted before it began |
+//! | `mutual-exclusion` | two owners definitely held the lock at once, or one owner acquired it more times than allowed |
+//! | `foreign-release` | a process that definitely did not hold the lock released it |
+//! | `token-not-increasing` | a token is not greater than one issued before it was requested |
+//! | `token-reused` | two owners received the same token |
+//! | `stale-write-accepted` | a write was accepted with a lower token than a write accepted before it began |
 //!
-//! These rules are sound, take a sweep each, and name what happened. What they do not find is left
-//! to the sequential specification of the lock ([`crate::linear`]), which is complete within its
-//! budget: then the class is `not-linearizable`. Of a lock that anybody may release
-//! ([`Kind::Mutex`]) no hold is certain, so it has that only.
+//! These rules are sound, take one pass each, and give specific diagnoses. If they find nothing,
+//! the history is checked against the lock's sequential specification ([`crate::linear`]), which is
+//! complete within its budget and reports `not-linearizable`. A lock that any client may release
+//! ([`Kind::Mutex`]) is never definitely held, so only the specification applies to it.
 //!
-//! Result: `:acquire-count`, `:release-count` (successful ones), `:errors` (what the rules found,
-//! or nil), and, if they found nothing, what the specification says: `:linearizable`.
+//! Result: `:acquire-count`, `:release-count` (successful operations only), `:errors` (rule
+//! violations, or nil) and, if there are no errors, `:linearizable` (the result of the
+//! specification check).
 
 use std::collections::BTreeMap;
 
@@ -36,24 +38,25 @@ use crate::anomaly::{
 use crate::linear;
 use crate::verdict::{Outcome, Verdict};
 
-/// How often the owner of a reentrant lock may hold it: as often as its specification says.
+/// Maximum number of nested acquisitions of a reentrant lock, as defined by its specification.
 const REENTRANT_LIMIT: usize = linear::specs::REENTRANT_LIMIT as usize;
 
-/// Which lock.
+/// The kind of lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Anybody may release it.
+    /// A lock that any client may release.
     Mutex,
-    /// Its holder releases it.
+    /// A lock that only its holder may release.
     Owner,
-    /// Its holder may take it twice.
+    /// A lock that its holder may acquire twice.
     Reentrant,
-    /// Its holder releases it, and every `acquire` gives a greater token.
+    /// A lock that only its holder may release, and whose `acquire` returns an increasing fencing
+    /// token.
     Fenced,
 }
 
 impl Kind {
-    /// The name of its specification.
+    /// Returns the name of the lock's sequential specification.
     fn name(self) -> &'static str {
         match self {
             Self::Mutex => "mutex",
@@ -68,7 +71,7 @@ impl Kind {
     }
 }
 
-/// What an operation does, with its lock; that is nil where values have no keys.
+/// An operation with its action and the key of its lock, which is nil if values have no keys.
 #[derive(Clone, Copy)]
 struct Step<'h> {
     op: &'h Operation<'h>,
@@ -78,19 +81,18 @@ struct Step<'h> {
 
 #[derive(Clone, Copy, PartialEq)]
 enum What<'h> {
-    /// Took the lock, or may have; the value that came back.
+    /// A successful or indeterminate acquire, with the value that it returned.
     Acquire(&'h Value),
     Release,
-    /// With the token.
+    /// A fenced write, with its token.
     Write(&'h Value),
 }
 
-/// Judges the operations on locks: one of this kind for each key, if `options` say that values have
-/// keys.
+/// Checks the operations on a lock of this kind, or on one lock per key if `options.is_keyed`.
 #[must_use]
 pub fn check(history: &History, kind: Kind, options: &linear::Options) -> Outcome {
     let mut operations = history.operations();
-    // Whoever holds a lock keeps its name, also after a time-out.
+    // A lock holder keeps its process id even after a timeout.
     operations.problems.retain(|problem| problem.code != ProblemCode::E07);
     let steps: Vec<Step<'_>> =
         operations.list.iter().filter_map(|op| step(op, options.is_keyed)).collect();
@@ -136,28 +138,28 @@ pub fn check(history: &History, kind: Kind, options: &linear::Options) -> Outcom
     searched.capped_by(unread)
 }
 
-/// Writes that nobody can tell the token or the lock of.
+/// Returns a problem for each write whose token or lock cannot be determined.
 fn unread_writes(operations: &Operations<'_>, options: &linear::Options) -> Vec<Problem> {
     let is_unread = |op: &&Operation<'_>| {
         op.f() == "write" && op.outcome() != Ended::Fail && step(op, options.is_keyed).is_none()
     };
     let unread = operations.list.iter().filter(is_unread).take(PROBLEMS_MAX);
-    let hint = "a write has a token and what is written; where there are several locks, it is a \
-                pair of the lock's name and these";
+    let hint = "the value of a write must be [TOKEN VALUE], or [LOCK [TOKEN VALUE]] if there are \
+         several locks";
     unread.map(|op| op.misfit(hint)).collect()
 }
 
 fn object(kind: Kind, history: &History, options: &linear::Options) -> Outcome {
-    linear::named(kind.name()).expect("a name of `SPECS`").check(history, options)
+    linear::named(kind.name()).expect("the name is in `SPECS`").check(history, options)
 }
 
-/// The operations on the lock itself.
+/// Returns the history without the writes to the guarded store.
 fn without_writes(history: &History) -> History {
     let events = history.events.iter().filter(|event| event.f != "write").cloned();
     History { header: history.header.clone(), events: events.collect() }
 }
 
-/// What an operation that did not fail does to which lock.
+/// Parses a lock operation. Returns `None` if it failed or is not recognized.
 fn step<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<Step<'h>> {
     if op.outcome() == Ended::Fail {
         return None;
@@ -176,9 +178,9 @@ fn step<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<Step<'h>> {
     Some(Step { op, key, what })
 }
 
-/// Releases by a process that has not taken the lock since it last gave it back.
+/// Finds releases by a process that has not acquired the lock since it last released it.
 fn foreign_releases(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
-    // How often each process may hold it, and its last release.
+    // Each process's highest possible hold count, and its last release.
     let mut held: BTreeMap<&Process, (usize, Option<&Operation<'_>>)> = BTreeMap::new();
     for step in steps {
         let is_ok = step.op.outcome() == Ended::Ok;
@@ -188,7 +190,7 @@ fn foreign_releases(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
             What::Release if is_ok && *count == 0 => {
                 found.add(&FOREIGN_RELEASE, || {
                     let why = match last {
-                        Some(_) => "again after it had released it",
+                        Some(_) => "again without reacquiring it",
                         None => "without having acquired it",
                     };
                     let title = format!("client {} released the lock {why}", client(step.op));
@@ -205,7 +207,8 @@ fn foreign_releases(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
     }
 }
 
-/// Certain holds that overlap: one sweep over where they begin and end.
+/// Finds overlapping periods in which the lock was definitely held, in one pass over their starts
+/// and ends.
 fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
     let mut moments: Vec<(usize, Step<'_>)> = Vec::new();
     for step in steps {
@@ -216,7 +219,7 @@ fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
         }
     }
     moments.sort_by_key(|(place, _)| *place);
-    // Who certainly holds it, how often, and since when.
+    // The definite holders, each with its hold count and first acquire.
     let mut holders: BTreeMap<&Process, (usize, &Operation<'_>)> = BTreeMap::new();
     for (_, step) in &moments {
         let process = &step.op.invocation.process;
@@ -238,7 +241,7 @@ fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
                     Some(_) => {
                         format!("client {next} acquired the lock while client {one} held it")
                     }
-                    None => format!("client {next} acquired the lock while it already held it"),
+                    None => format!("client {next} acquired the lock while already holding it"),
                 };
                 about(&MUTUAL_EXCLUSION, title, step.key, [holder, step.op])
             });
@@ -246,7 +249,7 @@ fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
     }
 }
 
-/// Tokens that do not grow, and tokens of two owners.
+/// Finds tokens that do not increase, and tokens issued to two owners.
 fn tokens<'h>(steps: &[Step<'h>], found: &mut Anomalies) {
     let given = steps.iter().filter_map(|step| match step.what {
         What::Acquire(token) if step.op.outcome() == Ended::Ok => Some((token.as_int()?, *step)),
@@ -259,7 +262,7 @@ fn tokens<'h>(steps: &[Step<'h>], found: &mut Anomalies) {
         }
         found.add(&TOKEN_NOT_INCREASING, || {
             let title = format!(
-                "client {} got token {token} after client {} had got token {greatest}",
+                "client {} received token {token} after client {} had received token {greatest}",
                 client(step.op),
                 client(before.op)
             );
@@ -274,14 +277,14 @@ fn tokens<'h>(steps: &[Step<'h>], found: &mut Anomalies) {
         if let Some((token, other)) = same.iter().find(|(_, step)| owner(step) != owner(&first)) {
             found.add(&TOKEN_REUSED, || {
                 let (one, next) = (client(first.op), client(other.op));
-                let title = format!("client {one} and client {next} both got token {token}");
+                let title = format!("client {one} and client {next} both received token {token}");
                 about(&TOKEN_REUSED, title, first.key, [first.op, other.op])
             });
         }
     }
 }
 
-/// Writes with a token that the store has already seen a greater one than.
+/// Finds writes that were accepted after a write with a higher token.
 fn stale_writes(steps: &[Step<'_>], found: &mut Anomalies) {
     let accepted = steps.iter().filter_map(|step| match step.what {
         What::Write(token) if step.op.outcome() == Ended::Ok => Some((token.as_int()?, *step)),
@@ -304,7 +307,8 @@ fn stale_writes(steps: &[Step<'_>], found: &mut Anomalies) {
     });
 }
 
-/// Tells of each step, in order of invocation, the greatest of those that had ended before it.
+/// For each step, in order of invocation, calls `tell` with that step and the step with the highest
+/// token that completed before it began.
 fn not_above<'h>(
     steps: &[(i64, Step<'h>)],
     mut tell: impl FnMut((i64, Step<'h>), (i64, Step<'h>)),

@@ -1,7 +1,8 @@
-//! Reads that returned nil although there must have been a value.
+//! Reads that returned nil although the register must have had a value.
 //!
-//! Unless [`NilRead::Initial`] is asked for, such a read has no result, and the history holds. A
-//! store that has lost its data returns nil, too, so the outcome says how many there are.
+//! Unless [`NilRead::Initial`] is set, such a read counts as having no result, and the history
+//! passes. Since a store that has lost its data also returns nil, the outcome notes how many there
+//! are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +12,10 @@ use crate::checkers::Reading;
 use crate::linear::NilRead;
 use crate::verdict::{Outcome, Verdict};
 
-/// Part of the usual steps that a second look may take, which only adds a note.
+/// Divisor of the step budget for the second check, which can only add a note.
 const SHARE: u64 = 100;
 
-/// Notes how many reads of a register returned nil although it had a value.
+/// Adds a note with the number of reads that returned nil although the register had a value.
 pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Reading) -> Outcome {
     let is_void = |event: &Event| {
         let found = event.value.as_pair().map_or(&event.value, |(_, found)| found);
@@ -32,7 +33,7 @@ pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Re
         None => (None, event.value.clone()),
     };
     let mut has_value = BTreeSet::new();
-    // By process: whether the key had a value when it began to read, and which key that is.
+    // For each process, whether the key had a value when its read began, and the key itself.
     let mut begun = BTreeMap::new();
     let mut count = 0_usize;
     for event in history.events.iter().filter(|event| event.process.is_client()) {
@@ -47,7 +48,7 @@ pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Re
             ("read", Kind::Ok) => {
                 has_value.extend(begun.get(&event.process).map(|(_, key)| key.clone()));
             }
-            // From its beginning on the value may be gone.
+            // The value may be gone as soon as the write begins.
             ("write" | "cas", Kind::Invoke) if writes_nil(event, &parts(event).1) => {
                 has_value.remove(&parts(event).0);
             }
@@ -60,8 +61,8 @@ pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Re
     if count > 0 {
         let reads = if count == 1 { "1 read" } else { &format!("{count} reads") };
         outcome.note(format!(
-            "{reads} returned nil although the register had a value; this counts as a read without \
-             a result. With --nil-read initial it counts as an empty register"
+            "{reads} returned nil although the register had a value; such reads are ignored. With \
+             --nil-read initial, nil means that the register is empty"
         ));
     }
     outcome
@@ -74,8 +75,8 @@ fn writes_nil(event: &Event, value: &Value) -> bool {
     }
 }
 
-/// Notes that a history of several registers holds only because nil is no result: a read found
-/// some of what was written together, and nil in the place of the rest.
+/// Adds a note if a multi-register history passes only because nil reads are ignored: a read
+/// returned some of the values that were written together, and nil for the rest.
 pub(crate) fn of_several(
     mut outcome: Outcome,
     history: &History,
@@ -96,9 +97,9 @@ pub(crate) fn of_several(
     let strictly = Reading { nil_read: NilRead::Initial, steps_max, ..reading.clone() };
     if judge(&strictly).verdict == Verdict::Broken {
         outcome.note(
-            "some reads returned nil although the register must have had a value; this counts as a \
-             read without a result. With --nil-read initial it counts as an empty register, and \
-             the history is broken"
+            "some reads returned nil although the register must have had a value; such reads are \
+             ignored. With --nil-read initial, nil means that the register is empty, and the \
+             history is broken"
                 .to_owned(),
         );
     }

@@ -1,4 +1,5 @@
-//! What others call functions, and answers of theirs that checkers leave out.
+//! Support for other tools' histories: alternative function names, and results that checkers
+//! normally ignore.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +8,9 @@ use squall_history::{Event, History, Kind, Process, Value, letters, unread_answe
 use crate::checkers::{CHECKERS, Checker};
 use crate::parallel;
 
-/// The history as one of an object whose answers count, if the checker leaves them out: the totals
-/// of a counter, and whether an element of a set was there.
+/// Rewrites the history so that results that `checker` ignores can be checked: the totals returned
+/// by a counter's adds, and whether a set element was present. Also returns the name of the checker
+/// to use.
 #[must_use]
 pub fn with_answers(checker: &Checker, history: &History) -> Option<(&'static str, History)> {
     let (name, is_counter) = match checker.name {
@@ -16,7 +18,7 @@ pub fn with_answers(checker: &Checker, history: &History) -> Option<(&'static st
         "set" => ("set", false),
         _ => return None,
     };
-    // By process: the place of what it asked for last.
+    // The index of each process's latest invocation.
     let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
     let mut found = Vec::new();
     let mut differs = false;
@@ -35,7 +37,7 @@ pub fn with_answers(checker: &Checker, history: &History) -> Option<(&'static st
                 differs |= answer != argument;
                 found.push((begun, place, "add-and-get", pair(answer)));
             }
-            // What changed nothing has only looked.
+            // An update that changed nothing is a membership test.
             ("add" | "remove", Value::Bool(false)) if !is_counter => {
                 differs = true;
                 found.push((begun, place, "contains", pair(&(event.f == "add").into())));
@@ -52,8 +54,8 @@ pub fn with_answers(checker: &Checker, history: &History) -> Option<(&'static st
     Some((name, other))
 }
 
-/// Gives functions the names that checkers know, where others call them differently and mean
-/// nothing else: `lock` is `acquire`, and `increment` is `add` of 1.
+/// Renames functions with unambiguous aliases to the names that checkers expect: `lock` becomes
+/// `acquire`, and `increment` becomes `add` of 1.
 pub fn rename_functions(history: &mut History) {
     const NAMES: [(&str, &str); 7] = [
         ("lock", "acquire"),

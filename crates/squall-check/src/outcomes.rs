@@ -1,6 +1,6 @@
-//! Requests that are written as `ok`, with a field beside it that says otherwise.
+//! Operations that are recorded as `ok` but have another field that reports an error.
 //!
-//! | field of an `ok` | read as |
+//! | field of an `ok` | interpreted as |
 //! |---|---|
 //! | `"success":false`, `"ok":false`, `"acquired":false` | `fail` |
 //! | `"status":409`, `"code":404`, `"status":"aborted"` | `fail`, with that as its error |
@@ -10,13 +10,13 @@ use squall_history::{Event, History, Objection, Value, doubt_success};
 
 use crate::parallel;
 
-/// The field that says that an `ok` ended with an error.
+/// Returns the name and value of the field that reports an error in an `ok` completion.
 pub(crate) fn error_of_success(event: &Event) -> Option<(&str, &Value)> {
     let objection = Objection::of(event).filter(Objection::contradicts)?;
     Some((objection.field, objection.value))
 }
 
-/// Makes such requests what they are.
+/// Changes `ok` completions that report an error to `fail` or `info`.
 pub(crate) fn doubt_successes(history: &mut History) {
     if parallel::any(&history.events, |event| Objection::of(event).is_some()) {
         let clients = history.events.iter_mut().filter(|event| event.process.is_client());

@@ -1,15 +1,15 @@
-//! Looks at all events of a history, on all cores if there are many.
+//! Scans the events of a history, in parallel if there are many.
 
 use std::num::NonZero;
 use std::thread;
 
 use squall_history::Event;
 
-/// Events that are worth a thread.
+/// Minimum number of events that justifies a thread.
 const EVENTS_PER_THREAD: usize = 100_000;
 
-/// What `look` says of each part of the events, in their order. How many parts there are depends on
-/// the machine, so their results must come to the same however the events are divided.
+/// Splits the events into chunks and returns the result of `look` for each, in order. The number of
+/// chunks depends on the machine, so the combined result must not depend on the split.
 pub(crate) fn parts<'h, T: Send>(
     events: &'h [Event],
     look: impl Fn(&'h [Event]) -> T + Sync,
@@ -31,7 +31,7 @@ pub(crate) fn parts<'h, T: Send>(
     })
 }
 
-/// Whether there is an event of which this is true.
+/// Returns whether any event satisfies the predicate.
 pub(crate) fn any(events: &[Event], is_it: impl Fn(&Event) -> bool + Sync) -> bool {
     parts(events, |part| part.iter().any(&is_it)).into_iter().any(|is_there| is_there)
 }

@@ -1,9 +1,8 @@
-//! What an operation did, in one phrase, where its value is a map: the few fields that tell the
-//! story, not all that were sent.
+//! Short descriptions of operations whose value is a map, showing only the relevant fields.
 
 use squall_history::{Event, Value, shorten};
 
-/// By function: the fields that are shown, in this order.
+/// The fields to show for each function, in order.
 const SHOWN: &[(&str, &[&str])] = &[
     ("enqueue", &["job"]),
     ("dequeue", &["job", "token"]),
@@ -18,10 +17,10 @@ const SHOWN: &[(&str, &[&str])] = &[
     ("place", &["key", "servers", "server"]),
 ];
 
-/// Letters of a phrase.
+/// Maximum length of a phrase, in characters.
 const TEXT_MAX: usize = 120;
 
-/// The event in one phrase: `post letter 7, to n2`.
+/// Describes an event in one phrase, such as `post letter 7, to n2`.
 pub(crate) fn of(event: &Event) -> String {
     if let Some(events) = event.value.as_list().filter(|_| event.f == "diary") {
         return format!("diary with {}", counted(events.len(), "events"));
@@ -32,7 +31,7 @@ pub(crate) fn of(event: &Event) -> String {
         if let Some(items) = value.as_list() {
             return Some(counted(items.len(), name));
         }
-        // `leader n4`, and not `leader leader n4`.
+        // Write `leader n4` rather than `leader leader n4`.
         let name = if event.f == **name { String::new() } else { format!("{name} ") };
         Some(name + &word(value))
     };
@@ -44,13 +43,13 @@ pub(crate) fn of(event: &Event) -> String {
     shorten(format!("{} {}", event.f, fields.join(", ")), TEXT_MAX)
 }
 
-/// `1 event`, `2 events`
+/// Formats a count with its noun: `1 event`, `2 events`.
 fn counted(count: usize, names: &str) -> String {
     let name = if count == 1 { names.trim_end_matches('s') } else { names };
     format!("{count} {name}")
 }
 
-/// A name without quotes, if nothing in it needs them.
+/// Formats a value as EDN, omitting the quotes around simple names.
 fn word(value: &Value) -> String {
     let is_plain = |text: &&str| {
         !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it))

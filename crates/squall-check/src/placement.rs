@@ -1,18 +1,18 @@
-//! Placement: which of some servers has a key.
+//! Checks key placement: the assignment of keys to servers.
 //!
-//! | operation | value | value of its `ok` |
+//! | operation | value | `ok` value |
 //! |---|---|---|
-//! | `place` | `key`, and `servers`: a list of names | the same, and `server`: one of them |
+//! | `place` | `key`, and `servers`: a list of names | the same fields, plus the chosen `server` |
 //!
 //! | class | rule |
 //! |---|---|
-//! | `two-places` | the same key and servers give the same server, whoever is asked |
-//! | `too-many-moved` | if one server is added to N, at most 1.5 / N of the keys get another one |
+//! | `two-places` | every node returns the same server for the same key and server list |
+//! | `too-many-moved` | adding one server to N moves at most 1.5 / N of the keys |
 //! | `unbalanced` | no server has more than 1.5 times its share of the keys, or less than a third of it |
 //!
-//! The last two are about all keys there could be, and a history has a sample. So a limit counts as
-//! exceeded only by more than three standard deviations of any sample of that size: 1.5 √n keys.
-//! Result: `:moved-percent` and `:fullest-percent`, the greatest of each.
+//! The last two rules apply to the whole key space, of which a history is only a sample. A limit
+//! therefore counts as exceeded only by a margin of three standard deviations for a sample of that
+//! size: 1.5 √n keys. Result: `:moved-percent` and `:fullest-percent`, the maximum of each.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,12 +24,12 @@ use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 const EXPECTED: &str =
-    "expected {\"key\":K,\"servers\":[…],\"server\":S}, with S among the servers";
+    "expected {\"key\":K,\"servers\":[…],\"server\":S}, where S is one of the servers";
 
-/// The first answer about each key, among the same servers.
+/// The first response for each key, for one set of servers.
 type Answers<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
 
-/// Judges a history of questions about where keys belong.
+/// Checks a history of `place` requests.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
@@ -68,7 +68,7 @@ pub fn check(history: &History) -> Outcome {
     let mut outcome = Outcome::new(verdict, figures.map(|(it, n)| (it, Value::uint(n as u64))));
     outcome.anomalies = found.into_vec();
     if verdict == Verdict::NotExercised {
-        let text = "no question was answered twice";
+        let text = "no key was placed twice with the same server list";
         outcome.reason = Some(Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses));
     }
     problems.truncate(PROBLEMS_MAX);
@@ -76,7 +76,7 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// The key, the servers, and the one that was chosen.
+/// Returns the key, the set of servers and the chosen server.
 fn answer<'h>(op: &'h Operation<'h>) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
     let asked = &op.invocation.value;
     let servers: BTreeSet<_> = asked.get("servers")?.as_list()?.iter().collect();
@@ -84,18 +84,20 @@ fn answer<'h>(op: &'h Operation<'h>) -> Option<(&'h Value, BTreeSet<&'h Value>, 
     Some((asked.get("key")?, servers, server))
 }
 
-/// Whether so many of these keys are more than 1.5 times the share of one server, beyond chance.
+/// Returns whether `count` exceeds 1.5 times one server's share of `keys` by more than chance would
+/// explain.
 fn is_too_many(count: usize, keys: usize, servers: usize) -> bool {
     2 * count * servers > 3 * keys + 3 * (keys.isqrt() + 1) * servers
 }
 
-/// Whether `count` is more than three standard deviations below a third of a server's share.
+/// Returns whether `count` is more than three standard deviations below a third of a server's
+/// share.
 fn is_too_few(count: usize, keys: usize, servers: usize) -> bool {
     let least = keys / (3 * servers);
     count + 3 * least.isqrt() < least
 }
 
-/// Gives the percentage of the keys that the fullest server has.
+/// Checks the balance of keys, and returns the percentage of keys on the fullest server.
 fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut Anomalies) -> usize {
     let mut counts: BTreeMap<&Value, usize> = names.iter().map(|name| (*name, 0)).collect();
     answers.values().for_each(|(server, _)| *counts.entry(server).or_default() += 1);
@@ -108,7 +110,8 @@ fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut An
         found.add(&UNBALANCED, || {
             let (which, share) = (name(server), keys / servers);
             let title = format!(
-                "server {which} has {count} of {keys} keys; its share among {servers} is {share}"
+                "server {which} has {count} of {keys} keys; with {servers} servers, its fair \
+                 share is {share}"
             );
             let examples = answers.values().filter(|(it, _)| *it == fullest.0).map(|(_, op)| *op);
             Anomaly::about(&UNBALANCED, title, ("server", server), examples.take(2))
@@ -117,7 +120,8 @@ fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut An
     100 * fullest.1 / keys
 }
 
-/// Gives the percentage of the keys that move when one server is added to so many.
+/// Checks how many keys move when the number of servers grows from `servers` by one, and returns
+/// the percentage.
 fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut Anomalies) -> usize {
     let both = || before.iter().filter_map(|(key, old)| Some((*key, *old, *after.get(key)?)));
     let moves = || both().filter(|(_, (old, _), (new, _))| old != new);
@@ -128,8 +132,8 @@ fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut A
         found.add(&TOO_MANY_MOVED, || {
             let needed = keys / (servers + 1);
             let title = format!(
-                "{count} of {keys} keys moved when a server was added to {servers}; \
-                 {needed} would do"
+                "{count} of {keys} keys moved when a server joined the other {servers}; only \
+                 {needed} had to"
             );
             Anomaly::about(&TOO_MANY_MOVED, title, ("key", key), [old, new])
         });
@@ -137,7 +141,8 @@ fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut A
     100 * count / keys.max(1)
 }
 
-/// Keys that somebody has picked are no sample, so a history stays whole.
+/// Ties all operations together so that minimization removes none: a selected subset of keys would
+/// not be a random sample.
 pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let traffic = |_| {
         let mut traffic = Traffic::default();

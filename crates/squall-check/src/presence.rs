@@ -1,18 +1,20 @@
-//! Presence: who says again and again to be there is shown, and who stops is not for long.
+//! Checks presence: users who keep sending heartbeats are listed as online, and users who stop are
+//! soon removed.
 //!
-//! | operation | value | value of its `ok` |
+//! | operation | value | `ok` value |
 //! |---|---|---|
-//! | `alive` | `user`: who is there | |
-//! | `online` | | the names of those who are there |
+//! | `alive` | `user`: the user sending the heartbeat | |
+//! | `online` | | the names of the online users |
 //!
 //! | class | rule |
 //! |---|---|
-//! | `not-shown` | somebody said less than [`ONLINE_NS`] ago to be there, and is not shown |
-//! | `ghost` | somebody has said nothing for [`OFFLINE_NS`], or ever, and is shown |
+//! | `not-shown` | a user sent a heartbeat less than [`ONLINE_NS`] ago, but is not listed |
+//! | `ghost` | a user is listed but has sent no heartbeat for [`OFFLINE_NS`], or none at all |
 //!
-//! Between the two, both answers are right. News may take [`Options::spread_ns`] from node to node.
-//! Nothing is judged that a fault may have disturbed, nor anybody whose last request has no answer.
-//! Result: `:shown-count` and `:gone-count`, how often each rule could have been broken.
+//! Between these two limits, either result is valid. An update may take [`Options::spread_ns`] to
+//! reach other nodes. Reads that a fault may have affected are not checked, nor are users whose
+//! last request got no response. Result: `:shown-count` and `:gone-count`, the number of times that
+//! each rule was tested.
 
 use std::collections::BTreeMap;
 
@@ -24,21 +26,21 @@ use crate::faults::{FaultSpan, in_force};
 use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// For so long after a sign of life, somebody must be shown.
+/// Time after a heartbeat during which the user must be listed as online.
 pub const ONLINE_NS: u64 = 4_000_000_000;
-/// After so long without one, nobody must be shown any more.
+/// Time without a heartbeat after which the user must no longer be listed.
 pub const OFFLINE_NS: u64 = 8_000_000_000;
-/// A request without an answer may still be heard so long after it was sent.
+/// Time after which a request that got no response is assumed to be lost rather than delayed.
 const LATE_NS: u64 = 30_000_000_000;
 
 const EXPECTED: &str = "expected {\"user\":\"u1\"} for alive, and a list of names for online";
 
-/// What the checker has to know beside the history.
+/// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// When faults were in force.
+    /// The periods in which faults were active.
     pub faults: Vec<FaultSpan>,
-    /// How long news may take from node to node.
+    /// Maximum time for an update to reach other nodes.
     pub spread_ns: u64,
 }
 
@@ -48,15 +50,16 @@ impl Default for Options {
     }
 }
 
-/// When somebody said to be there.
+/// A heartbeat from a user.
 struct Sign<'h> {
     op: &'h Operation<'h>,
     begin_ns: u64,
-    /// `None`: nobody knows whether a node has heard it.
+    /// The time of the acknowledgement, or `None` if it is unknown whether a node received the
+    /// heartbeat.
     end_ns: Option<u64>,
 }
 
-/// Judges a history of people who come and go.
+/// Checks a history of `alive` and `online` requests.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -87,7 +90,10 @@ pub fn check(history: &History, options: &Options) -> Outcome {
                 for user in shown.iter().filter(|user| !has_come(user)) {
                     tally.found.add(&GHOST, || {
                         let (reader, who) = (client(op), name(user));
-                        let title = format!("{reader} saw {who}, who had never been online");
+                        let title = format!(
+                            "{reader} saw {who} listed as online, but that user had never been \
+                             active"
+                        );
                         about(&GHOST, title, user, [op])
                     });
                 }
@@ -100,8 +106,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         (Verdict::Broken, None)
     } else if shown_count == 0 || gone_count == 0 {
         let text = match shown_count {
-            0 => "no node was asked soon after somebody had said to be there",
-            _ => "nobody was silent for long enough",
+            0 => "no node was queried shortly after a user's heartbeat",
+            _ => "no user was inactive for long enough",
         };
         let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
         (Verdict::NotExercised, Some(reason))
@@ -117,7 +123,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// What was found, and how often each rule could have been broken.
+/// The anomalies found, and the number of times that each rule was tested.
 #[derive(Default)]
 struct Tally {
     found: Anomalies,
@@ -126,7 +132,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// Compares what a client was told of somebody with the signs of life.
+    /// Checks a user's presence in one `online` response against that user's heartbeats.
     fn look<'h>(
         &mut self,
         op: &'h Operation<'h>,
@@ -140,8 +146,10 @@ impl Tally {
             if !is_shown {
                 self.found.add(&NOT_SHOWN, || {
                     let (who, ago) = (name(user), seconds(asked_ns - sign.begin_ns));
-                    let title =
-                        format!("{} did not see {who}, who was there {ago} s ago", client(op));
+                    let title = format!(
+                        "{} did not see {who} online {ago} s after that user's heartbeat",
+                        client(op)
+                    );
                     about(&NOT_SHOWN, title, user, [sign.op, op])
                 });
             }
@@ -151,7 +159,10 @@ impl Tally {
             if let Some(last) = last.filter(|_| is_shown) {
                 self.found.add(&GHOST, || {
                     let (who, ago) = (name(user), seconds(asked_ns - last.begin_ns));
-                    let title = format!("{} saw {who}, who was silent for {ago} s", client(op));
+                    let title = format!(
+                        "{} still saw {who} online after {ago} s without a heartbeat",
+                        client(op)
+                    );
                     about(&GHOST, title, user, [last.op, op])
                 });
             }
@@ -159,7 +170,7 @@ impl Tally {
     }
 }
 
-/// The last sign of somebody who must be shown to this client.
+/// Returns the latest heartbeat that requires `read` to list the user, if any.
 fn fresh<'s, 'h>(
     signs: &'s [Sign<'h>],
     read: &Operation<'_>,
@@ -174,7 +185,7 @@ fn fresh<'s, 'h>(
     })
 }
 
-/// Whether somebody must not be shown to this client any more.
+/// Returns whether the user has been inactive for so long that `read` must not list them.
 fn is_gone(signs: &[Sign<'_>], read: &Operation<'_>, options: &Options) -> bool {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
     let Some(since_ns) = asked_ns.checked_sub(OFFLINE_NS) else { return false };
@@ -185,7 +196,7 @@ fn is_gone(signs: &[Sign<'_>], read: &Operation<'_>, options: &Options) -> bool 
     signs.iter().all(is_over) && !in_force(&options.faults, since_ns, told_ns)
 }
 
-/// With one digit.
+/// Formats nanoseconds as seconds with one decimal place.
 fn seconds(ns: u64) -> String {
     let tenths = ns / 100_000_000;
     format!("{}.{}", tenths / 10, tenths % 10)
@@ -200,7 +211,8 @@ fn about<'h>(
     Anomaly::about(class, title, ("user", user), ops)
 }
 
-/// Somebody who was heard is shown to all who ask later.
+/// Returns the dependencies for minimization: a read depends on the heartbeats of the users that it
+/// lists.
 pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let traffic = |op: &Operation<'_>| {
         let mut traffic = Traffic::default();

@@ -1,10 +1,11 @@
-//! Progress: once every fault is over and the cluster had time to recover, each node answers again.
+//! Checks progress: once all faults have ended and the cluster has had time to recover, every node
+//! responds again.
 //!
-//! | the last operations at a node | verdict |
+//! | final operations on a node | verdict |
 //! |---|---|
-//! | one succeeded, or was refused for what the state is | held |
-//! | none did | broken: `no-progress` |
-//! | there were none at any node | not exercised |
+//! | one succeeded, or was rejected because of the current state | held |
+//! | all failed for other reasons | broken: `no-progress` |
+//! | there were none on any node | not exercised |
 //!
 //! Result: `:by-node`, per node `:asked-count` and `:answered-count`.
 
@@ -15,10 +16,10 @@ use squall_history::{History, Kind, Name, Operation, Value};
 use crate::anomaly::{Anomalies, Anomaly, NO_PROGRESS, OpRef};
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
-/// Refusals that only a node which works can give: they tell of the state.
+/// Errors that depend on the stored state, and so prove that the node is working.
 const OF_THE_STATE: &[&str] = &["key-does-not-exist", "key-already-exists", "precondition-failed"];
 
-/// Judges the final operations of a history, by the node that was asked.
+/// Checks the final operations of a history, grouped by target node.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
@@ -34,7 +35,8 @@ pub fn check(history: &History) -> Outcome {
         let answered = asked.iter().filter(|operation| is_progress(operation)).count();
         if answered == 0 {
             anomalies.add(&NO_PROGRESS, || {
-                let title = format!("{node} answers nothing although all faults are over");
+                let title =
+                    format!("{node} is not serving requests although all faults have ended");
                 let first = asked.iter().take(4).map(|operation| OpRef::of(operation));
                 Anomaly::new(&NO_PROGRESS, title, first.collect())
             });
@@ -52,8 +54,8 @@ pub fn check(history: &History) -> Outcome {
     let mut outcome = Outcome::new(verdict, [("by-node", Value::record(rows))]);
     outcome.anomalies = anomalies;
     if verdict == Verdict::NotExercised {
-        let text = "nothing was asked after the faults were over".to_owned();
-        outcome.reason = Some(Reason::new(ReasonCode::Empty, text, "let the run go to its end"));
+        let text = "no requests were sent after the faults ended".to_owned();
+        outcome.reason = Some(Reason::new(ReasonCode::Empty, text, "let the run finish"));
     }
     outcome
 }

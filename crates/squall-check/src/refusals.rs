@@ -1,15 +1,15 @@
-//! Compare-and-sets that were refused although the register had the value that they expected.
+//! Compare-and-sets that were rejected although the register had the expected value.
 //!
-//! `fail` says that an operation did not happen, and not always why. Unless
-//! [`FailedCas::Observe`] is asked for, it depends on what the history says:
+//! `fail` means that an operation had no effect, but does not always give the reason. Unless
+//! [`FailedCas::Observe`] is set, the interpretation depends on the recorded error:
 //!
-//! | error of the refusal | what it means |
+//! | error | interpretation |
 //! |---|---|
-//! | `precondition-failed`, Maelstrom's 22, HTTP's 412 | the register had another value: judged |
-//! | none | most likely the same: a note says if the history would be broken |
-//! | any other | nothing was compared |
+//! | `precondition-failed`, Maelstrom's 22, HTTP's 412 | the register had a different value; this is checked |
+//! | none | probably a different value; a note reports whether that would break the history |
+//! | any other | no comparison took place |
 //!
-//! A history that was asked to be judged without them says so in its header: `"failed_cas":"drop"`.
+//! A history can disable this check with `"failed_cas":"drop"` in its header.
 
 use squall_history::{Event, History, Kind, Value};
 
@@ -17,10 +17,10 @@ use crate::checkers::Reading;
 use crate::linear::{self, FailedCas, Options, says_precondition};
 use crate::verdict::{Outcome, Verdict};
 
-/// Part of the usual steps that the search for a note may take.
+/// Divisor of the step budget for the search that can only add a note.
 const SHARE: u64 = 100;
 
-/// Whether some refusal is judged although failed compare-and-sets are not in general.
+/// Returns whether any failed compare-and-set is checked, even though they are ignored by default.
 pub(crate) fn are_judged(history: &History) -> bool {
     !are_ignored(history) && history.events.iter().any(says_precondition)
 }
@@ -29,7 +29,7 @@ fn are_ignored(history: &History) -> bool {
     history.header.check.get("failed_cas").and_then(Value::as_text) == Some("drop")
 }
 
-/// Judges the refusals of a history that is right without them.
+/// Checks the failed compare-and-sets of a history that is otherwise valid.
 pub(crate) fn judged(
     mut outcome: Outcome,
     history: &History,
@@ -50,7 +50,8 @@ pub(crate) fn judged(
         match judged.verdict {
             Verdict::Broken => return judged,
             Verdict::Unknown => outcome.note(
-                "whether each compare-and-set was refused rightly was too much to find out".into(),
+                "the search budget ran out before all failed compare-and-sets could be checked"
+                    .into(),
             ),
             Verdict::Held | Verdict::NotExercised => {}
         }
@@ -66,8 +67,8 @@ pub(crate) fn judged(
         if linear::check_from(history, &options, initial).verdict == Verdict::Broken {
             outcome.note(
                 "a compare-and-set failed although the register must have had the expected value; \
-                 this counts as a request that did not happen, whatever the reason. With \
-                 --failed-cas observe the history is broken"
+                 failed requests are ignored, whatever the reason. With --failed-cas observe, \
+                 the history is broken"
                     .into(),
             );
         }

@@ -1,12 +1,12 @@
-//! The shape of requests: a completion repeats what was asked, and only what a read returns is
-//! free.
+//! Checks that each completion repeats its request's argument. Only the results of reads may
+//! differ.
 
 use squall_history::{Kind, Operation};
 
 use crate::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, client};
 
-/// Finds successful operations whose completion is about something else than was asked. `fs` are
-/// functions without a result.
+/// Finds successful operations whose completion does not match their invocation. `fs` lists the
+/// functions that return no result.
 pub(crate) fn mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
     let mut found = Anomalies::default();
     let asked = operations.iter().filter(|operation| fs.contains(&operation.f()));
@@ -18,10 +18,10 @@ pub(crate) fn mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies
     found
 }
 
-/// That an operation was answered with something else than was asked.
+/// Creates the anomaly for a response that does not match its request.
 pub(crate) fn mismatch(operation: &Operation<'_>) -> Anomaly {
     let title = format!(
-        "{} asked for {} and was answered {}",
+        "{} requested {} but received a response for {}",
         client(operation),
         operation.invocation.text(),
         operation.last_event().text()

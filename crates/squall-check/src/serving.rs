@@ -1,12 +1,13 @@
-//! Whether a cluster serves its clients. A cluster that refuses every hard request passes any
-//! safety check, so these two checks ask for a minimum of liveness.
+//! Checks that a cluster serves its clients. A cluster that rejects every difficult request passes
+//! any safety check, so these two checks require a minimum of liveness.
 //!
 //! | check | class | rule |
 //! |---|---|---|
-//! | [`without_faults`] | `mostly-refused` | every node refuses most requests, with no fault in force |
-//! | [`during_outages`] | `unavailable` | no remaining node serves its clients while one is away |
+//! | [`without_faults`] | `mostly-refused` | every node rejects most requests while no fault is active |
+//! | [`during_outages`] | `unavailable` | no remaining node serves its clients while one is down |
 //!
-//! One serving node is enough for both, because followers may refuse instead of forwarding.
+//! One serving node is enough for both checks, because followers may reject requests instead of
+//! forwarding them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,42 +19,45 @@ use crate::faults::FaultSpan;
 use crate::statistics::EXEMPT;
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
-/// With fewer requests than this, a low success rate may be chance.
+/// With fewer requests than this, a low success rate may be due to chance.
 const SAMPLES_MIN: usize = 10;
-/// Failures within a shorter period than this may be due to one election.
+/// Failures within a shorter period than this may be due to a single election.
 const PERIOD_NS_MIN: u64 = 500_000_000;
-/// The minimum period in a run with faults, where a short one says little about the whole run.
+/// The minimum period in a run with faults, where a short period is not representative of the whole
+/// run.
 const PERIOD_BETWEEN_FAULTS_NS_MIN: u64 = 3_000_000_000;
-/// Operations shown with an anomaly.
+/// Maximum number of operations shown with an anomaly.
 const SHOWN_MAX: usize = 4;
 
 /// The workload's interpretation of its operations.
 pub trait Service {
-    /// Whether this error is a regular result of the function, such as a failed compare-and-set.
+    /// Returns whether this error is a regular result of the function, such as a failed
+    /// compare-and-set.
     fn is_result(&self, f: &str, error: &str) -> bool;
 
-    /// Whether the function changes the state.
+    /// Returns whether the function changes the state.
     fn is_write(&self, f: &str) -> bool;
 
-    /// Whether a successful operation shows that the cluster still depends on the `absent` node.
+    /// Returns whether a successful operation shows that the cluster still depends on the `absent`
+    /// node.
     fn depends_on(&self, operation: &Operation<'_>, absent: &str) -> bool;
 }
 
 /// A period in which one node is killed or isolated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outage {
-    /// The absent node.
+    /// The killed or isolated node.
     pub node: String,
-    /// When it was absent.
+    /// The period of the outage.
     pub span: FaultSpan,
 }
 
 /// Requests, and whether each was served.
 type Samples<'h> = Vec<(&'h Operation<'h>, bool)>;
 
-/// Judges the requests made at least `recovery_ns` after the end of any fault. Failures before a
+/// Checks the requests made at least `recovery_ns` after the end of any fault. Failures before a
 /// function's first success are ignored, since a cluster may need time to start. Returns `None` if
-/// it serves, or if the run was cut off.
+/// the cluster serves its clients, or if the run was cut off.
 #[must_use]
 pub fn without_faults(
     history: &History,
@@ -97,7 +101,7 @@ fn is_mostly_unserved(samples: &Samples<'_>, period_ns: u64) -> bool {
         2 * served >= of_node.len() && served >= 3
     };
     let nodes = by_node(samples.iter().copied());
-    // A leader among many refusing followers may have had only one or two requests.
+    // If many followers reject requests, the leader may have received only one or two.
     let may_lead = samples.len() < 3 * nodes.len()
         && nodes.values().any(|of_node| served(of_node) == of_node.len());
     let time = |sample: &(&Operation<'_>, bool)| sample.0.invocation.time;
@@ -112,13 +116,13 @@ fn mostly_unserved(f: &str, samples: &Samples<'_>) -> Outcome {
     let failed = samples.iter().filter(|(_, is_served)| !is_served).map(|(op, _)| *op);
     let (refused, unanswered): (Vec<_>, Vec<_>) = failed.partition(|op| is_answered(op));
     let text = |count: usize, how: &str| {
-        format!("{count} of {} {f} requests {how} although no fault was in force", samples.len())
+        format!("{count} of {} {f} requests {how} although no fault was active", samples.len())
     };
     let counts = [("refused-count", refused.len()), ("unanswered-count", unanswered.len())];
     let counts = counts.map(|(name, count)| (name, Value::uint(count as u64)));
     if unanswered.len() > refused.len() {
-        // The nodes may be correct and only too slow for this load.
-        let how = "answer every request, or lower --rate or raise --rpc-timeout";
+        // The nodes may be correct but too slow for this load.
+        let how = "respond to every request, lower --rate, or raise --rpc-timeout";
         let mut outcome = Outcome::new(Verdict::NotExercised, counts);
         outcome.reason =
             Some(Reason::new(ReasonCode::Empty, text(unanswered.len(), "timed out"), how));
@@ -130,8 +134,8 @@ fn mostly_unserved(f: &str, samples: &Samples<'_>) -> Outcome {
     outcome
 }
 
-/// Judges the requests made at least `failover_ns` after an outage began. Some remaining node must
-/// serve nine in ten of its requests, including a write if the workload has writes.
+/// Checks the requests made at least `failover_ns` after an outage began. Some remaining node must
+/// serve 90% of its requests, including a write if the workload has writes.
 #[must_use]
 pub fn during_outages(
     history: &History,
@@ -151,7 +155,8 @@ pub fn during_outages(
             } else if begin_ns >= from_ns && end_ns < span.end_ns {
                 Some(is_served(op, service) && !service.depends_on(op, node))
             } else {
-                // A request that spans either edge counts only if it hung for most of the period.
+                // A request that crosses either boundary counts only if it waited for more than
+                // half of `failover_ns`.
                 let waited_ns = end_ns.min(span.end_ns) - begin_ns.max(from_ns);
                 (waited_ns > failover_ns / 2).then_some(false)
             }
@@ -184,8 +189,8 @@ pub fn during_outages(
 fn unavailable(node: &str, samples: &Samples<'_>) -> Anomaly {
     let failed: Vec<_> = samples.iter().filter(|(_, is_served)| !is_served).collect();
     let title = format!(
-        "the other nodes did not take over while {node} was away: {} of {} requests failed or \
-         still depended on it",
+        "the other nodes did not take over while {node} was unavailable: {} of {} requests failed \
+         or still depended on it",
         failed.len(),
         samples.len()
     );

@@ -1,4 +1,4 @@
-//! What the events of a history tell about the object that it is of.
+//! Infers the type of object from the events of a history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,62 +7,62 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::linear::says_no_key;
 use crate::spellings::{names_no_key, of_register};
 
-/// What a history looks like.
+/// A summary of a history, used to choose a checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sight<'h> {
-    /// The functions that its clients call.
+    /// The functions that clients call.
     pub functions: BTreeSet<&'h str>,
     /// Whether a read returned a list or a set.
     pub reads_lists: bool,
     /// Whether a transaction appends to a list.
     pub appends: bool,
-    /// Whether a transaction writes a register.
+    /// Whether a transaction writes to a register.
     pub writes: bool,
-    /// Whether something else than a text was put under a key, or a key had no value at all.
+    /// Whether a `put` stored a non-string value, or a `get` found no value.
     pub puts_others: bool,
-    /// Whether a lock was acquired with a token.
+    /// Whether an `acquire` returned a token.
     pub acquires_tokens: bool,
     /// Whether a transaction sends to a log, or polls one.
     pub polls: bool,
 }
 
-/// What else the values of a history show. It may learn more; [`Sight`] keeps its fields.
+/// Further properties of a history's values. Unlike [`Sight`], this struct may gain fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Details {
-    /// Whether reads return lists, sets or maps only, although nobody wrote one. So they return
-    /// what was written together, and not the last value.
+    /// Whether reads return only lists, sets or maps although none was written, which suggests that
+    /// they return all written values rather than the last.
     pub collects: bool,
-    /// Whether a put was answered with a revision, as etcd does it.
+    /// Whether a `put` returned a revision, as in etcd.
     pub has_revisions: bool,
-    /// Whether reads ask for several names at once: `[[x nil] [y nil]]`.
+    /// Whether reads request several keys at once: `[[x nil] [y nil]]`.
     pub reads_names: bool,
-    /// Whether `get` and `put` name no key, so that all are about one value.
+    /// Whether `get` and `put` have no keys, so that all of them access a single value.
     pub names_no_key: bool,
     /// Whether a `get` found nothing.
     pub finds_nothing: bool,
-    /// Whether texts were put, and a `get` found an empty one that nobody had put: that is what a
-    /// key holds at first.
+    /// Whether the values are strings and a `get` returned an empty string that was never written,
+    /// which must be the initial value.
     pub finds_empty: bool,
-    /// Whether somebody has added a text.
+    /// Whether a string was added.
     pub adds_texts: bool,
 }
 
 impl<'h> Sight<'h> {
-    /// Looks at a history.
+    /// Summarizes a history.
     #[must_use]
     pub fn of(history: &'h History) -> Self {
         Self::with_details(history).0
     }
 
-    /// Looks at a history closely.
+    /// Summarizes a history, and also returns its [`Details`].
     #[must_use]
     pub fn with_details(history: &'h History) -> (Self, Details) {
         let (mut sight, mut details) = (Self::default(), Details::default());
         let is_keyed = looks_keyed(history);
         let (mut writes_lists, mut reads_others) = (false, false);
         let mut puts_empty = false;
-        // What each process asked for last.
+        // The argument of each process's latest invocation.
         let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
         for event in history.events.iter().filter(|event| event.process.is_client()) {
             sight.functions.insert(&event.f);
@@ -125,27 +125,27 @@ impl<'h> Sight<'h> {
         (sight, details)
     }
 
-    /// Whether there are no other functions than these.
+    /// Returns whether the history uses only these functions.
     pub(crate) fn has_only(&self, known: &[&str]) -> bool {
         self.functions.iter().all(|function| known.contains(function))
     }
 
-    /// Whether one of these functions is there.
+    /// Returns whether the history uses at least one of these functions.
     pub(crate) fn has_one(&self, wanted: &[&str]) -> bool {
         wanted.iter().any(|function| self.functions.contains(function))
     }
 }
 
-/// Whether the values of a history are pairs of a key and the value proper. The reader may know: a
-/// key had a field of its own. Otherwise all of them are pairs, reads ask for one too, and a
-/// compare-and-set has a pair in its pair. Only a completion may have no value, and what did not
-/// succeed.
+/// Returns whether the history's values are `[key value]` pairs. The parser knows this if keys had
+/// their own field. Otherwise every value must be a pair, including the arguments of reads, and a
+/// compare-and-set must have a nested pair. Only completions and unsuccessful operations may lack a
+/// value.
 pub(crate) fn looks_keyed(history: &History) -> bool {
     if let Some(is_keyed) = known_keys(history) {
         return is_keyed;
     }
     let mut has_pair = false;
-    // Who asked without a value, and has not succeeded so far.
+    // Processes with a pending invocation that has no value.
     let mut asked_nothing: BTreeSet<&Process> = BTreeSet::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let is_answered = event.kind == Kind::Ok && !asked_nothing.is_empty();
@@ -165,7 +165,7 @@ pub(crate) fn looks_keyed(history: &History) -> bool {
     has_pair
 }
 
-/// What the reader of a history knows about its keys.
+/// Returns whether values have keys, if the parser recorded this in the header.
 pub(crate) fn known_keys(history: &History) -> Option<bool> {
     history.header.check.get("independent").map(|is_keyed| *is_keyed == Value::Bool(true))
 }
@@ -176,9 +176,8 @@ fn is_pair_with_key(event: &Event) -> bool {
     event.value.as_pair().is_some_and(|(_, inner)| is_whole(inner) || is_answer && inner.is_nil())
 }
 
-/// Whether nothing tells for certain if values are pairs with a key, or lists of two: no read asks
-/// for `[KEY nil]`, and none returns anything else than what could be a key with its value, or with
-/// none.
+/// Returns whether values could be either `[key value]` pairs or two-element lists: no read has the
+/// argument `[KEY nil]`, and every read's result could be a key with its value or with nil.
 pub(crate) fn has_unclear_keys(history: &History) -> bool {
     if known_keys(history).is_some() {
         return false;

@@ -1,16 +1,16 @@
-//! Histories that say the same in another way than the checkers read it.
+//! Normalizes alternative notations in histories to the one that the checkers expect.
 //!
-//! | as it was written | as it is read |
+//! | as recorded | interpreted as |
 //! |---|---|
 //! | `read "x"` → `["x",1]`, or `read ["x",null]` → `1` | `read ["x",null]` → `["x",1]` |
 //! | `put-if-absent ["x",1]` → `true` | `put-if-absent ["x",1]` → `["x",[1,true]]` |
-//! | `send` to the key 0, and a poll of `{"0":…}`, as a name in JSON is always a text | `{0:…}` |
+//! | `send` to the key 0, and a poll of `{"0":…}`, since JSON object keys are strings | `{0:…}` |
 //! | `write 1`, `read` → `1.0` | `read` → `1` |
 //! | `contains 1` → `true` | `contains` → `[1,true]` |
-//! | `acquire` of the lock `"L"`, and a `release` that names none | `release "L"` |
+//! | `acquire` of the lock `"L"`, and a `release` without a name | `release "L"` |
 //! | `get "x"` that failed with `key-does-not-exist` | `get ["x",null]` → `["x",null]` |
-//! | `set 1`, `Get` → 1 of a register | `write 1`, `read` → 1 |
-//! | `put 1`, `get` → 1 of a store, without any key | the same of the key nil |
+//! | `set 1`, `Get` → 1 on a register | `write 1`, `read` → 1 |
+//! | `put 1`, `get` → 1 on a store, without any key | the same operations on the key nil |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,20 +23,20 @@ use crate::parallel;
 /// Functions whose only argument is the key.
 const ASKING: [&str; 8] =
     ["read", "get", "delete", "dequeue", "peek", "acquire", "release", "try-acquire"];
-/// Digits of the largest fractional number that is written as an integer.
+/// Maximum number of trailing zeros when a decimal number is converted to an integer.
 const DIGITS_MAX: i64 = 400;
 
-/// What a register does, each with its other names. Capital letters do not matter.
+/// The register functions, each with its aliases. Matching is case-insensitive.
 const OF_REGISTER: [(&str, &[&str]); 3] = [
     ("read", &["r", "get"]),
     ("write", &["w", "set", "put"]),
     ("cas", &["compare-and-set", "compare_and_set", "CompareAndSet"]),
 ];
 
-/// What a function does to a register, whatever its name is; `None` if it is none of a register.
+/// Returns the canonical name of a register function, or `None` if `function` is not one.
 pub(crate) fn of_register(function: &str) -> Option<&'static str> {
     match function {
-        // Nearly always.
+        // Fast path for the common case.
         "read" => return Some("read"),
         "write" => return Some("write"),
         "cas" => return Some("cas"),
@@ -48,7 +48,7 @@ pub(crate) fn of_register(function: &str) -> Option<&'static str> {
     known.map(|(name, _)| *name)
 }
 
-/// Gives the functions of a register the names that its checker knows.
+/// Renames aliases of register functions to their canonical names.
 pub(crate) fn name_as_register(history: &mut History) {
     let has_other_name = |event: &Event| !matches!(&*event.f, "read" | "write" | "cas");
     for event in history.events.iter_mut().filter(|event| has_other_name(event)) {
@@ -60,7 +60,8 @@ pub(crate) fn name_as_register(history: &mut History) {
     }
 }
 
-/// Whether no operation names a key: reads ask for nothing, and all others have a single value.
+/// Returns whether no operation has a key: reads have no argument, and all other operations have a
+/// single value.
 pub(crate) fn names_no_key(history: &History) -> bool {
     let names_key = |event: &Event| match event.kind {
         Kind::Invoke if asks(event) => !event.value.is_nil(),
@@ -71,7 +72,7 @@ pub(crate) fn names_no_key(history: &History) -> bool {
     !history.events.iter().any(|event| event.process.is_client() && names_key(event))
 }
 
-/// Makes every operation one on the key nil.
+/// Assigns the key nil to every operation.
 pub(crate) fn give_one_key(history: &mut History) {
     for event in history.events.iter_mut().filter(|event| is_asked(event)) {
         event.value = Value::list([Value::Nil, std::mem::take(&mut event.value)]);
@@ -86,7 +87,7 @@ fn is_asked(event: &Event) -> bool {
     event.process.is_client() && event.kind == Kind::Invoke
 }
 
-/// What the answers of an object look like.
+/// The shape of the values that an object's reads return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Answers {
     /// Any value.
@@ -95,15 +96,14 @@ pub(crate) enum Answers {
     Collections,
 }
 
-/// Makes every value a pair of the key and the value proper, if values have keys. They do if
-/// `is_known` says so, or if each operation names a key: each read is asked for something, and all
-/// others have a pair.
+/// Converts every value to a `[key value]` pair if the history has keys. It does if `is_known` is
+/// set, or if every read has an argument and every other operation has a pair.
 pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Answers) {
     if !needs_pairing(history, is_known) || !is_known && !names_keys(history) {
         return;
     }
     let written = Written::of(history);
-    // By process: the place of its last invocation.
+    // The index of each process's latest invocation.
     let mut asked: BTreeMap<Process, usize> = BTreeMap::new();
     for place in 0..history.events.len() {
         let event = &history.events[place];
@@ -124,7 +124,7 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Ans
         };
         let invocation = &history.events[begin];
         if invocation.value.is_nil() {
-            // Only the answer names the key.
+            // Only the response contains the key.
             if let Some((key, _)) = event.value.as_pair().filter(|_| asks(event)) {
                 history.events[begin].value = Value::list([key.clone(), Value::Nil]);
             }
@@ -134,7 +134,7 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Ans
     }
 }
 
-/// Whether there is anything but pairs of which it is clear what they are.
+/// Returns whether any value is not already an unambiguous `[key value]` pair.
 fn needs_pairing(history: &History, is_known: bool) -> bool {
     history.events.iter().filter(|event| event.process.is_client()).any(|event| {
         match event.value.as_pair() {
@@ -144,7 +144,7 @@ fn needs_pairing(history: &History, is_known: bool) -> bool {
                 Some((_, new)) if event.f == "cas" => new.as_list().is_some(),
                 pair => pair.is_some(),
             },
-            // The completion may repeat what was compared and set, without the key.
+            // The completion may repeat the expected and new values without the key.
             Some((_, inner)) => {
                 let has_answer = returns_beside_argument(&event.f);
                 let is_short = inner.as_pair().is_none();
@@ -167,12 +167,13 @@ fn names_keys(history: &History) -> bool {
     have_keys && asks_for_keys
 }
 
-/// What was written to which key, as far as that tells what a list of two means.
+/// The written keys and values, used to disambiguate two-element lists.
 struct Written {
     keys: BTreeSet<Value>,
-    /// By key. Empty if no list of two was written: then such a list is a key with its value.
+    /// The written `(key, value)` pairs. Empty if no two-element list was written, in which case
+    /// such a list is always a key and its value.
     values: BTreeSet<(Value, Value)>,
-    /// Whether some answer has no key, so that others may have none either.
+    /// Whether some response omits its key, which suggests that others may too.
     has_bare_answers: bool,
 }
 
@@ -198,8 +199,8 @@ impl Written {
         Self { keys, values, has_bare_answers: has_lists && has_bare_answers(history) }
     }
 
-    /// Whether what a read is given is `[KEY nil]`, or a key with the value that it will return,
-    /// and not a key that is a list itself.
+    /// Returns whether a read's argument is `[KEY nil]` or a key with the value that the read will
+    /// return, rather than a key that is itself a list.
     fn is_pair_with_key(&self, asked: &Value) -> bool {
         let is_written = |key: &Value| self.keys.contains(key);
         let is_pair = |(key, inner): (&Value, &Value)| {
@@ -208,7 +209,7 @@ impl Written {
         asked.as_pair().is_some_and(is_pair)
     }
 
-    /// The pair that a completion stands for; `None` if it is one.
+    /// Returns a completion's value as a `[key value]` pair, or `None` if it already is one.
     fn paired(&self, asked: &Event, answer: &Event, answers: Answers) -> Option<Value> {
         let (key, argument) = asked.value.as_pair()?;
         let said = &answer.value;
@@ -220,7 +221,7 @@ impl Written {
                 Answers::Collections => !is_collection(inner),
                 Answers::Values => self.has_bare_answers && self.has(key, said),
             });
-            // Whether something was deleted is true or false.
+            // A boolean reports whether anything was deleted; it is not an echo of the key.
             let is_echo = answer.f == "delete" && said == key && !matches!(said, Value::Bool(_));
             return if is_echo {
                 with_key(&Value::Nil)
@@ -237,7 +238,7 @@ impl Written {
             match inner {
                 Some(inner) if is_complete(inner) => None,
                 _ if is_complete(said) => with_key(said),
-                // An answer that is the argument repeats it.
+                // A response equal to the argument is just an echo.
                 Some(inner) if inner == argument => None,
                 _ => with_key(&Value::list([argument.clone(), inner.unwrap_or(said).clone()])),
             }
@@ -246,18 +247,18 @@ impl Written {
         } else if inner.is_some() {
             None
         } else {
-            // A write has no answer, but may repeat what it was given, or only the key.
+            // A write has no result, but may echo its argument or just the key.
             with_key(if said == key { &Value::Nil } else { said })
         }
     }
 
-    /// Whether this list of two was written to this key.
+    /// Returns whether this two-element list was written to this key.
     fn has(&self, key: &Value, value: &Value) -> bool {
         !self.values.is_empty() && self.values.contains(&(key.clone(), value.clone()))
     }
 }
 
-/// Whether some answer cannot be a pair with the key that was asked for.
+/// Returns whether some response cannot be a pair that starts with the requested key.
 fn has_bare_answers(history: &History) -> bool {
     let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
     let clients = history.events.iter().filter(|event| event.process.is_client() && asks(event));
@@ -268,7 +269,7 @@ fn has_bare_answers(history: &History) -> bool {
             && !event.value.is_nil()
             && let Some(&question) = asked.get(&event.process)
         {
-            // The question may be the key alone, or a pair with it.
+            // The argument may be the bare key or a pair that starts with it.
             let is_key = |own: &Value| {
                 question.is_nil()
                     || own == question
@@ -282,8 +283,9 @@ fn has_bare_answers(history: &History) -> bool {
     false
 }
 
-/// The history with answers that are lists of two, where `["x",1]` is taken for the value 1 of the
-/// key `"x"`, but may be the list that was written there. `None` if there is no such answer.
+/// Returns the alternative interpretation of a history in which a response such as `["x",1]` could
+/// be either the value 1 of the key `"x"` or a list that was written to that key: it treats them as
+/// lists. Returns `None` if no response is ambiguous.
 pub(crate) fn with_lists_as_answers(history: &History) -> Option<History> {
     let written = Written::of(history);
     let is_list = |event: &Event| {
@@ -308,7 +310,7 @@ fn is_collection(value: &Value) -> bool {
     matches!(value, Value::Nil | Value::List(_) | Value::Set(_) | Value::Map(_))
 }
 
-/// Makes the names in maps numbers, if messages are sent to numbers and to no such text.
+/// Converts string keys in maps to numbers, if messages are sent only to numeric keys.
 pub(crate) fn number_keys(history: &mut History) {
     let mut sent: BTreeSet<&Value> = BTreeSet::new();
     for event in history.events.iter().filter(|event| is_asked(event)) {
@@ -326,7 +328,7 @@ pub(crate) fn number_keys(history: &mut History) {
     }
 }
 
-/// Numbers in the place of texts that spell them, as names in this value or in its parts.
+/// Converts numeric strings to numbers in the map keys of `value` and its elements.
 fn numbered(value: &mut Value) {
     match value {
         Value::List(parts) if parts.iter().any(has_map) => {
@@ -353,7 +355,7 @@ fn has_map(value: &Value) -> bool {
     }
 }
 
-/// Puts the argument before answers that have none, behind the key if there is one.
+/// Inserts the argument before each result that lacks it, after the key if there is one.
 pub(crate) fn pair_with_arguments(history: &mut History) {
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
     let answering = |event: &&mut Event| returns_beside_argument(&event.f);
@@ -369,7 +371,8 @@ pub(crate) fn pair_with_arguments(history: &mut History) {
     }
 }
 
-/// The pair of both; `None` if the answer is one, or says nothing.
+/// Pairs `argument` with `answer`. Returns `None` if the answer is already such a pair or carries
+/// no result.
 fn with_argument(argument: &Value, answer: &Value) -> Option<Value> {
     if answer.is_nil() || answer == argument {
         return None;
@@ -383,8 +386,9 @@ fn with_argument(argument: &Value, answer: &Value) -> Option<Value> {
     }
 }
 
-/// Lets a `get-and-set` that returned nil have found nothing, if answers are written down: others
-/// have one, or a `put` repeats what it was given. Values are pairs with their keys.
+/// Treats a nil result of `get-and-set` as a missing key if the history records results, that is,
+/// if another `get-and-set` has one or a `put` echoes its argument. Values must be `[key value]`
+/// pairs.
 pub(crate) fn answer_with_nothing(history: &mut History) {
     let inner = |event: &Event| event.value.as_pair().map(|(_, inner)| inner.clone());
     let tells = |event: &Event| {
@@ -409,7 +413,7 @@ pub(crate) fn answer_with_nothing(history: &mut History) {
     }
 }
 
-/// Lets a `release` that names no lock be about the one that its client has acquired last.
+/// Attributes each `release` without a lock name to the lock that its client last acquired.
 pub(crate) fn name_released(history: &mut History) {
     let mut acquired: BTreeMap<Process, Value> = BTreeMap::new();
     for event in &mut history.events {
@@ -427,7 +431,7 @@ pub(crate) fn name_released(history: &mut History) {
     }
 }
 
-/// Makes a `get` that was refused because its key does not exist one that found nothing.
+/// Converts each `get` that failed because its key does not exist into a successful read of nil.
 pub(crate) fn answer_for_missing_keys(history: &mut History) {
     let is_empty = |event: &&mut Event| event.f == "get" && says_no_key(event);
     for event in history.events.iter_mut().filter(is_empty) {
@@ -435,7 +439,7 @@ pub(crate) fn answer_for_missing_keys(history: &mut History) {
     }
 }
 
-/// Makes a request that was refused because the queue is empty one that got nothing.
+/// Converts each request that failed because the queue is empty into a success that returned nil.
 pub(crate) fn answer_for_empty_queues(history: &mut History) {
     const EMPTY: [&str; 6] =
         ["empty", "queueempty", "queueisempty", "emptyqueue", "exhausted", "errempty"];
@@ -451,8 +455,8 @@ pub(crate) fn answer_for_empty_queues(history: &mut History) {
     }
 }
 
-/// Writes whole numbers as integers, so that `1.0` and `1` are one value: many programs keep every
-/// number as a fractional one.
+/// Converts whole numbers to integers, so that `1.0` equals `1`. Many programs store all numbers as
+/// floating point.
 pub(crate) fn unify_numbers(history: &mut History) {
     if parallel::any(&history.events, |event| has_fraction(&event.value)) {
         for event in history.events.iter_mut().filter(|event| has_fraction(&event.value)) {
@@ -472,7 +476,7 @@ fn has_fraction(value: &Value) -> bool {
     }
 }
 
-/// A value with whole numbers as integers.
+/// Returns `value` with whole numbers converted to integers.
 pub(crate) fn unified(value: &Value) -> Value {
     match value {
         Value::Number(number) => integer(number.as_str()).unwrap_or_else(|| value.clone()),
@@ -485,7 +489,7 @@ pub(crate) fn unified(value: &Value) -> Value {
     }
 }
 
-/// The integer that a decimal text like `1.0` or `1.5e3` stands for, if it is one.
+/// Returns the integer that a decimal such as `1.0` or `1.5e3` denotes, if it is a whole number.
 fn integer(text: &str) -> Option<Value> {
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = mantissa.split_once('.')?;
@@ -497,7 +501,7 @@ fn integer(text: &str) -> Option<Value> {
         let zeros = usize::try_from(zeros).ok()?;
         return Value::number(&format!("{digits}{}", "0".repeat(zeros)));
     }
-    // Zeros before the point may be too many: `10.0e-1`.
+    // A negative exponent may cancel trailing zeros, as in `10.0e-1`.
     let cut = usize::try_from(zeros.unsigned_abs()).ok().filter(|_| zeros < 0)?;
     let (kept, dropped) = digits.split_at_checked(digits.len().checked_sub(cut)?)?;
     let is_whole = dropped.bytes().all(|b| b == b'0') && kept.bytes().any(|b| b.is_ascii_digit());

@@ -1,5 +1,4 @@
-//! Statistics: how the operations of the clients ended, how available the system was, what the
-//! clients stumbled over.
+//! Statistics on a history: operation outcomes, availability and client exceptions.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,10 +8,10 @@ use squall_history::{Event, History, Kind, Name, Value};
 use crate::anomaly::{Anomaly, OpRef, UNAVAILABLE};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// Functions that need no success.
+/// Functions that are not required to succeed.
 pub(crate) const EXEMPT: &[&str] = &["crash", "debug-topic-partitions"];
 
-/// Completions by kind.
+/// Counts of completions, by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Counts {
     ok: u64,
@@ -44,12 +43,12 @@ impl Counts {
     }
 }
 
-/// `:stats`: counts of client completions, over all and by function. *Not exercised* if some
-/// function has no `ok`; a function in `refusals_count` (a compare-and-set) is content with a
-/// `fail`. Result: `:count`, `:ok-count`, `:fail-count`, `:info-count`, `:by-f` with the same keys
-/// and `:valid?`.
+/// Computes `:stats`: counts of client completions, overall and per function. The verdict is *not
+/// exercised* if some function has no `ok`; for functions in `refusals_count` (such as
+/// compare-and-set), a `fail` suffices. Result: `:count`, `:ok-count`, `:fail-count`,
+/// `:info-count`, and `:by-f` with the same keys plus `:valid?`.
 ///
-/// Whether a function that nobody answered breaks a promise is for [`crate::answers`] to say.
+/// [`crate::answers`] decides whether a function that never got a response is a violation.
 #[must_use]
 pub fn check(history: &History, refusals_count: &[Name]) -> Outcome {
     let mut all = Counts::default();
@@ -77,26 +76,27 @@ pub fn check(history: &History, refusals_count: &[Name]) -> Outcome {
     let pairs = all.pairs().into_iter().chain([("by-f", Value::record(rows))]);
     let mut outcome = Outcome::new(verdict, pairs);
     if verdict != Verdict::Held {
-        let text = format!("no success of: {}", without.join(", "));
+        let text = format!("no successful calls of {}", without.join(", "));
         let how = Remedy::MoreSuccesses;
         outcome.reason = Some(Reason::new(ReasonCode::Empty, text, how));
     }
     outcome
 }
 
-/// Which share of the operations must succeed.
+/// The fraction of operations that must succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// Any share will do.
+    /// No operation needs to succeed.
     None,
-    /// All of them.
+    /// Every operation must succeed.
     Total,
-    /// At least this many in a million.
+    /// At least this many operations per million must succeed.
     Millionths(u32),
 }
 
-/// `:availability`: `ok` operations among the invoked ones, 1 if there are none; a definite failure
-/// counts against it. Result: `:ok-fraction`, eight digits, rounded down.
+/// Computes `:availability`: the fraction of invoked operations that are `ok`, or 1 if none were
+/// invoked. Definite failures also count as unavailable. Result: `:ok-fraction`, rounded down to
+/// eight decimal places.
 #[must_use]
 pub fn availability(history: &History, target: Target) -> Outcome {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
@@ -133,9 +133,9 @@ fn fraction(part: u64, whole: u64) -> Value {
     Value::number(&text).unwrap_or_default()
 }
 
-/// `:exceptions`: what clients stumbled over in `info` operations, by class, the most frequent
-/// first. Never broken. Result: `:exceptions`, a list of `{:count :class :example}`, only if there
-/// are any.
+/// Computes `:exceptions`: the client exceptions in `info` operations, grouped by class, most
+/// frequent first. The verdict is always *held*. Result: `:exceptions`, a list of `{:count :class
+/// :example}`, omitted if empty.
 #[must_use]
 pub fn exceptions(history: &History) -> Outcome {
     let mut by_class: BTreeMap<&Value, (u64, &Event)> = BTreeMap::new();

@@ -1,23 +1,23 @@
-//! A store of keys that promises more or less: each [`Promise`] includes those before it.
+//! Checks a key-value store at one of several consistency levels. Each [`Promise`] includes all
+//! weaker ones.
 //!
-//! | operation | value | value of its `ok` |
+//! | operation | value | `ok` value |
 //! |---|---|---|
 //! | `write` | `[key value]` | |
 //! | `delete` | `[key nil]` | |
-//! | `read` | `[key nil]` | `[key value]`; nil if the key has none |
+//! | `read` | `[key nil]` | `[key value]`; the value is nil if the key is missing |
 //!
-//! | class | from | rule |
+//! | class | weakest level | rule |
 //! |---|---|---|
-//! | `thin-air-read`, `aborted-read`, `future-read` | eventual | a read returns what was written |
+//! | `thin-air-read`, `aborted-read`, `future-read` | eventual | every read returns a value that was written |
 //! | `diverged` | eventual | the final reads of a key agree |
-//! | `forgotten-write` | durable | they return nothing that an acknowledged write has replaced |
-//! | `stale-read` | fresh | no read does, if it began after that acknowledgement |
-//! | `not-linearizable` | linearizable | each key is a register |
+//! | `forgotten-write` | durable | no final read returns a value that an acknowledged write has replaced |
+//! | `stale-read` | fresh | no read that began after that acknowledgement returns the replaced value |
+//! | `not-linearizable` | linearizable | each key is a linearizable register |
 //!
-//! A write *replaces* another one that had been acknowledged before it began. A write without an
-//! acknowledgement may take effect at any later time, also between two final reads. Sound; complete
-//! for these rules. Without the last one it takes time n log n. Result: `:read-count`,
-//! `:final-read-count`.
+//! A write *replaces* any write that was acknowledged before it began. An unacknowledged write may
+//! take effect at any later time, even between two final reads. Sound, and complete for these
+//! rules. All but the last rule take n log n time. Result: `:read-count`, `:final-read-count`.
 
 use std::collections::BTreeMap;
 
@@ -30,32 +30,32 @@ use crate::anomaly::{
 use crate::linear::{self, NilRead};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-const EXPECTED: &str = "expected a pair of a key and a value";
+const EXPECTED: &str = "expected a [KEY VALUE] pair";
 
-/// What a store promises, from the weakest.
+/// The consistency guarantee of a store, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Promise {
-    /// In the end all nodes tell the same.
+    /// All nodes eventually return the same value.
     Eventual,
-    /// No acknowledged write is forgotten.
+    /// No acknowledged write is lost.
     Durable,
     /// A read sees every write that was acknowledged before it began.
     Fresh,
-    /// Each key behaves as if there were one copy of it.
+    /// Each key behaves as if there were a single copy of it.
     Linearizable,
 }
 
 impl Promise {
-    /// All of them, from the strongest.
+    /// All guarantees, strongest first.
     pub const ALL: [Self; 4] = [Self::Linearizable, Self::Fresh, Self::Durable, Self::Eventual];
 
-    /// The promise of this name.
+    /// Returns the guarantee with this name, ignoring case.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|promise| promise.name().eq_ignore_ascii_case(name.trim()))
     }
 
-    /// Its name on the command line.
+    /// Returns the name used on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -66,7 +66,7 @@ impl Promise {
         }
     }
 
-    /// The name of its checker among the [`CHECKERS`](crate::checkers::CHECKERS).
+    /// Returns the name of the corresponding checker in [`CHECKERS`](crate::checkers::CHECKERS).
     #[must_use]
     pub const fn checker(self) -> &'static str {
         match self {
@@ -77,12 +77,12 @@ impl Promise {
         }
     }
 
-    /// What it says.
+    /// Returns a one-sentence description of the guarantee.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
-            Self::Eventual => "in the end all nodes return the same value of each key",
-            Self::Durable => "in the end all nodes return the last acknowledged write of each key",
+            Self::Eventual => "all nodes eventually return the same value for each key",
+            Self::Durable => "all nodes eventually return the last acknowledged write of each key",
             Self::Fresh => "every read sees the writes that were acknowledged before it began",
             Self::Linearizable => "each key is a linearizable register that can be deleted",
         }
@@ -91,31 +91,34 @@ impl Promise {
 
 type Op<'h> = &'h Operation<'h>;
 
-/// What was done to one key.
+/// The operations on one key.
 #[derive(Default)]
 struct Key<'h> {
-    /// Writes and deletes by their values, in the order in which they began.
+    /// Writes and deletes, grouped by value and in order of invocation.
     writes: BTreeMap<&'h Value, Writes<'h>>,
-    /// Those that were acknowledged, by their ends. Each has the one up to it that began last.
+    /// The end positions of the acknowledged writes, sorted. Each is paired with the
+    /// latest-starting write that had ended by then.
     acknowledged: Vec<(usize, Op<'h>)>,
-    /// With what they returned.
+    /// Successful reads, with the values that they returned.
     reads: Vec<(Op<'h>, &'h Value)>,
 }
 
 #[derive(Default)]
 struct Writes<'h> {
-    /// Those that may have taken effect. Each has the one up to it that ended last.
+    /// The start positions of the writes that may have taken effect. Each is paired with the
+    /// latest-ending write that had started by then.
     possible: Vec<(usize, Op<'h>)>,
     failed: Option<Op<'h>>,
 }
 
-/// Where a write has certainly taken effect.
+/// Returns the position by which a write has definitely taken effect, or `usize::MAX` if it was not
+/// acknowledged.
 fn end(write: Op<'_>) -> usize {
     write.end.filter(|_| write.outcome() == Kind::Ok).unwrap_or(usize::MAX)
 }
 
-/// Judges a history of a store. `options` bound the search for an order, and say whether values
-/// have keys.
+/// Checks a store's history. `options` limits the linearizability search and specifies whether
+/// values have keys.
 #[must_use]
 pub fn check(history: &History, promise: Promise, options: &linear::Options) -> Outcome {
     let operations = history.operations();
@@ -165,21 +168,21 @@ fn parts(value: &Value, is_keyed: bool) -> Option<(&Value, &Value)> {
     if is_keyed { value.as_pair() } else { Some((NIL, value)) }
 }
 
-/// Why nothing could have shown that the promise is broken.
+/// Returns the reason why the history does not exercise the guarantee, if it does not.
 fn idle(promise: Promise, [reads, final_reads]: [usize; 2], is_written: bool) -> Option<Reason> {
     let (code, text, remedy) = if !is_written {
         (ReasonCode::Empty, "no write was acknowledged", Remedy::MoreSuccesses)
     } else if reads == 0 {
         (ReasonCode::Empty, "no read succeeded", Remedy::MoreSuccesses)
     } else if final_reads == 0 && promise < Promise::Fresh {
-        (ReasonCode::NoFinalRead, "no read of the final phase succeeded", Remedy::MoreRecovery)
+        (ReasonCode::NoFinalRead, "no read succeeded in the final phase", Remedy::MoreRecovery)
     } else {
         return None;
     };
     Some(Reason::new(code, text, remedy))
 }
 
-/// The history with a write of nil for each delete.
+/// Returns the history with each delete replaced by a write of nil.
 fn as_registers(history: &History, is_keyed: bool) -> History {
     let mut history = history.clone();
     for event in history.events.iter_mut().filter(|event| event.f == "delete") {
@@ -214,7 +217,7 @@ impl<'h> Key<'h> {
         }
     }
 
-    /// Of the writes that can have given a read this value, the one that ended last.
+    /// Returns the latest-ending write from which `read` could have obtained `value`.
     fn source(&self, read: Op<'h>, value: &Value) -> Option<Op<'h>> {
         last_before(&self.writes.get(value)?.possible, read.end.unwrap_or(usize::MAX))
     }
@@ -228,7 +231,7 @@ impl<'h> Key<'h> {
         let differing = self.differing();
         if let Some([(a, first), (b, second)]) = differing {
             let title = format!(
-                "in the end {} read {} in {key}, and {} read {}",
+                "at the end of the run, {} read {} from {key}, but {} read {}",
                 client(a),
                 shown(first),
                 client(b),
@@ -241,7 +244,7 @@ impl<'h> Key<'h> {
             );
         }
         for &(read, value) in &self.reads {
-            let told = || format!("{} read {} in {key}", client(read), shown(value));
+            let told = || format!("{} read {} from {key}", client(read), shown(value));
             let source = self.source(read, value);
             if source.is_none() && !value.is_nil() {
                 let (class, why, write) = self.unwritten(value);
@@ -254,17 +257,17 @@ impl<'h> Key<'h> {
                 continue;
             };
             let (class, least, when) = match read.is_final() && differing.is_none() {
-                true => (&FORGOTTEN_WRITE, Promise::Durable, "in the end "),
+                true => (&FORGOTTEN_WRITE, Promise::Durable, "at the end, "),
                 false => (&STALE_READ, Promise::Fresh, ""),
             };
             if promise >= least {
-                let title = format!("{when}{}, although {}", told(), deed(newer, name));
+                let title = format!("{when}{} after {}", told(), deed(newer, name));
                 add(class, title, &[source, Some(newer), Some(read)]);
             }
         }
     }
 
-    /// Two final reads with other values, if no write can have come between them.
+    /// Returns two final reads that differ although no write can have taken effect between them.
     fn differing(&self) -> Option<[(Op<'h>, &'h Value); 2]> {
         let finals = || self.reads.iter().copied().filter(|(read, _)| read.is_final());
         let begin = finals().map(|(read, _)| read.start).min()?;
@@ -275,18 +278,22 @@ impl<'h> Key<'h> {
         Some([first, finals().filter(is_settled).find(|(_, value)| *value != first.1)?])
     }
 
-    /// Why no write explains a value that was read.
+    /// Classifies a read of `value` that no write explains.
     fn unwritten(&self, value: &Value) -> (&'static Class, &'static str, Option<Op<'h>>) {
         let writes = self.writes.get(value);
         match (writes.and_then(|it| it.possible.first()), writes.and_then(|it| it.failed)) {
-            (Some((_, later)), _) => (&FUTURE_READ, "which was written only later", Some(later)),
-            (None, Some(failed)) => (&ABORTED_READ, "whose write had been refused", Some(failed)),
-            (None, None) => (&THIN_AIR_READ, "which nobody wrote", None),
+            (Some((_, later)), _) => {
+                (&FUTURE_READ, "but that value was not written until later", Some(later))
+            }
+            (None, Some(failed)) => {
+                (&ABORTED_READ, "but the write of that value had failed", Some(failed))
+            }
+            (None, None) => (&THIN_AIR_READ, "but that value was never written", None),
         }
     }
 }
 
-/// The operation beside the last place below this one.
+/// Returns the operation paired with the last position before `place`.
 fn last_before<'h>(ops: &[(usize, Op<'h>)], place: usize) -> Option<Op<'h>> {
     ops[..ops.partition_point(|(at, _)| *at < place)].last().map(|(_, op)| *op)
 }
@@ -295,7 +302,7 @@ fn shown(value: &Value) -> String {
     if value.is_nil() { "nothing".to_owned() } else { value.to_edn() }
 }
 
-/// `client 2 had written 7`
+/// Describes a write, such as `client 2 had written 7`.
 fn deed(write: Op<'_>, key: &Value) -> String {
     let written = parts(&write.invocation.value, !key.is_nil()).filter(|_| write.f() == "write");
     match written {

@@ -1,15 +1,15 @@
-//! Unique ids: none is acknowledged twice.
+//! Checks that no id is issued twice.
 //!
-//! | promise | class | rule |
+//! | applies | class | rule |
 //! |---|---|---|
 //! | always | `duplicate-id` | an id was acknowledged twice |
-//! | [`Options::is_monotonic`] | `non-monotonic-id` | an id is not greater than one that had been given before it was asked for |
-//! | [`Options::is_dense`] | `id-gap` | between the ids more are missing than were asked for in vain |
+//! | [`Options::is_monotonic`] | `non-monotonic-id` | an id is not greater than one issued before it was requested |
+//! | [`Options::is_dense`] | `id-gap` | more ids are missing from the range than there were unsuccessful requests |
 //!
-//! Sound and complete. An id is any value; `1`, `1.0` and `"1"` are three ids, and one is greater
-//! than another by the total order of values. Dense ids are integers. Result:
-//! `:attempted-count`, `:acknowledged-count`, `:duplicated-count`, `:duplicated` (id to count, the
-//! 48 worst), `:range` (lowest and highest; nils if there is none).
+//! Sound and complete. An id may be any value: `1`, `1.0` and `"1"` are three distinct ids,
+//! compared by the total order on values. Dense ids must be integers. Result: `:attempted-count`,
+//! `:acknowledged-count`, `:duplicated-count`, `:duplicated` (id to count, for the 48 most
+//! frequent), `:range` (lowest and highest id, or nils if there are none).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,19 +20,19 @@ use crate::anomaly::{Anomalies, Anomaly, DUPLICATE_ID, ID_GAP, NON_MONOTONIC_ID,
 use crate::intern::FixedMap;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// Ids that `:duplicated` lists.
+/// Maximum number of ids listed in `:duplicated`.
 const DUPLICATED_MAX: usize = 48;
 
-/// What is promised.
+/// The optional guarantees to check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Whether an id is greater than those that had been given before it was asked for.
+    /// Whether each id must be greater than all ids issued before it was requested.
     pub is_monotonic: bool,
-    /// Whether ids are integers without gaps. What was asked for in vain may have taken one each.
+    /// Whether ids must be consecutive integers. Each unsuccessful request may have consumed one.
     pub is_dense: bool,
 }
 
-/// Judges the operations `generate`: the `ok` value is the id.
+/// Checks the `generate` operations, whose `ok` value is the id.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -44,7 +44,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         if operation.outcome() == Kind::Ok && !operation.value().is_nil() {
             acknowledged.push((operation.value(), operation));
         } else if operation.outcome() == Kind::Ok && problems.len() < PROBLEMS_MAX {
-            problems.push(operation.misfit("it succeeded without an id"));
+            problems.push(operation.misfit("a successful generate must return an id"));
         }
     }
     let mut anomalies = Anomalies::default();
@@ -87,8 +87,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome.reason = reason;
     if let Some(id) = in_two_lists(&acknowledged) {
         let note = format!(
-            "each list counts as one id; if it is a batch of ids, {} was given twice: write an \
-             event for each",
+            "each list counts as one id; if the lists are batches of ids, {} was issued twice, so \
+             record one event per id",
             id.to_edn()
         );
         outcome.add("note", note.into());
@@ -96,8 +96,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// A number that is in two of the ids, if these are longer lists of numbers: not only a node with
-/// its count.
+/// Returns a number that appears twice if all ids are lists of more than two numbers. Such lists
+/// may be batches, unlike `[node counter]` pairs.
 fn in_two_lists<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h Value> {
     let mut seen = BTreeSet::new();
     for (id, _) in acknowledged {
@@ -112,7 +112,7 @@ fn in_two_lists<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h 
     None
 }
 
-/// Ids that were given more than once, each with its operations.
+/// Returns the ids that were issued more than once, each with its operations.
 fn duplicates<'h>(
     given: &[(&'h Value, &'h Operation<'h>)],
 ) -> BTreeMap<&'h Value, Vec<&'h Operation<'h>>> {
@@ -127,7 +127,8 @@ fn duplicates<'h>(
     duplicates
 }
 
-/// Ids that are not greater than all that had been given before; `given` is in order of invocation.
+/// Finds ids that are not greater than all previously issued ids. `given` must be in order of
+/// invocation.
 fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
     let mut ended: Vec<usize> = (0..given.len()).collect();
     ended.sort_by_key(|&at| given[at].1.end);
@@ -144,7 +145,7 @@ fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
         {
             anomalies.add(&NON_MONOTONIC_ID, || {
                 let title = format!(
-                    "client {} was given {}, and later client {} {}",
+                    "client {} received {}, but later client {} received {}",
                     first.invocation.process.to_value().to_edn(),
                     greater.to_edn(),
                     operation.invocation.process.to_value().to_edn(),
@@ -157,14 +158,15 @@ fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
     }
 }
 
-/// Whether more ids are missing than were asked for in vain; and the first id that is no integer.
+/// Reports a gap if more ids are missing than there were unsuccessful requests. Returns a problem
+/// for the first id that is not an integer.
 fn gap(
     sorted: &[(&Value, &Operation<'_>)],
     missed_count: u64,
     anomalies: &mut Anomalies,
 ) -> Option<Problem> {
     let int = |&(id, operation): &(&Value, &Operation<'_>)| {
-        id.as_int().ok_or_else(|| operation.misfit("dense ids are integers"))
+        id.as_int().ok_or_else(|| operation.misfit("dense ids must be integers"))
     };
     let ids: Result<Vec<i64>, Problem> = sorted.iter().map(int).collect();
     let ids = match ids {
@@ -179,8 +181,8 @@ fn gap(
     let widest = (1..ids.len()).max_by_key(|&at| (missing(&ids[at - 1..=at]), ids.len() - at))?;
     anomalies.add(&ID_GAP, || {
         let title = format!(
-            "{missing_count} ids are missing, most of them between {} and {}, but {missed_count} \
-             were asked for in vain",
+            "{missing_count} ids are missing, with the largest gap between {} and {}, but only \
+             {missed_count} requests were unsuccessful",
             ids[widest - 1],
             ids[widest]
         );
@@ -190,7 +192,7 @@ fn gap(
     None
 }
 
-/// The ids given most often, with their counts.
+/// Returns the most frequently duplicated ids, with their counts.
 fn worst(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
     let mut list: Vec<(&Value, usize)> =
         duplicates.iter().map(|(id, given)| (*id, given.len())).collect();
@@ -200,7 +202,7 @@ fn worst(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
 }
 
 fn duplicate(id: &Value, given: &[&Operation<'_>]) -> Anomaly {
-    let title = format!("the id {} was given {} times", id.to_edn(), given.len());
+    let title = format!("the id {} was issued {} times", id.to_edn(), given.len());
     let ops = given.iter().take(64).map(|operation| OpRef::of(operation)).collect();
     Anomaly::new(&DUPLICATE_ID, title, ops)
 }

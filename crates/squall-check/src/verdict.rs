@@ -1,31 +1,31 @@
-//! The answer of a checker.
+//! Verdicts and outcomes of checkers.
 
 use squall_history::{Problem, ProblemCode, Value};
 
 use crate::anomaly::{Anomalies, Anomaly, CERTAIN, Class};
 
-/// What a checker says about a promise. The order is that of severity: of several parts the
-/// greatest one counts.
+/// A checker's conclusion about a guarantee. Variants are ordered by severity; when verdicts are
+/// combined, the most severe wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// Checked, exercised, and not broken.
+    /// The guarantee was exercised and not violated.
     Held,
-    /// Nothing that the promise is about has happened.
+    /// The history contains nothing that tests the guarantee.
     NotExercised,
-    /// The budget was used up, or the history does not decide.
+    /// The budget was exhausted, or the history is inconclusive.
     Unknown,
     /// There is a counterexample.
     Broken,
 }
 
 impl Verdict {
-    /// The verdict of two parts together: broken > unknown > not exercised > held.
+    /// Returns the more severe of two verdicts: broken > unknown > not exercised > held.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         self.max(other)
     }
 
-    /// The word for people and for JSON.
+    /// Returns the verdict as it appears in reports and in JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -36,7 +36,7 @@ impl Verdict {
         }
     }
 
-    /// The value of `:valid?`: true, false, or the keyword `:unknown`.
+    /// Returns the value of `:valid?`: true, false, or the keyword `:unknown`.
     #[must_use]
     pub fn valid(self) -> Value {
         match self {
@@ -47,23 +47,23 @@ impl Verdict {
     }
 }
 
-/// What a checker returns.
+/// The result of running a checker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// The answer.
+    /// The overall verdict.
     pub verdict: Verdict,
-    /// A map with keyword keys, `:valid?` among them; the keys of each checker are in its module.
+    /// A map with keyword keys, including `:valid?`. Each checker's module documents its keys.
     pub result: Value,
-    /// What was found, the gravest first; at most eight of a class.
+    /// The anomalies found, most severe first; at most eight per class.
     pub anomalies: Vec<Anomaly>,
-    /// Why it is unknown or not exercised.
+    /// The reason for an *unknown* or *not exercised* verdict.
     pub reason: Option<Reason>,
-    /// What was wrong with the events themselves.
+    /// Problems with the events themselves, such as malformed values.
     pub problems: Vec<Problem>,
 }
 
 impl Outcome {
-    /// An outcome whose result is `:valid?` followed by `pairs`.
+    /// Creates an outcome whose result is `:valid?` followed by `pairs`.
     pub(crate) fn new<'k>(
         verdict: Verdict,
         pairs: impl IntoIterator<Item = (&'k str, Value)>,
@@ -78,13 +78,13 @@ impl Outcome {
         }
     }
 
-    /// Adds something to the result.
+    /// Adds an entry to the result map.
     pub(crate) fn add(&mut self, key: &str, value: Value) {
         let Value::Map(pairs) = &self.result else { return };
         self.result = Value::map(pairs.iter().cloned().chain([(Value::keyword(key), value)]));
     }
 
-    /// Adds a sentence that helps to understand the verdict, behind those that are there.
+    /// Appends a sentence to the note that explains the verdict.
     pub(crate) fn note(&mut self, text: String) {
         let text = match self.result.get("note").and_then(Value::as_text) {
             Some(before) => format!("{before}; {text}"),
@@ -93,17 +93,19 @@ impl Outcome {
         self.add("note", text.into());
     }
 
-    /// Adds the problems of the history; if one of them matters, *held* becomes *unknown*.
+    /// Adds the history's problems. If any of them could affect the verdict, *held* becomes
+    /// *unknown*.
     ///
-    /// So does *broken* if operations may be missing, unless what was found contradicts itself. Of
-    /// a log that was cut at its front nobody knows the first state, nor what was still open: a
-    /// write that is missing may explain any read, and a missing release any second holder.
+    /// If operations may be missing, *broken* also becomes *unknown*, unless an anomaly is
+    /// self-contradictory. When the start of a log is cut off, the initial state and the pending
+    /// operations are unknown: a missing write could explain any read, and a missing release any
+    /// second lock holder.
     #[must_use]
     pub fn capped_by(self, problems: Vec<Problem>) -> Self {
         self.capped_but(CERTAIN, problems)
     }
 
-    /// As [`Outcome::capped_by`], where only these classes contradict themselves.
+    /// Like [`Outcome::capped_by`], but treats only the `certain` classes as self-contradictory.
     pub(crate) fn capped_but(mut self, certain: &[&'static Class], problems: Vec<Problem>) -> Self {
         let hiding = problems.iter().find(|problem| problem.hides_operations);
         if let Some(problem) = hiding
@@ -118,7 +120,7 @@ impl Outcome {
             self.set_verdict(Verdict::Unknown);
             self.reason = Some(Reason::new(
                 ReasonCode::MalformedInput,
-                format!("the history has events that do not fit together: {}", problem.hint),
+                format!("the history has inconsistent events: {}", problem.hint),
                 repair(problem.code),
             ));
         }
@@ -126,24 +128,27 @@ impl Outcome {
         self
     }
 
-    /// Keeps only what no missing operation can explain.
+    /// Keeps only the anomalies that no missing operation could explain.
     fn without_explainable(&mut self, certain: &[&'static Class], problem: &Problem) {
         let is_certain = |found: &Anomaly| found.is_allowed || certain.contains(&found.class);
         let found = std::mem::take(&mut self.anomalies);
         let (certain, explainable): (Vec<_>, Vec<_>) = found.into_iter().partition(is_certain);
         self.anomalies = certain;
         if self.anomalies.iter().all(|found| found.is_allowed) {
-            let found = explainable.first().map_or("it looks broken", |found| &found.title);
+            let found = explainable
+                .first()
+                .map_or("the history appears to be broken", |found| &found.title);
             let hint = &problem.hint;
             let (text, how) = if problem.code == ProblemCode::E05 {
                 (
-                    format!("{found}; but another operation may explain it: {hint}"),
-                    "choose another model, or write that operation in the way that this one reads",
+                    format!("{found}; however, another operation may explain this: {hint}"),
+                    "choose another model, or record that operation in the format that this model \
+                     expects",
                 )
             } else {
                 (
-                    format!("{found}; but operations are missing that may explain it: {hint}"),
-                    "judge a history that begins with its run and has all its lines",
+                    format!("{found}; however, missing operations may explain this: {hint}"),
+                    "check a complete history, from the start of the run and with no lines missing",
                 )
             };
             self.set_verdict(Verdict::Unknown);
@@ -151,7 +156,7 @@ impl Outcome {
         }
     }
 
-    /// Adds anomalies that were found beside the others: they break the promise.
+    /// Adds separately found anomalies, if any, and sets the verdict to *broken*.
     pub(crate) fn broken_by(mut self, anomalies: Anomalies) -> Self {
         if !anomalies.is_empty() {
             self.set_verdict(Verdict::Broken);
@@ -172,7 +177,7 @@ impl Outcome {
         }
     }
 
-    /// The outcome as one map in the schema of `squall check --json`: `checker`, `verdict`,
+    /// Returns the outcome as a map in the schema of `squall check --json`: `checker`, `verdict`,
     /// `anomalies`, `reason`.
     #[must_use]
     pub fn to_value(&self, checker: &str) -> Value {
@@ -188,38 +193,38 @@ impl Outcome {
     }
 }
 
-/// What to change about a history with such a problem.
+/// Returns advice on fixing a history that has this problem.
 fn repair(code: ProblemCode) -> &'static str {
     match code {
-        ProblemCode::E04 => "give each client a `process` of its own, with one request at a time",
-        ProblemCode::E07 => "let a client go on under a new `process` after `info`",
-        _ => "repair the history, or leave the operations out that it is about",
+        ProblemCode::E04 => "give each client its own `process`, with one request at a time",
+        ProblemCode::E07 => "assign a client a new `process` after each `info`",
+        _ => "fix the history, or remove the affected operations",
     }
 }
 
-/// Why there is no clear answer.
+/// The cause of an inconclusive verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReasonCode {
-    /// The memory that may be used is used up.
+    /// The memory budget is exhausted.
     BudgetMemory,
-    /// The steps that may be taken are taken.
+    /// The step budget is exhausted.
     BudgetSteps,
-    /// A value was written twice where only different ones tell who wrote what.
+    /// A value was written twice, but the checker needs unique values to identify writers.
     ValuesNotUnique,
-    /// The events do not fit together.
+    /// The events are malformed or inconsistent.
     MalformedInput,
-    /// No read of the final phase succeeded.
+    /// No read succeeded in the final phase.
     NoFinalRead,
-    /// Nothing that the promise is about has happened.
+    /// The history contains nothing that tests the guarantee.
     Empty,
-    /// The promise is about real time, and the history has none.
+    /// The guarantee depends on real-time order, which the history does not record.
     NoRealTime,
-    /// Things happened, but none that decides.
+    /// The history has relevant operations, but they are inconclusive.
     Undecided,
 }
 
 impl ReasonCode {
-    /// The word in JSON.
+    /// Returns the code as it appears in JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -235,26 +240,26 @@ impl ReasonCode {
     }
 }
 
-/// What to change about a run so that a checker can give a verdict. [`Reason::how_to_decide`] has
-/// it as a sentence; whoever knows the flags of the run names them beside it.
+/// A change to a run that would let a checker reach a verdict. [`Reason::how_to_decide`] holds it
+/// as a sentence, to which callers may add the relevant flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Remedy {
-    /// Too little has happened.
+    /// The run was too short.
     RunLonger,
-    /// Too few operations were asked for.
+    /// Too few operations were invoked.
     MoreOperations,
-    /// Faults kept operations from succeeding.
+    /// Faults prevented operations from succeeding.
     FewerFaults,
-    /// Some request never succeeded, for whatever reason.
+    /// Some kind of request never succeeded, for whatever reason.
     MoreSuccesses,
     /// There were too few reads.
     MoreReads,
     /// Transactions did not touch the same keys.
     FewerKeys,
-    /// The nodes had not recovered when the final reads came.
+    /// The nodes had not recovered by the time of the final reads.
     MoreRecovery,
-    /// No operation depended on a value that another one wrote.
+    /// No operation depended on a value written by another.
     ValuesReadBack,
     /// All reads returned nil, which may mean that nothing was written yet.
     InitialNilReads,
@@ -273,7 +278,7 @@ impl Remedy {
         Self::InitialNilReads,
     ];
 
-    /// The sentence for people.
+    /// Returns the remedy as a human-readable sentence.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -281,12 +286,13 @@ impl Remedy {
             Self::MoreOperations => "run longer, or at a higher rate",
             Self::FewerFaults => "run longer, or with fewer faults",
             Self::MoreSuccesses => "run longer, at a higher rate, or with fewer faults",
-            Self::MoreReads => "run longer, or let more operations be reads",
-            Self::FewerKeys => "run longer, or with fewer keys, so that transactions meet",
+            Self::MoreReads => "run longer, or with a higher proportion of reads",
+            Self::FewerKeys => "run longer, or with fewer keys so that transactions conflict",
             Self::MoreRecovery => "give the nodes more time to recover before the final reads",
             Self::ValuesReadBack => "run longer, with reads or compare-and-sets that succeed",
             Self::InitialNilReads => {
-                "run longer; if every read returned nil, judge with nil reads as initial ones"
+                "run longer; if every read returned nil, treat nil reads as reads of the initial \
+                 state"
             }
         }
     }
@@ -298,16 +304,16 @@ impl From<Remedy> for String {
     }
 }
 
-/// Why a verdict is *unknown* or *not exercised*, and how to get one.
+/// The reason for an *unknown* or *not exercised* verdict, with a suggested remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
-    /// Which kind of reason.
+    /// The category of the reason.
     pub code: ReasonCode,
-    /// One sentence: what happened.
+    /// A one-sentence description of the cause.
     pub text: String,
-    /// One sentence: what to change.
+    /// A one-sentence suggestion for getting a conclusive verdict.
     pub how_to_decide: String,
-    /// Figures, by name.
+    /// Named figures that support the reason.
     pub numbers: Vec<(&'static str, u64)>,
 }
 
@@ -316,14 +322,13 @@ impl Reason {
         Self { code, text: text.into(), how_to_decide: how.into(), numbers: Vec::new() }
     }
 
-    /// What to change about the run, if [`how_to_decide`](Self::how_to_decide) is the sentence of
-    /// a [`Remedy`].
+    /// Returns the [`Remedy`] whose text equals [`how_to_decide`](Self::how_to_decide), if any.
     #[must_use]
     pub fn remedy(&self) -> Option<Remedy> {
         Remedy::ALL.iter().copied().find(|remedy| remedy.as_str() == self.how_to_decide)
     }
 
-    /// The reason as a map.
+    /// Returns the reason as a map.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let numbers = self.numbers.iter().map(|&(name, number)| (name, Value::uint(number)));

@@ -1,4 +1,4 @@
-//! Where jobs come from, and what becomes of them.
+//! Checks the origin and final state of each job.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,16 @@ use crate::anomaly::{
     client,
 };
 
-/// Operations of one job that an anomaly shows.
+/// Maximum number of a job's operations shown with an anomaly.
 const SHOWN_MAX: usize = 12;
 
-/// Jobs that nobody had begun to enqueue.
+/// Reports a job that was delivered before any enqueue of it began.
 pub(super) fn sources(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let Some(first) = job.grants.iter().min_by_key(|grant| grant.op.end) else { return };
     if !job.puts.iter().any(|put| Some(put.op.start) < first.op.end) {
         found.add(&PHANTOM, || {
             let title = format!(
-                "{} got job {}, which nobody had enqueued, or only in vain",
+                "{} received job {}, which had never been successfully enqueued",
                 client(first.op),
                 value.to_edn()
             );
@@ -29,7 +29,7 @@ pub(super) fn sources(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     }
 }
 
-/// Jobs that are there twice, or again.
+/// Reports a job that has two ids, or was delivered again after its completion.
 pub(super) fn duplicates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let name = value.to_edn();
     let key = job.puts.first().and_then(|put| put.key);
@@ -42,7 +42,7 @@ pub(super) fn duplicates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     if let Some((id, op)) = other.filter(|_| is_one) {
         found.add(&DUPLICATE, || {
             let title = format!(
-                "job {name} was enqueued once and is two jobs, {} and {}",
+                "job {name} was enqueued once but has two ids, {} and {}",
                 ids[0].0.to_edn(),
                 id.to_edn()
             );
@@ -55,35 +55,37 @@ pub(super) fn duplicates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
         if let Some(again) = job.grants.iter().filter(|_| is_one).find(is_later) {
             found.add(&DUPLICATE, || {
                 let (worker, one) = (client(again.op), client(done));
-                let title = format!("{worker} got job {name} after {one} had completed it");
+                let title = format!("{worker} received job {name} after {one} had completed it");
                 about(&DUPLICATE, title, value, [done, again.op])
             });
         }
     }
 }
 
-/// Jobs that were tried too often, or not often enough.
+/// Reports a job that exceeded its attempt limit, or became a dead letter before reaching it.
 pub(super) fn attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, found: &mut Anomalies) {
     let Some(most) = job.puts.iter().map(|put| put.attempts).max().flatten() else { return };
-    // The keyless may be several jobs.
+    // Repeated enqueues without a key may create several jobs.
     let is_one = job.puts.len() == 1 || job.puts.iter().all(|put| put.key.is_some());
     let (tried, name) = (job.grants.len() as u64, value.to_edn());
     if tried > most && is_one {
         found.add(&TOO_MANY_ATTEMPTS, || {
-            let title = format!("job {name} was handed out {tried} times, and may be tried {most}");
+            let title =
+                format!("job {name} was delivered {tried} times, but its attempt limit is {most}");
             about(&TOO_MANY_ATTEMPTS, title, value, job.grants.iter().map(|grant| grant.op))
         });
     }
     if job.is_dead && tried + (jobs.unanswered.len() as u64) < most {
         found.add(&GIVEN_UP_EARLY, || {
-            let title = format!("job {name} is a dead letter after {tried} attempts of {most}");
+            let title =
+                format!("job {name} became a dead letter after only {tried} of {most} attempts");
             let grants = job.grants.iter().map(|grant| grant.op);
             about(&GIVEN_UP_EARLY, title, value, grants.chain(lists(value, jobs)))
         });
     }
 }
 
-/// Dead letters that were never enqueued, are listed twice, or had been completed.
+/// Finds dead letters that were never enqueued, are listed twice, or had been completed.
 pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
     let mut reported = BTreeSet::new();
     for &list in &jobs.lists {
@@ -100,7 +102,7 @@ pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
                 (None, _) => (&PHANTOM, "is a dead letter, but was never enqueued"),
                 (_, false) if is_one => (&DUPLICATE, "is listed twice as a dead letter"),
                 _ if is_one && done.is_some() => {
-                    (&COMPLETED_AND_DEAD, "was completed, and is also a dead letter")
+                    (&COMPLETED_AND_DEAD, "was completed, but is also listed as a dead letter")
                 }
                 _ => continue,
             };
@@ -112,17 +114,17 @@ pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
     }
 }
 
-/// The lists of dead letters that have a job.
+/// Returns the first dead-letter listing that contains the job, if any.
 fn lists<'h>(value: &Value, jobs: &Jobs<'h>) -> impl Iterator<Item = &'h Operation<'h>> {
     let has = |op: &&&Operation<'_>| op.value().as_list().is_some_and(|it| it.contains(value));
     jobs.lists.iter().filter(has).take(1).copied()
 }
 
-/// Whether it is known what has become of a job, or that it is lost.
+/// Returns whether the job's final state is known, and reports the job if it was lost.
 ///
-/// It is lost if it was accepted, nobody may have completed it, and in the end it was neither to be
-/// had nor a dead letter: at a time when every lease and every delay must have been over, even if
-/// the clocks of the queue had stood still until the last fault was.
+/// A job is lost if it was accepted, cannot have been completed, and was finally neither available
+/// nor a dead letter. The final requests count only once every lease and delay must have expired,
+/// even if the queue's clocks stood still until the last fault ended.
 pub(super) fn is_accounted_for(
     value: &Value,
     job: &Job<'_>,
@@ -133,7 +135,7 @@ pub(super) fn is_accounted_for(
         return true;
     }
     let Some(final_ns) = jobs.final_ns else { return false };
-    // Whoever was not answered in the final phase may have it still.
+    // A final-phase dequeue that got no response may still hold the job.
     if jobs.unanswered.iter().any(|op| op.is_final()) {
         return false;
     }
@@ -151,12 +153,12 @@ pub(super) fn is_accounted_for(
         let name = value.to_edn();
         let last = job.grants.iter().max_by_key(|grant| grant.token);
         let title = match last {
-            None => format!("job {name} was accepted, and no worker ever got it"),
+            None => format!("job {name} was accepted but never delivered to a worker"),
             Some(last) if job.deeds_of(last.token).all(|(deed, _)| deed == Deed::Heartbeat) => {
                 let worker = client(last.op);
-                format!("job {name} was never done: {worker} got it, and nobody else after that")
+                format!("job {name} was never completed or redelivered after {worker} received it")
             }
-            Some(_) => format!("job {name} was accepted and never done, and is gone"),
+            Some(_) => format!("job {name} was accepted but disappeared without being completed"),
         };
         about(&LOST_JOB, title, value, all().take(SHOWN_MAX).chain([*idle, *list]))
     });

@@ -1,4 +1,4 @@
-//! What a history tells of each job.
+//! Groups the operations of a history by job.
 
 use std::collections::BTreeMap;
 
@@ -6,50 +6,51 @@ use squall_history::{Kind, Operation, Problem, Value};
 
 const NS_PER_MS: u64 = 1_000_000;
 
-/// All jobs, and what concerns every one of them.
+/// All jobs, and the operations that are not tied to a single job.
 pub(super) struct Jobs<'h> {
     pub(super) by_value: BTreeMap<&'h Value, Job<'h>>,
-    /// Workers that asked for a job and were not answered, by their place: each may have got one.
+    /// Dequeues that got no response, in order of invocation. Each may have taken a job.
     pub(super) unanswered: Vec<&'h Operation<'h>>,
-    /// Workers that found nothing to do in the final phase, and lists of dead letters there.
+    /// Final-phase dequeues that found no job (`idle`), and final-phase dead-letter listings
+    /// (`lists`).
     pub(super) idle: Vec<&'h Operation<'h>>,
     pub(super) lists: Vec<&'h Operation<'h>>,
-    /// Requests that failed because the queue was full or the lease was over.
+    /// Requests that failed because the queue was full or the lease had expired.
     pub(super) refused: Vec<&'h Operation<'h>>,
-    /// When the final phase began, ns.
+    /// The start of the final phase, in nanoseconds.
     pub(super) final_ns: Option<u64>,
-    /// The longest lease that one of them may have got, ns.
+    /// The longest lease requested by a dequeue in `unanswered`, in nanoseconds.
     pub(super) lease_ns: u64,
     pub(super) late_count: u64,
     pub(super) problems: Vec<Problem>,
 }
 
-/// A job.
+/// The operations on one job.
 #[derive(Default)]
 pub(super) struct Job<'h> {
-    /// Who has enqueued it, or may have, in order of invocation.
+    /// Enqueues that succeeded or may have, in order of invocation.
     pub(super) puts: Vec<Put<'h>>,
-    /// Who certainly got it, in order of invocation.
+    /// Successful deliveries, in order of invocation.
     pub(super) grants: Vec<Grant<'h>>,
-    /// What workers said of it that was not refused.
+    /// Workers' updates that were not rejected, each with its token.
     pub(super) deeds: Vec<(Deed, i64, &'h Operation<'h>)>,
-    /// Whether it was among the dead letters.
+    /// Whether the job was listed as a dead letter.
     pub(super) is_dead: bool,
 }
 
-/// Somebody has enqueued a job.
+/// An `enqueue` of a job.
 #[derive(Clone, Copy)]
 pub(super) struct Put<'h> {
     pub(super) op: &'h Operation<'h>,
     pub(super) priority: i64,
     pub(super) delay_ns: u64,
-    /// How often it may be tried, its key, and how many may wait with it; `None`: not promised.
+    /// The attempt limit. Like `key` and the queue size `limit`, it is `None` if unspecified.
     pub(super) attempts: Option<u64>,
     pub(super) key: Option<&'h Value>,
     pub(super) limit: Option<u64>,
 }
 
-/// A worker got a job.
+/// The delivery of a job to a worker.
 #[derive(Clone, Copy)]
 pub(super) struct Grant<'h> {
     pub(super) op: &'h Operation<'h>,
@@ -58,7 +59,7 @@ pub(super) struct Grant<'h> {
     pub(super) lease_ns: u64,
 }
 
-/// What a worker says of its job.
+/// A worker's update on its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deed {
     Complete,
@@ -66,13 +67,12 @@ pub(super) enum Deed {
     Heartbeat,
 }
 
-/// What the values of a work queue look like.
-const EXPECTED: &str = "expected {\"job\":\"a\"}, answered with \"id\":1 as well; or for \
-                        the deeds of a worker {\"job\":\"a\",\"id\":1,\"token\":1}, as it was \
-                        given them";
+/// The hint for a malformed value.
+const EXPECTED: &str = "expected {\"job\":\"a\"}, plus \"id\":1 in the response; or, in a \
+     worker's request, {\"job\":\"a\",\"id\":1,\"token\":1} as returned by dequeue";
 
 impl<'h> Jobs<'h> {
-    /// Reads operations, which are in order of invocation.
+    /// Groups `operations`, which must be in order of invocation.
     pub(super) fn of(operations: &'h [Operation<'h>]) -> Self {
         let is_final = |op: &&Operation<'_>| op.is_final();
         let mut jobs = Self {
@@ -101,7 +101,7 @@ impl<'h> Jobs<'h> {
         jobs
     }
 
-    /// `None`: it lacks something.
+    /// Records one operation. Returns `None` if a required field is missing.
     fn read(&mut self, op: &'h Operation<'h>) -> Option<()> {
         let value = op.value();
         let number = |name: &str| value.get(name).and_then(Value::as_int);
@@ -162,43 +162,44 @@ impl<'h> Jobs<'h> {
         Some(())
     }
 
-    /// How many workers had asked before this place and were never answered.
+    /// Returns the number of dequeues that began before `place` and got no response.
     pub(super) fn unanswered_before(&self, place: usize) -> usize {
         self.unanswered.partition_point(|op| op.start < place)
     }
 }
 
-/// The name of an error.
+/// Returns the name of an operation's error.
 fn error<'h>(op: &Operation<'h>) -> Option<&'h str> {
     let error = op.error()?;
     error.as_list().and_then(<[Value]>::first).unwrap_or(error).as_text()
 }
 
 impl<'h> Job<'h> {
-    /// Whether somebody was told that it is in the queue.
+    /// Returns whether any enqueue of the job was acknowledged.
     pub(super) fn is_accepted(&self) -> bool {
         self.puts.iter().any(|put| put.op.outcome() == Kind::Ok)
     }
 
-    /// What workers said of it, answered or not.
+    /// Returns the workers' updates of this kind, including those that got no response.
     pub(super) fn deeds(&self, wanted: Deed) -> impl Iterator<Item = &'h Operation<'h>> {
         let deeds = self.deeds.iter().filter(move |(deed, ..)| *deed == wanted);
         deeds.map(|(.., op)| *op)
     }
 
-    /// What the worker with this token said.
+    /// Returns the updates made with this token.
     pub(super) fn deeds_of(&self, of: i64) -> impl Iterator<Item = (Deed, &'h Operation<'h>)> {
         let deeds = self.deeds.iter().filter(move |(_, token, _)| *token == of);
         deeds.map(|(deed, _, op)| (*deed, *op))
     }
 }
 
-/// When an operation was answered, ns; when it was asked, if that never happened.
+/// Returns the time of an operation's completion in nanoseconds, or of its invocation if it never
+/// completed.
 pub(super) fn end_ns(op: &Operation<'_>) -> u64 {
     op.last_event().time
 }
 
-/// The part of a time that has passed even if a clock runs a tenth too fast, and counts whole
+/// Returns the minimum real duration of `time_ns` on a clock that may run 10% fast and counts whole
 /// milliseconds.
 pub(super) const fn certain(time_ns: u64) -> u64 {
     (time_ns - time_ns / 10).saturating_sub(2 * NS_PER_MS)

@@ -1,4 +1,4 @@
-//! Who had a job, and when.
+//! Checks the leases on each job: their tokens, overlaps and timing.
 
 use squall_history::{Kind, Operation, Value};
 
@@ -8,7 +8,7 @@ use crate::anomaly::{
     Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS, client,
 };
 
-/// Tokens of later leases are greater. Whether they tell leases apart.
+/// Checks that later leases have higher tokens. Returns whether the tokens are unique.
 pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> bool {
     let mut by_token: Vec<&Grant<'_>> = job.grants.iter().collect();
     by_token.sort_by_key(|grant| grant.token);
@@ -16,18 +16,19 @@ pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> boo
         let (a, b) = (same[0], same[1]);
         found.add(&TOKEN_REUSED, || {
             let (one, other, token) = (client(a.op), client(b.op), a.token);
-            let title = format!("{one} and {other} both got token {token} for job {}", edn(value));
+            let title =
+                format!("{one} and {other} both received token {token} for job {}", edn(value));
             about(&TOKEN_REUSED, title, value, [a.op, b.op])
         });
         return false;
     }
-    // The greatest token that had been given before a worker asked.
+    // Compare each token with the highest one issued before it was requested.
     for next in &job.grants {
         let before = job.grants.iter().filter(|it| it.op.end < Some(next.op.start));
         if let Some(first) = before.max_by_key(|it| it.token).filter(|it| it.token > next.token) {
             found.add(&TOKEN_NOT_INCREASING, || {
                 let title = format!(
-                    "{} got job {} with token {} after {} had got it with token {}",
+                    "{} received job {} with token {} after {} had received it with token {}",
                     client(next.op),
                     edn(value),
                     next.token,
@@ -41,8 +42,8 @@ pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> boo
     true
 }
 
-/// A job was handed out while somebody certainly had it. Who was first need not be known if each
-/// lease began before the other one can have ended.
+/// Reports a job that was delivered while another worker definitely held it. The order of two
+/// leases need not be known if each began before the other could have ended.
 pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let mut grants: Vec<&Grant<'_>> = job.grants.iter().collect();
     grants.sort_by_key(|grant| grant.token);
@@ -55,7 +56,7 @@ pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
         if is_inside(other, one) && (is_first || is_inside(one, other)) {
             found.add(&TWO_WORKERS, || {
                 let title = format!(
-                    "{} got job {} while {} still had it",
+                    "{} received job {} while {} still held its lease",
                     client(other.op),
                     edn(value),
                     client(one.op)
@@ -66,8 +67,8 @@ pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     }
 }
 
-/// Until when a worker certainly has its job, if it has not given it back before the next one got
-/// it.
+/// Returns the time until which `grant` is definitely valid, or `None` if the worker may have
+/// released the job before `next` completed.
 fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64> {
     let mut since_ns = grant.op.invocation.time;
     for (deed, op) in job.deeds_of(grant.token) {
@@ -83,7 +84,7 @@ fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64>
     Some(since_ns + certain(grant.lease_ns))
 }
 
-/// Workers that were obeyed after another one had got their job.
+/// Finds workers' updates that were accepted after another worker had received the job.
 pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     for grant in &job.grants {
         let is_later = |next: &&Grant<'_>| grant.op.end < Some(next.op.start);
@@ -96,11 +97,11 @@ pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) 
             found.add(&LATE_WORKER, || {
                 let what = match late.f() {
                     "complete" => "completed",
-                    "fail" => "gave back",
-                    _ => "kept",
+                    "fail" => "released",
+                    _ => "renewed",
                 };
                 let title = format!(
-                    "{} {what} job {} although {} had already got it",
+                    "{} {what} job {} although {} had already received it",
                     client(late),
                     edn(value),
                     client(next.op)
@@ -111,7 +112,7 @@ pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) 
     }
 }
 
-/// Jobs that were handed out before their time.
+/// Reports a job that was delivered before its delay had elapsed.
 pub(super) fn early(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let due = |put: &super::jobs::Put<'_>| put.op.invocation.time + certain(put.delay_ns);
     let Some(put) = job.puts.iter().min_by_key(|put| due(put)) else { return };
@@ -122,7 +123,7 @@ pub(super) fn early(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
         found.add(&TOO_EARLY, || {
             let after_ms = end_ns(op).saturating_sub(put.op.invocation.time) / 1_000_000;
             let title = format!(
-                "{} got job {} after {after_ms} ms, which was to wait for {} ms",
+                "{} received job {} after {after_ms} ms, although its delay was {} ms",
                 client(op),
                 edn(value),
                 put.delay_ns / 1_000_000

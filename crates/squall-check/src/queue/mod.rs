@@ -1,40 +1,41 @@
-//! Work queues: a job that was accepted is done, by one worker at a time.
+//! Checks work queues: every accepted job is processed, by one worker at a time.
 //!
-//! | operation | value | in its `ok` value, too |
+//! | operation | value | additional fields in the `ok` value |
 //! |---|---|---|
 //! | `enqueue` | `job`, `priority`, `delay_ms`, `attempts`, `key`, `limit` | `id` |
 //! | `dequeue` | `lease_ms` | `job`, `id`, `token` |
 //! | `complete`, `fail`, `heartbeat` | `job`, `id`, `token` | |
 //! | `dead_letters` | | a list of jobs |
 //!
-//! A job is named by its value; whoever enqueues it again means the same one. Of `enqueue` only
-//! `job` must be there: the priority is 0, and everything else is not promised. Lower priorities
-//! come first. A `dequeue` that fails with `not-yet` has found nothing to do.
+//! A job is identified by its value, so enqueueing the same value again is a retry. Only `job` is
+//! required in `enqueue`: the priority defaults to 0, and other omitted fields impose no
+//! constraint. Lower priority numbers come first. A `dequeue` that fails with `not-yet` found no
+//! ready job.
 //!
 //! | class | rule |
 //! |---|---|
-//! | `lost-job` | a job was accepted, and in the end it was neither done, nor to be had, nor a dead letter |
-//! | `phantom` | a worker got a job that nobody had enqueued, or it is a dead letter |
-//! | `duplicate` | a job was handed out after it was done, or is two jobs although it has a key |
-//! | `two-workers` | a job was handed out while the lease of another worker was certainly valid |
-//! | `late-worker` | a worker was obeyed although another one had already got its job |
-//! | `token-not-increasing`, `token-reused` | a later lease of a job has no greater token |
-//! | `too-many-attempts` | a job was handed out more often than it may be tried |
-//! | `given-up-early` | a dead letter was certainly tried less often |
-//! | `too-early` | a delayed job was handed out before its time |
-//! | `wrong-priority`, `order` | a job was handed out while a better, or an older one was certainly ready |
-//! | `overfull` | a job was accepted while certainly as many waited as may |
-//! | `wrongly-refused` | before any fault, a valid lease or a job for a queue with space was refused |
+//! | `lost-job` | an accepted job ended up neither completed, available nor a dead letter |
+//! | `phantom` | a job that was never enqueued was delivered or listed as a dead letter |
+//! | `duplicate` | a job was delivered after its completion, or has two ids despite its deduplication key |
+//! | `two-workers` | a job was delivered while another worker's lease was definitely valid |
+//! | `late-worker` | a worker's request was accepted after another worker had received the job |
+//! | `token-not-increasing`, `token-reused` | a later lease of a job does not have a higher token |
+//! | `too-many-attempts` | a job was delivered more times than its attempt limit allows |
+//! | `given-up-early` | a job became a dead letter before reaching its attempt limit |
+//! | `too-early` | a delayed job was delivered before its delay had elapsed |
+//! | `wrong-priority`, `order` | a job was delivered while a more urgent or older one was definitely ready |
+//! | `overfull` | a job was accepted while the queue was definitely full |
+//! | `wrongly-refused` | before any fault, a request with a valid lease or a job for a queue with space was rejected |
 //! | `completed-and-dead` | a completed job is listed as a dead letter |
 //!
-//! A `dequeue` without an answer may have taken any job. So each of these can excuse one job that
-//! seemed to be passed over, and one attempt of every job. Clocks may run a tenth too fast. What is
-//! late breaks no rule but `lost-job`: in the final phase, when all faults are over, a job must be
-//! there again [`LATE_MS`] after its lease or its delay has ended.
+//! A `dequeue` that got no response may have taken any job, so each one can account for one
+//! apparently skipped job and for one attempt of every job. Clocks may run up to 10% fast. Lateness
+//! violates no rule except `lost-job`: in the final phase, after all faults have ended, a job must
+//! be available again within [`LATE_MS`] of the end of its lease or delay.
 //!
-//! Sound, and takes `n log n` steps. Result: `:job-count`, `:accepted-count`, `:completed-count`,
-//! `:dead-count`, `:attempt-count`, `:late-count` (workers that were refused because they were
-//! late).
+//! Sound; takes `n log n` steps. Result: `:job-count`, `:accepted-count`, `:completed-count`,
+//! `:dead-count`, `:attempt-count`, `:late-count` (requests rejected because the lease had
+//! expired).
 
 mod ends;
 mod jobs;
@@ -52,15 +53,15 @@ use crate::anomaly::{
 use crate::minimal::ties::{Rules, Traffic};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
-/// How late a lease or a delay may end when nothing is wrong, with the pause before the next
-/// attempt.
+/// Grace period for a lease or delay to expire in the absence of faults, including the backoff
+/// before the next attempt.
 pub const LATE_MS: u64 = 2_000;
 
-/// Classes that are about leases and delays, and mean nothing without times.
+/// Classes that depend on leases and delays, and are meaningless without timestamps.
 const TIMED: [&Class; 7] =
     [&WRONGLY_REFUSED, &LOST_JOB, &TWO_WORKERS, &TOO_EARLY, &WRONG_PRIORITY, &ORDER, &OVERFULL];
 
-/// Judges a history of producers and workers.
+/// Checks a history of producers and workers.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
@@ -68,7 +69,7 @@ pub fn check(history: &History) -> Outcome {
     let mut anomalies = Anomalies::default();
     let mut undecided = 0_u64;
     for (value, job) in &jobs.by_value {
-        // Whose lease is meant is told by tokens.
+        // The remaining rules identify leases by their tokens, which must therefore be unique.
         if !leases::tokens(value, job, &mut anomalies) {
             continue;
         }
@@ -105,14 +106,16 @@ pub fn check(history: &History) -> Outcome {
     let (verdict, reason) = if !anomalies.is_empty() {
         (Verdict::Broken, None)
     } else if !has_times && attempts > 0 {
-        let text = "the events have no times, so nobody knows when leases and delays ended";
-        let how = "write the time of each event in a field `time`";
+        let text =
+            "the events have no timestamps, so the expiry of leases and delays cannot be checked";
+        let how = "record each event's timestamp in a `time` field";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoRealTime, text, how)))
     } else if attempts == 0 {
-        let reason = Reason::new(ReasonCode::Empty, "no worker got a job", Remedy::MoreSuccesses);
+        let reason =
+            Reason::new(ReasonCode::Empty, "no worker received a job", Remedy::MoreSuccesses);
         (Verdict::NotExercised, Some(reason))
     } else if undecided > 0 {
-        let text = format!("nobody knows what has become of {undecided} jobs that were accepted");
+        let text = format!("the outcome of {undecided} of the accepted jobs is unknown");
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, Remedy::MoreRecovery)))
     } else {
         (Verdict::Held, None)
@@ -126,8 +129,8 @@ pub fn check(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// A job comes and goes with all that is known of it. Who has asked for one and was not answered
-/// excuses everybody.
+/// Returns the dependencies for minimization. All operations on a job are kept or removed together,
+/// and every operation depends on the dequeues that got no response.
 pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
@@ -136,7 +139,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
         match (op.f(), op.value().get("job")) {
             (f, Some(job)) => {
                 traffic.share(&all, &Value::list([job.clone()]));
-                // A refusal by a full queue is justified by the other jobs.
+                // A rejection by a full queue depends on the other jobs.
                 match (f, op.outcome()) {
                     ("enqueue", Kind::Fail) => traffic.meet(&all, &Value::from("full")),
                     ("enqueue", _) => traffic.put(&all, &Value::from("full")),
@@ -156,7 +159,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     operations.iter().map(traffic).collect()
 }
 
-/// Something that was wrong with a job.
+/// Creates an anomaly about a job.
 fn about<'h>(
     class: &'static Class,
     title: String,

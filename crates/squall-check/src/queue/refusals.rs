@@ -1,7 +1,7 @@
-//! Refusals that no correct queue gives.
+//! Finds rejections that a correct queue would never issue.
 //!
-//! Only refusals before the first fault are judged: a restart may revoke leases, and a duplicated
-//! request is rightly refused the second time.
+//! Only rejections before the first fault are checked: a restart may revoke leases, and a
+//! duplicated request is correctly rejected the second time.
 
 use squall_history::{Kind, Operation, Value};
 
@@ -9,7 +9,7 @@ use super::about;
 use super::jobs::{Deed, Job, Jobs, certain, end_ns};
 use crate::anomaly::{Anomalies, WRONGLY_REFUSED, client};
 
-/// Judges the refusals that ended before `calm_until_ns`.
+/// Checks the rejections that completed before `calm_until_ns`.
 pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) {
     let job_starts =
         sorted(jobs.by_value.values().filter_map(|job| Some(job.puts.first()?.op.start)));
@@ -28,7 +28,7 @@ pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) 
         let waiting = waiting.saturating_sub(job_ends.partition_point(|end| *end < op.start));
         let limit = op.value().get("limit").and_then(Value::as_int);
         let limit = limit.and_then(|limit| usize::try_from(limit).ok());
-        // A queue may refuse a repeated key instead of returning the first job's id.
+        // A queue may reject a repeated key instead of returning the first job's id.
         let is_repeated = jobs
             .by_value
             .get(value)
@@ -36,7 +36,8 @@ pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) 
         if let Some(limit) = limit.filter(|limit| waiting < *limit && !is_repeated) {
             found.add(&WRONGLY_REFUSED, || {
                 let title = format!(
-                    "job {} was refused although at most {waiting} of {limit} jobs were waiting",
+                    "job {} was rejected although at most {waiting} jobs were waiting and the \
+                     limit is {limit}",
                     value.to_edn()
                 );
                 about(&WRONGLY_REFUSED, title, value, [*op])
@@ -45,13 +46,13 @@ pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) 
     }
 }
 
-/// Reports a worker that was refused while its lease was certainly valid.
+/// Reports a worker's request that was rejected while its lease was definitely valid.
 fn valid_lease<'h>(value: &Value, jobs: &Jobs<'h>, op: &'h Operation<'h>, found: &mut Anomalies) {
     let Some(job) = jobs.by_value.get(value) else { return };
     let token = op.value().get("token").and_then(Value::as_int);
     let Some(grant) = job.grants.iter().find(|grant| Some(grant.token) == token) else { return };
     let earlier = || job.deeds.iter().filter(|(.., other)| Some(other.start) < op.end);
-    // A late worker that was wrongly accepted may have ended the lease; that is another anomaly.
+    // A wrongly accepted late request may have ended the lease; that is a separate anomaly.
     let is_released = earlier().any(|(deed, token, other)| {
         *deed != Deed::Heartbeat
             && (*token == grant.token || other.end.is_none_or(|end| end > grant.op.start))
@@ -66,7 +67,7 @@ fn valid_lease<'h>(value: &Value, jobs: &Jobs<'h>, op: &'h Operation<'h>, found:
     if !is_released && !is_regranted && end_ns(op) < since_ns + certain(grant.lease_ns) {
         found.add(&WRONGLY_REFUSED, || {
             let title = format!(
-                "the {} of job {} by {} was refused {} ms into a lease of {} ms",
+                "the {} request for job {} by {} was rejected {} ms into a lease of {} ms",
                 op.f(),
                 value.to_edn(),
                 client(op),

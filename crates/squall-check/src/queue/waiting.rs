@@ -1,7 +1,7 @@
-//! Which jobs certainly waited when another one was handed out, or accepted.
+//! Checks delivery order and queue size against the jobs that were definitely waiting.
 //!
-//! A job certainly waits from the moment at which somebody knows that it was accepted until a
-//! worker asks that gets it. One sweep over the history keeps those that do.
+//! A job is definitely waiting from its acknowledgement until the invocation of the first dequeue
+//! that returns it. One pass over the history tracks these jobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,35 +11,35 @@ use super::about;
 use super::jobs::{Job, Jobs, Put};
 use crate::anomaly::{Anomalies, ORDER, OVERFULL, WRONG_PRIORITY, client};
 
-/// What happens at a place of the history.
+/// An event in the pass over the history.
 #[derive(Clone, Copy)]
 enum Moment<'j, 'h> {
-    /// A job certainly begins to wait.
+    /// A job is acknowledged and definitely starts waiting.
     Accepted(&'h Value, &'j Put<'h>),
-    /// A worker asks that gets it: it may be gone.
+    /// The dequeue that returns the job begins, so the job may no longer be waiting.
     Asked(&'j Put<'h>),
-    /// A worker has got a job.
+    /// A worker receives a job.
     Got(&'h Value, &'j Job<'h>, &'h Operation<'h>),
-    /// A job was accepted that was not there before.
+    /// A new job is accepted.
     Put(&'h Value, &'j Put<'h>),
 }
 
-/// Jobs that wait, by priority and by where that is certain.
+/// The waiting jobs, ordered by priority and by the position of their acknowledgement.
 #[derive(Default)]
 struct Waiting<'j, 'h> {
     ready: BTreeMap<(i64, usize), (&'h Value, &'j Put<'h>)>,
-    /// Delayed ones, too, by place.
+    /// The acknowledgement positions of all waiting jobs, including delayed ones.
     all: BTreeSet<usize>,
 }
 
 pub(super) fn sweep(jobs: &Jobs<'_>, found: &mut Anomalies) {
     let mut moments = Vec::new();
     for (&value, job) in &jobs.by_value {
-        // Of a job that was enqueued twice nobody knows which one counts.
+        // If a job was enqueued twice, it is unknown which enqueue took effect.
         let [put] = &job.puts[..] else { continue };
         let Some(accepted) = put.op.end else { continue };
         let asked = job.grants.iter().map(|grant| grant.op.start).min();
-        // Somebody may have got it before anybody knew that it was there.
+        // A worker may have requested the job before its enqueue was acknowledged.
         if asked.is_none_or(|asked| accepted < asked) {
             moments.push((accepted, Moment::Accepted(value, put)));
             moments.extend(asked.map(|asked| (asked, Moment::Asked(put))));
@@ -77,8 +77,8 @@ impl<'j, 'h> Waiting<'j, 'h> {
         }
     }
 
-    /// Whether better jobs waited all the time while a worker got this one. Every worker that was
-    /// not answered may have had one of them then.
+    /// Reports a delivery if a more urgent or older job was waiting throughout it. Each dequeue
+    /// that got no response may account for one such job.
     fn passed_over(
         &self,
         value: &Value,
@@ -94,15 +94,16 @@ impl<'j, 'h> Waiting<'j, 'h> {
         let tell = |class, (other, first): &(&Value, &Put<'_>), why: &str| {
             let (worker, name) = (client(op), value.to_edn());
             let title =
-                format!("{worker} got job {name} while job {} waited, {why}", other.to_edn());
+                format!("{worker} received job {name} ahead of job {}, {why}", other.to_edn());
             about(class, title, value, [first.op, put.op, op])
         };
         if let Some(passed) = better.nth(hidden) {
-            let why = format!("whose priority is {} and not {}", passed.1.priority, put.priority);
+            let why =
+                format!("whose priority is better ({} vs. {})", passed.1.priority, put.priority);
             found.add(&WRONG_PRIORITY, || tell(&WRONG_PRIORITY, passed, &why));
             return;
         }
-        // Who comes back after a failed attempt, or from a delay, may stand anywhere.
+        // A retried or delayed job may be anywhere in the order.
         let is_first = |it: &Operation<'_>| it.start == op.start || Some(it.start) > op.end;
         let is_first = job.grants.iter().all(|grant| is_first(grant.op));
         if put.delay_ns > 0 || !is_first {
@@ -111,11 +112,11 @@ impl<'j, 'h> Waiting<'j, 'h> {
         let equal = self.ready.range((put.priority, 0)..(put.priority, put.op.start));
         let mut older = equal.map(|(_, it)| it).filter(|(_, it)| it.op.end < Some(op.start));
         if let Some(passed) = older.nth(hidden) {
-            found.add(&ORDER, || tell(&ORDER, passed, "which was there before it"));
+            found.add(&ORDER, || tell(&ORDER, passed, "which was enqueued earlier"));
         }
     }
 
-    /// Whether as many jobs waited as may while this one was accepted.
+    /// Reports a job that was accepted while the queue was definitely full.
     fn overfull(&self, value: &Value, put: &Put<'_>, jobs: &Jobs<'_>, found: &mut Anomalies) {
         let Some((limit, end)) = put.limit.zip(put.op.end) else { return };
         if put.op.outcome() != Kind::Ok {
@@ -127,7 +128,8 @@ impl<'j, 'h> Waiting<'j, 'h> {
             found.add(&OVERFULL, || {
                 let name = value.to_edn();
                 let title = format!(
-                    "job {name} was accepted although {certain} others waited, and {limit} may"
+                    "job {name} was accepted although {certain} others were waiting and the limit \
+                     is {limit}"
                 );
                 about(&OVERFULL, title, value, [put.op])
             });

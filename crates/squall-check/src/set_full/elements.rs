@@ -1,5 +1,4 @@
-//! From operations to dense ids: the elements in order of their adds, and the reads as lists of
-//! ids.
+//! Interns elements as dense ids, in the order of their adds, and converts reads to lists of ids.
 
 use std::ops::Range;
 
@@ -8,25 +7,25 @@ use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 use super::Options;
 use crate::intern::Interner;
 
-/// One element that some add may have put into the set.
+/// An element that an add may have inserted into the set.
 pub(super) struct Element<'h> {
     /// The first add that did not fail.
     pub add: &'h Operation<'h>,
-    /// The completion that first proves it, as the operation it belongs to.
+    /// The operation whose completion first proves that the element exists.
     pub known: Option<&'h Operation<'h>>,
-    /// Place of that completion; `usize::MAX` if there is none.
+    /// The position of `known`'s completion, or `usize::MAX` if there is none.
     known_end: usize,
-    /// The last place at which an add of it began or succeeded.
+    /// The last position at which an add of the element began or succeeded.
     added_until: usize,
 }
 
 impl Element<'_> {
-    /// Place of the event that proves it.
+    /// Returns the position of the event that first proves that the element exists.
     pub(super) fn known_at(&self) -> Option<usize> {
         Some(self.known_end).filter(|&end| end != usize::MAX)
     }
 
-    /// Whether an add of it was still answered, or began, at this place or behind it.
+    /// Returns whether an add of the element began or completed at or after `place`.
     pub(super) fn is_added_after(&self, place: usize) -> bool {
         place <= self.added_until
     }
@@ -35,51 +34,51 @@ impl Element<'_> {
 /// An `ok` read.
 pub(super) struct Read<'h> {
     pub operation: &'h Operation<'h>,
-    /// How many elements had an add invoked before this read completed. As ids are in that order,
-    /// these are the elements below it, and the only ones the read says anything about.
+    /// Number of elements whose add was invoked before this read completed. Ids are assigned in
+    /// that order, so the read is evidence only about ids below this number.
     pub watermark: usize,
-    /// Ids of the elements it contains, below the watermark, in `Elements::contents`.
+    /// The range of `Elements::contents` that holds the ids in this read, up to the watermark.
     contents: Range<usize>,
 }
 
-/// Something that a read should not contain.
+/// A value that a read should not contain.
 pub(super) struct Intruder<'h> {
     pub value: &'h Value,
     pub read: &'h Operation<'h>,
     pub why: Why<'h>,
 }
 
-/// Why it should not be there.
+/// The reason why a read should not contain a value.
 #[derive(Clone, Copy)]
 pub(super) enum Why<'h> {
-    /// Nobody added it.
+    /// The value was never added.
     NeverAdded,
-    /// Only this operation and others that failed added it.
+    /// Every add of the value failed, including this one.
     OnlyFailed(&'h Operation<'h>),
-    /// It was added later.
+    /// The value was added only after the read completed.
     AddedLater(&'h Operation<'h>),
 }
 
 /// All elements and reads of a history.
 pub(super) struct Elements<'h> {
-    /// By id, in order of the invocation of their add.
+    /// The elements, indexed by id, which follows the invocation order of their adds.
     pub list: Vec<Element<'h>>,
     /// `ok` reads in order of invocation.
     pub reads: Vec<Read<'h>>,
-    /// Elements whose every add failed.
+    /// One add for each element whose adds all failed.
     pub only_failed: Vec<&'h Operation<'h>>,
-    /// Values in reads that should not be there, each with the first read.
+    /// Values that no read should contain, each with the first read that does.
     pub intruders: Vec<Intruder<'h>>,
-    /// Elements that some read contains more than once, with the greatest multiplicity and that
+    /// Elements that some read contains more than once, with the highest multiplicity and that
     /// read.
     pub duplicated: Vec<(&'h Value, u64, &'h Operation<'h>)>,
-    /// Final reads that were invoked.
+    /// Number of final reads that were invoked.
     pub final_reads_count: u64,
-    /// Place where the final phase begins, or the end of the history.
+    /// The position at which the final phase begins, or `usize::MAX` if there is none.
     pub final_start: usize,
-    /// Reads whose result is no list.
+    /// Reads whose result is not a list.
     pub problems: Vec<Problem>,
-    /// Runs of consecutive ids: most reads are a few of them.
+    /// The contents of all reads, as runs of consecutive ids. Most reads need only a few runs.
     contents: Vec<Range<u32>>,
 }
 
@@ -112,23 +111,23 @@ impl<'h> Elements<'h> {
         all
     }
 
-    /// The ids that a read contains.
+    /// Returns the ids that a read contains.
     pub(super) fn contents(&self, read: &Read<'h>) -> impl Iterator<Item = usize> {
         self.contents[read.contents.clone()].iter().cloned().flatten().map(|id| id as usize)
     }
 
-    /// Elements that somebody tried to add.
+    /// Returns the number of elements that clients tried to add.
     pub(super) fn attempted_count(&self) -> usize {
         self.list.len() + self.only_failed.len()
     }
 
-    /// Elements that some completion proves.
+    /// Returns the number of elements that some completion proves to exist.
     pub(super) fn known_count(&self) -> usize {
         self.list.iter().filter(|element| element.known.is_some()).count()
     }
 
-    /// Gives ids in order of the first add that did not fail; elements whose every add failed come
-    /// after them.
+    /// Assigns ids in the order of each element's first add that did not fail. Elements whose adds
+    /// all failed come last.
     fn collect_adds(
         &mut self,
         operations: &'h [Operation<'h>],
@@ -195,7 +194,7 @@ impl<'h> Elements<'h> {
         self.reads.push(Read { operation, watermark, contents });
     }
 
-    /// Notes that the completion of `operation` proves the element.
+    /// Records that the completion of `operation` proves that the element exists.
     fn prove(&mut self, id: usize, operation: &'h Operation<'h>) {
         let element = &mut self.list[id];
         let Some(end) = operation.end else { return };
@@ -205,11 +204,11 @@ impl<'h> Elements<'h> {
     }
 }
 
-/// Every value met so far, with its multiplicity in the current read.
+/// Every value seen so far, with its multiplicity in the current read.
 struct Values<'h> {
     ids: Interner<'h>,
     read: u32,
-    /// By id: the last read that contains it, and how often.
+    /// For each id, the last read that contains it and its multiplicity there.
     stamps: Vec<(u32, u32)>,
     is_intruder: Vec<bool>,
     duplicated: Vec<Option<(&'h Value, u64, &'h Operation<'h>)>>,
@@ -230,7 +229,7 @@ impl<'h> Values<'h> {
         self.read += 1;
     }
 
-    /// How often the current read contains the value, this time included.
+    /// Records an occurrence of the value, and returns its multiplicity in the current read so far.
     fn meet(&mut self, id: usize, value: &'h Value, operation: &'h Operation<'h>) -> u64 {
         if id >= self.stamps.len() {
             self.stamps.resize(id + 1, (0, 0));

@@ -1,33 +1,34 @@
-//! Set-full: an element that was added is read by everybody from some moment on (broadcast, g-set).
+//! Checks that every added element eventually appears in all reads (broadcast, g-set).
 //!
-//! Per element that somebody tried to add:
+//! The following terms apply to each element that a client tried to add:
 //!
 //! | term | meaning |
 //! |---|---|
-//! | known | the completion that first proves it: of its add, or of a read that contains it |
-//! | last present, last absent | the `ok` read invoked last with, or without it; of those that end after its add began |
-//! | stable | it is present in the last of these reads |
-//! | lost | known, and absent in a read invoked after that and after every read that contains it |
-//! | never read | neither |
+//! | known | the first completion that proves it exists: of its add, or of a read that contains it |
+//! | last present, last absent | the last-invoked `ok` read with or without it, among those that end after its add began |
+//! | stable | present in the last of these reads |
+//! | lost | known, but absent from a read invoked after it became known and after every read that contains it |
+//! | never read | neither stable nor lost |
 //!
-//! Beyond what Maelstrom checks: every read of the final phase must contain every element known
-//! before that phase, else the element is lost as well; two final reads must agree; no read may
-//! contain an element twice, or one that nobody added, that only failed operations added, or whose
-//! add was invoked later; and an acknowledgement must be of what was to be added.
+//! These rules go beyond Maelstrom's: every final read must contain every element known before the
+//! final phase, or the element counts as lost; final reads must agree; no read may contain an
+//! element twice, or one that was never added, was added only by failed operations, or was added
+//! later; and an acknowledgement must match the element that was added.
 //!
-//! Without a successful read, or if no element was ever known, there is nothing to judge: *not
-//! exercised*. If elements were known but none is stable and none lost, it is *unknown*. So it is
-//! if the history was cut off: what is missing so far may still come.
+//! The verdict is *not exercised* if no read succeeded or no element was ever known. It is
+//! *unknown* if elements were known but none is stable or lost, or if the history was cut off,
+//! since missing elements might still have arrived.
 //!
-//! Sound; complete for the rules above. Takes time in proportion to the size of all reads, by two
-//! passes over them.
+//! Sound, and complete for the rules above. Makes two passes over the reads, in time proportional
+//! to their total size.
 //!
 //! Result: `:attempt-count`, `:stable-count`, `:lost-count`, `:lost`, `:never-read-count`,
-//! `:never-read`, `:stale-count`, `:stale` (stable, but only some time after it was known),
-//! `:worst-stale`, `:stable-latencies`, `:lost-latencies` (quantile to milliseconds, only if any),
-//! `:duplicated-count`, `:duplicated` (element to greatest multiplicity), and beside upstream's
-//! keys `:phantom-count`, `:phantom`, `:not-converged-count`, `:not-converged` (element to the
-//! nodes that lack it), `:final-read-count`, `:final-read-ok-count`.
+//! `:never-read`, `:stale-count`, `:stale` (elements that became stable only some time after they
+//! were known), `:worst-stale`, `:stable-latencies`, `:lost-latencies` (quantile to milliseconds;
+//! omitted if empty), `:duplicated-count`, `:duplicated` (element to highest multiplicity) and, in
+//! addition to upstream's keys, `:phantom-count`, `:phantom`, `:not-converged-count`,
+//! `:not-converged` (element to the nodes that lack it), `:final-read-count`,
+//! `:final-read-ok-count`.
 
 mod elements;
 
@@ -42,22 +43,22 @@ use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use elements::Elements;
 use passes::Passes;
 
-/// What the checker has to know beside the history.
+/// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The function whose argument is added.
+    /// The function that adds its argument to the set.
     pub add: Name,
     /// The function that returns a list of all elements.
     pub read: Name,
-    /// Whether two reads of the final phase that differ break the promise.
+    /// Whether all final reads must return the same elements.
     pub final_reads_agree: bool,
-    /// Whether the history goes to the end of its run. If it was cut off, a read that lacks an
-    /// element proves nothing: it might have come.
+    /// Whether the history covers the whole run. If it was cut off, a missing element proves
+    /// nothing, since it might still have arrived.
     pub is_whole: bool,
 }
 
 impl Options {
-    /// For the workload broadcast.
+    /// Returns the options for the broadcast workload.
     #[must_use]
     pub fn broadcast() -> Self {
         Self {
@@ -68,14 +69,14 @@ impl Options {
         }
     }
 
-    /// For the workload g-set.
+    /// Returns the options for the g-set workload.
     #[must_use]
     pub fn g_set() -> Self {
         Self { add: "add".into(), ..Self::broadcast() }
     }
 }
 
-/// Judges a history of adds and reads.
+/// Checks a history of adds and reads.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -89,8 +90,9 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let (verdict, reason) = if report.has_strangers() || (options.is_whole && report.lacks()) {
         (Verdict::Broken, None)
     } else if !options.is_whole {
-        let how = "let it run to its end, or give it a shorter time";
-        let text = "the run was cut off before the last reads: what is missing might have come";
+        let how = "let the run finish, or give it a shorter time limit";
+        let text = "the run was cut off before the final reads, so missing elements might still \
+             have arrived";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::Undecided, text, how)))
     } else if elements.reads.is_empty() {
         let how = Remedy::FewerFaults;
@@ -102,15 +104,15 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         (Verdict::NotExercised, Some(Reason::new(ReasonCode::Empty, text, how)))
     } else if elements.known_count() == 0 {
         let how = Remedy::FewerFaults;
-        let text = "no value was ever acknowledged, and no read contains one";
+        let text = "no value was ever acknowledged or read";
         (Verdict::NotExercised, Some(Reason::new(ReasonCode::Empty, text, how)))
     } else if report.stable_count() == 0 {
         let how = Remedy::FewerFaults;
-        let text = "no element is stable, and none is lost";
+        let text = "the reads do not show whether any element was kept or lost";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::Undecided, text, how)))
     } else if elements.final_reads_count > 0 && !has_final_read {
         let how = Remedy::MoreRecovery;
-        let text = "no read of the final phase succeeded";
+        let text = "no read succeeded in the final phase";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, how)))
     } else {
         (Verdict::Held, None)

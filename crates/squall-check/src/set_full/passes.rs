@@ -1,4 +1,4 @@
-//! The two passes over the reads, and the comparison of the final ones.
+//! The two passes over the reads, and the comparison of the final reads.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use squall_history::{Operation, Value};
 use super::Options;
 use super::elements::{Elements, Read};
 
-/// No element: the end of the list of those without an answer.
+/// The sentinel that ends the linked list of unresolved elements.
 const NONE: usize = usize::MAX;
 
-/// What became of the elements, by id.
+/// The results of the passes, indexed by element id.
 pub(super) struct Passes<'h> {
-    /// The last invoked read that contains it.
+    /// The last-invoked read that contains each element.
     pub last_present: Vec<Option<&'h Operation<'h>>>,
-    /// The last invoked read that lacks it.
+    /// The last-invoked read that lacks each element.
     pub last_absent: Vec<Option<&'h Operation<'h>>>,
-    /// Final reads that lack an element although it was known before them.
+    /// Final reads that lack an element that was known before the final phase.
     pub missing: BTreeMap<usize, Vec<&'h Operation<'h>>>,
-    /// Final reads that lack an element which other final reads contain.
+    /// Final reads that lack an element that other final reads contain.
     pub differing: BTreeMap<usize, Vec<&'h Operation<'h>>>,
 }
 
@@ -45,9 +45,9 @@ impl<'h> Passes<'h> {
         }
     }
 
-    /// From the last read to the first, over the elements for which no read without them was found
-    /// yet. What is walked and stays is contained in the read, so all walks together are as long as
-    /// all reads.
+    /// Computes `last_absent` by scanning the reads backward, visiting only unresolved elements. An
+    /// element stays in the list only if the read contains it, so the total work is linear in the
+    /// size of all reads.
     fn descend(&mut self, elements: &Elements<'h>) {
         let count = elements.list.len();
         let mut stamps = vec![usize::MAX; count];
@@ -98,7 +98,7 @@ impl<'h> Passes<'h> {
                 && options.final_reads_agree
                 && !element.is_added_after(elements.final_start)
             {
-                // A reply that was still awaited says that the cluster was not at rest.
+                // Excludes adds that were still in flight, since the cluster was not quiescent.
                 others.push(id);
             }
         }
@@ -116,7 +116,7 @@ impl<'h> Passes<'h> {
     }
 }
 
-/// Who a read asked: the node, or the client where the history does not name it.
+/// Returns a read's target node, or its client if the history names no node.
 pub(super) fn node_of(read: &Operation<'_>) -> Value {
     let node = read.last_event().node.as_ref().or(read.invocation.node.as_ref());
     match node {

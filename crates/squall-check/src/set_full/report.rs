@@ -1,4 +1,4 @@
-//! From the passes to the result map and the anomalies.
+//! Builds the result map and the anomalies from the passes.
 
 use std::cmp::Reverse;
 
@@ -11,11 +11,11 @@ use crate::anomaly::{
     client,
 };
 
-/// Elements that `:worst-stale` lists.
+/// Maximum number of elements listed in `:worst-stale`.
 const WORST_STALE_MAX: usize = 8;
 const NS_PER_MS: u64 = 1_000_000;
 
-/// What became of one element.
+/// The final status of an element.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Stable,
@@ -33,7 +33,7 @@ impl Fate {
     }
 }
 
-/// The passes, read out.
+/// The classification of all elements, derived from the passes.
 pub(super) struct Report<'a, 'h> {
     elements: &'a Elements<'h>,
     passes: &'a Passes<'h>,
@@ -46,12 +46,12 @@ impl<'a, 'h> Report<'a, 'h> {
         Self { elements, passes, fates }
     }
 
-    /// Whether reads contain what they should not.
+    /// Returns whether any read contains a duplicate or unexpected element.
     pub(super) fn has_strangers(&self) -> bool {
         !self.elements.duplicated.is_empty() || !self.elements.intruders.is_empty()
     }
 
-    /// Whether reads lack what they should contain.
+    /// Returns whether any read lacks an element that it should contain.
     pub(super) fn lacks(&self) -> bool {
         self.fates.contains(&Fate::Lost) || self.not_converged().next().is_some()
     }
@@ -75,14 +75,14 @@ impl<'a, 'h> Report<'a, 'h> {
         self.elements.list[id].add.invocation.value.clone()
     }
 
-    /// The final reads that lack an element, as the nodes they asked.
+    /// Returns the final reads that lack an element.
     fn lacking(&self, id: usize) -> impl Iterator<Item = &'h Operation<'h>> + '_ {
         let lists = self.passes.missing.get(&id).into_iter().chain(self.passes.differing.get(&id));
         lists.flatten().copied()
     }
 
-    /// Milliseconds from the moment an element was known until just after `last`, a read that shows
-    /// the contrary.
+    /// Returns the milliseconds from when an element became known until just after the invocation
+    /// of `last`, the last read that contradicts its final status.
     fn latency_ms(&self, id: usize, last: Option<&Operation<'_>>) -> Option<u64> {
         let known = self.elements.list[id].known?.last_event().time;
         let end = last.map_or(0, |read| read.invocation.time.saturating_add(1));
@@ -99,13 +99,13 @@ impl<'a, 'h> Report<'a, 'h> {
         if is_lost { self.latency_ms(id, self.passes.last_present[id]) } else { None }
     }
 
-    /// Stable elements that were absent for some time after they were known, the worst first.
+    /// Returns the stable elements that were absent for some time after they became known.
     fn stale(&self) -> Vec<usize> {
         let is_stale = |id: &usize| self.stable_latency_ms(*id).is_some_and(|ms| ms > 0);
         (0..self.fates.len()).filter(is_stale).collect()
     }
 
-    /// The keys of the result map after `:valid?`.
+    /// Returns the entries of the result map that follow `:valid?`.
     pub(super) fn pairs(&self) -> Vec<(&'static str, Value)> {
         let count = |n: usize| Value::uint(n as u64);
         let list =
@@ -158,7 +158,7 @@ impl<'a, 'h> Report<'a, 'h> {
         ]
     }
 
-    /// Elements whose every add failed, and which nobody read, as it should be.
+    /// Returns the elements whose adds all failed and that, correctly, no read contains.
     fn unread_failures(&self) -> Vec<Value> {
         let intruders = &self.elements.intruders;
         let read: std::collections::BTreeSet<&Value> = intruders.iter().map(|i| i.value).collect();
@@ -190,8 +190,8 @@ impl<'a, 'h> Report<'a, 'h> {
         worst.into_iter().map(row).collect()
     }
 
-    /// `{0 … 0.5 … 0.95 … 0.99 … 1 …}` in milliseconds; the one of *n* sorted values at min(n−1,
-    /// floor(n·q)).
+    /// Returns the latency quantiles `{0 … 0.5 … 0.95 … 0.99 … 1 …}` in milliseconds. Quantile *q*
+    /// of *n* sorted values is the one at index min(n−1, floor(n·q)).
     fn quantiles(&self, latency_ms: impl Fn(&Self, usize) -> Option<u64>) -> Option<Value> {
         let ids = 0..self.fates.len();
         let mut sorted: Vec<u64> = ids.filter_map(|id| latency_ms(self, id)).collect();
@@ -204,7 +204,7 @@ impl<'a, 'h> Report<'a, 'h> {
         })))
     }
 
-    /// What is wrong; what reads lack only if the history is whole.
+    /// Returns the anomalies. Missing elements are reported only if the history is complete.
     pub(super) fn anomalies(&self, is_whole: bool) -> Vec<Anomaly> {
         let mut all = Anomalies::default();
         for id in self.of_fate(Fate::Lost).filter(|_| is_whole) {
@@ -219,7 +219,7 @@ impl<'a, 'h> Report<'a, 'h> {
         for &(value, count, read) in &self.elements.duplicated {
             all.add(&DUPLICATED, || {
                 let title = format!(
-                    "one answer to {} has {} in it {count} times",
+                    "a single read by {} contains {} {count} times",
                     client(read),
                     value.to_edn()
                 );
@@ -228,9 +228,13 @@ impl<'a, 'h> Report<'a, 'h> {
         }
         for intruder in &self.elements.intruders {
             let (class, why, add) = match intruder.why {
-                Why::NeverAdded => (&PHANTOM, "which nobody added", None),
-                Why::OnlyFailed(add) => (&ABORTED_READ, "whose every add failed", Some(add)),
-                Why::AddedLater(add) => (&FUTURE_READ, "which was added only later", Some(add)),
+                Why::NeverAdded => (&PHANTOM, "which was never added", None),
+                Why::OnlyFailed(add) => {
+                    (&ABORTED_READ, "although every attempt to add it failed", Some(add))
+                }
+                Why::AddedLater(add) => {
+                    (&FUTURE_READ, "which was not added until later", Some(add))
+                }
             };
             all.add(class, || {
                 let (who, value) = (client(intruder.read), intruder.value.to_edn());
@@ -242,7 +246,8 @@ impl<'a, 'h> Report<'a, 'h> {
         all.into_vec()
     }
 
-    /// Whether no node is known to have it at the end, be it that its last read came first.
+    /// Returns whether an element is lost on all nodes. It is not if a final read contains it, even
+    /// one that ran before the final reads that lack it.
     fn is_lost_for_good(&self, id: usize) -> bool {
         let last = self.passes.last_present[id];
         let is_somewhere =
@@ -258,18 +263,18 @@ impl<'a, 'h> Report<'a, 'h> {
             let did = if known.f() == element.add.f() { "added" } else { "read" };
             format!("{} {did} {value}", client(known))
         });
-        // Somebody may have read it after it was known.
+        // A client may have read the element after it became known.
         let present = self.passes.last_present[id]
             .filter(|read| element.known.is_none_or(|known| known.start < read.start));
         let title = match (known, present) {
             (Some(known), Some(read)) => {
-                format!("{known}, and {} read it, but no later read has it", client(read))
+                format!("{known}, and {} read it, but no later read contains it", client(read))
             }
-            (Some(known), None) => format!("{known}, but no later read has it"),
+            (Some(known), None) => format!("{known}, but no later read contains it"),
             (None, Some(read)) => {
-                format!("{} read {value}, but no later read has it", client(read))
+                format!("{} read {value}, but no later read contains it", client(read))
             }
-            (None, None) => format!("no read has {value}"),
+            (None, None) => format!("no read contains {value}"),
         };
         let ops = [Some(element.add), element.known, present, last].into_iter().flatten();
         let mut ops: Vec<OpRef> = ops.map(OpRef::of).collect();
@@ -283,16 +288,16 @@ impl<'a, 'h> Report<'a, 'h> {
         let mut names: Vec<String> = self.lacking(id).map(asked).collect();
         names.sort_unstable_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
         names.dedup();
-        let (reads, lack) = if names.len() > 1 { ("reads", "lack") } else { ("a read", "lacks") };
+        let (reads, lack) = if names.len() > 1 { ("reads", "lack") } else { ("the read", "lacks") };
         let (names, value) = (listed(&names), self.value(id).to_edn());
-        let title = format!("at the end {reads} of {names} {lack} {value}");
+        let title = format!("at the end of the run, {reads} from {names} {lack} {value}");
         let ops = [element.add].into_iter().chain(self.lacking(id)).take(64).map(OpRef::of);
         let details = Value::record([("element", self.value(id)), ("nodes", nodes)]);
         Anomaly::new(&NOT_CONVERGED, title, ops.collect()).with_details(details)
     }
 }
 
-/// `n1, n2 and n3`; of many only the first ones.
+/// Formats names as `n1, n2 and n3`, abbreviating long lists.
 fn listed(names: &[String]) -> String {
     const NAMED_MAX: usize = 5;
     match names {
@@ -308,13 +313,13 @@ fn listed(names: &[String]) -> String {
     }
 }
 
-/// The node that a read asked, or else the client.
+/// Returns the name of a read's target node, or of its client if there is none.
 fn asked(read: &Operation<'_>) -> String {
     node_of(read).as_text().map_or_else(|| client(read), str::to_owned)
 }
 
-/// What became of an element: by its last reads, and lost as well if a final read lacks it against
-/// the rules.
+/// Classifies an element by its last reads. It also counts as lost if a final read that must
+/// contain it does not.
 fn fate(id: usize, elements: &Elements<'_>, passes: &Passes<'_>) -> Fate {
     if passes.missing.contains_key(&id) {
         Fate::Lost
@@ -326,7 +331,7 @@ fn fate(id: usize, elements: &Elements<'_>, passes: &Passes<'_>) -> Fate {
 fn fate_by_reads(element: &Element<'_>, id: usize, passes: &Passes<'_>) -> Fate {
     let place = |read: Option<&Operation<'_>>| read.map(|read| read.start);
     let (present, absent) = (place(passes.last_present[id]), place(passes.last_absent[id]));
-    // `None` is less than every place.
+    // `None` sorts before every position.
     if present.is_some() && absent < present {
         Fate::Stable
     } else if element.known_at().is_some() && present < absent && element.known_at() < absent {
@@ -336,7 +341,7 @@ fn fate_by_reads(element: &Element<'_>, id: usize, passes: &Passes<'_>) -> Fate 
     }
 }
 
-/// An event without its value: a read of a thousand elements tells nothing here.
+/// Returns an event without its value, which for a read may be thousands of irrelevant elements.
 fn without_value(event: &Value) -> Value {
     match event {
         Value::Map(pairs) => {

@@ -1,8 +1,8 @@
-//! Where to look first, by what was found and by the faults that had struck before.
+//! Debugging advice, chosen by the anomaly's class and the faults that preceded it.
 //!
-//! A class of anomalies knows a place to look at. Where a fault explains more, advice about that
-//! fault comes instead: after a kill it is about what a restart forgets, after a partition about
-//! what has to be sent again.
+//! Each anomaly class has a default suggestion. If a fault is a more likely explanation, advice
+//! about that fault replaces it: state lost on restart after a kill, for example, or missing
+//! retries after a partition.
 
 use crate::anomaly::{
     COMMITTED_REGRESSION, COUNTER_OUT_OF_BOUNDS, Class, DUPLICATE_ELEMENTS, DUPLICATE_ID,
@@ -12,49 +12,49 @@ use crate::anomaly::{
     TOO_MANY_MOVED, TWO_PLACES, UNAVAILABLE, UNBALANCED, UNSEEN,
 };
 
-/// What a fault does to a system, as far as advice depends on it.
+/// The effect of a fault on a system, in the categories that advice distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Trouble {
-    /// Nodes were killed and started again.
+    /// Nodes were killed and restarted.
     Restart,
     /// Nodes could not reach each other.
     Partition,
-    /// Single messages were lost.
+    /// Individual messages were lost.
     Loss,
-    /// Messages came more than once.
+    /// Messages were delivered more than once.
     Repetition,
-    /// Nodes stood still, and went on as if nothing had happened.
+    /// Nodes were paused, and resumed without noticing the pause.
     Pause,
 }
 
-/// Where to look first, if a fault had struck.
+/// Debugging advice that takes the run's faults into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Advice {
-    /// A restart forgets what is in memory only.
+    /// State that is only in memory is lost on restart.
     WriteToDisk,
-    /// A restarted node lacks what the others have learned meanwhile.
+    /// A restarted node has missed the updates made while it was down.
     AskAfterRestart,
-    /// What a partition has swallowed is not sent by itself again.
+    /// Messages dropped by a partition must be resent.
     SendAgain,
     /// A lost message needs a retry.
     Retry,
-    /// A message that comes twice must not count twice.
+    /// A duplicated message must not be applied twice.
     CountOnce,
-    /// Both sides of a partition go on.
+    /// Both sides of a partition keep serving requests.
     NeedMajority,
-    /// A paused node does not know that its time is over.
+    /// A paused node does not notice that it is no longer the leader.
     CheckAfterPause,
-    /// No node has ever sent a message to another one.
+    /// No node ever sent a message to another node.
     TellOthers,
-    /// Nodes do not handle what they are sent.
+    /// Nodes fail to handle the messages that they receive.
     CorrectHandlers,
 }
 
-/// Classes about what every node must know in the end.
+/// Classes about data that must eventually reach every node.
 const SPREAD: &[&Class] =
     &[&NOT_CONVERGED, &LOST, &COUNTER_OUT_OF_BOUNDS, &NON_MONOTONIC_READ, &LOST_WRITE, &UNSEEN];
-/// Classes about what must have one order, or one owner.
+/// Classes about agreement on a single order or owner.
 const AGREED: &[&Class] = &[
     &NOT_LINEARIZABLE,
     &DUPLICATE_ID,
@@ -67,7 +67,7 @@ const AGREED: &[&Class] = &[
     &STALE_WRITE_ACCEPTED,
 ];
 
-/// Classes that do not depend on what nodes tell each other.
+/// Classes that do not depend on communication between nodes.
 const ALONE: &[&Class] = &[
     &NO_ANSWER,
     &NO_PROGRESS,
@@ -86,14 +86,14 @@ const ALONE: &[&Class] = &[
 ];
 
 impl Advice {
-    /// Whether an anomaly of this class can come from what nodes did not tell each other.
+    /// Returns whether a lack of communication between nodes can cause an anomaly of this class.
     #[must_use]
     pub fn needs_messages(class: &Class) -> bool {
         !ALONE.contains(&class)
     }
 
-    /// The advice about an anomaly of this class after such a trouble; `None`: the class itself
-    /// knows more.
+    /// Returns the advice for an anomaly of this class after `trouble`, or `None` if the class's
+    /// own suggestion is more useful.
     #[must_use]
     pub fn of(class: &Class, trouble: Trouble) -> Option<Self> {
         let is_among = |classes: &[&Class]| classes.contains(&class);
@@ -110,42 +110,45 @@ impl Advice {
         }
     }
 
-    /// The advice for people.
+    /// Returns the advice as human-readable text.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
             Self::WriteToDisk => {
-                "nodes were killed: look at what a restart forgets, and write it to disk before \
-                 you acknowledge it"
+                "nodes were killed: check which state is lost on restart, and write it to disk \
+                 before acknowledging a request"
             }
             Self::AskAfterRestart => {
-                "nodes were killed: a restart forgets what is in memory, and what was still to be \
-                 sent; keep values on disk, and send them to the others again at the start"
+                "nodes were killed: a restart loses in-memory state and unsent messages; keep \
+                 values on disk, and resend them to the other nodes at startup"
             }
             Self::SendAgain => {
-                "nodes were partitioned: look at whether messages that were not acknowledged are \
-                 sent again afterwards"
+                "nodes were partitioned: check whether unacknowledged messages are resent after \
+                 the partition heals"
             }
             Self::Retry => {
-                "messages were lost: look at whether each one is repeated until it is acknowledged"
+                "messages were lost: check whether each message is retried until it is \
+                 acknowledged"
             }
             Self::CountOnce => {
-                "messages came twice: look at whether the second one changes anything"
+                "messages were duplicated: check whether handling a message twice changes the \
+                 state"
             }
             Self::NeedMajority => {
-                "nodes were partitioned: look at whether a node answers without asking a \
-                 majority first"
+                "nodes were partitioned: check whether a node responds without first contacting a \
+                 majority"
             }
             Self::CheckAfterPause => {
-                "nodes were paused: look at whether one that goes on makes sure that it still leads"
+                "nodes were paused: check whether a resumed node confirms that it is still the \
+                 leader"
             }
             Self::TellOthers => {
-                "no node ever sent a message to another node, so each knows only what its own \
-                 clients told it: send what is new to the other nodes, too (the README from squall \
-                 new shows how)"
+                "no node ever sent a message to another node, so each has only the data from its \
+                 own clients: forward updates to the other nodes (the README from squall new \
+                 shows how)"
             }
             Self::CorrectHandlers => {
-                "nodes failed to handle messages that they were sent: correct that first"
+                "nodes failed to handle messages that they received: fix that first"
             }
         }
     }

@@ -1,10 +1,9 @@
-//! What was found in a history, for people: the same words after a run, after a check, and in the
-//! tests of others.
+//! Human-readable reports of anomalies, shared by test runs, `squall check` and library users.
 //!
-//! The gravest anomaly in full, in at most twelve lines below its sentence: the operations as they
-//! lay in time, the steps of the proof, and how much of the history matters. The others in a line
-//! each. Of a run more is known than its history: [`story`] tells when and where its operations
-//! were, and which faults were near them.
+//! The most severe anomaly is shown in full, in at most twelve lines below its title: a timeline of
+//! the operations, the steps of the proof, and the size of the minimal counterexample. Other
+//! anomalies get one line each. For a run, [`story`] also shows each operation's time and node, and
+//! the nearby faults.
 
 mod advice;
 mod story;
@@ -19,34 +18,34 @@ use crate::anomaly::{Anomaly, Edge, OpRef};
 use crate::consistency::{self, Model};
 use crate::verdict::Outcome;
 
-/// So many anomalies are told in a line; the others are counted.
+/// Maximum number of further anomalies that get a line each. The rest are only counted.
 const OTHERS_MAX: usize = 4;
-/// Operations of the first.
+/// Maximum number of operations shown for the first anomaly.
 const OPS_MAX: usize = 7;
-/// Steps of its proof.
+/// Maximum number of proof steps shown for the first anomaly.
 const EDGES_MAX: usize = 4;
-/// Letters of an operation.
+/// Maximum length of an operation's description, in characters.
 const TEXT_MAX: usize = 44;
 
-/// What a piece of the text is, for who wants to show it by a colour.
+/// The role of a piece of text, which callers can use to color it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// The name of a class of anomalies.
+    /// The name of an anomaly class.
     Class,
-    /// The sentence that says what happened.
+    /// The headline that describes what happened.
     Head,
     /// A fault.
     Fault,
-    /// A number by itself.
+    /// A standalone number.
     Number,
-    /// What is of less weight.
+    /// Secondary information.
     Faint,
-    /// Everything else that comes from the history.
+    /// Any other text that comes from the history.
     Plain,
 }
 
 impl Outcome {
-    /// The verdict and why, as plain text of several lines.
+    /// Returns the verdict and its explanation as multi-line plain text.
     ///
     /// ```
     /// use squall_check::linear;
@@ -78,8 +77,8 @@ impl Outcome {
     }
 }
 
-/// Lines about the first anomaly, the others, and where (`others_in`) the rest is. Every piece that
-/// comes from the history goes through `show`.
+/// Returns report lines: the first anomaly in full, a summary of the others, and a pointer to
+/// `others_in` for the rest. All text from the history is passed through `show`.
 #[must_use]
 pub fn anomalies(
     anomalies: &[Anomaly],
@@ -89,8 +88,8 @@ pub fn anomalies(
     anomalies_at(anomalies, others_in, show, &BTreeMap::new())
 }
 
-/// Like [`anomalies`], and names the node that each operation was sent to. `nodes` is keyed by the
-/// index of the invocation.
+/// Like [`anomalies`], but also names the node that each operation was sent to. `nodes` is keyed by
+/// the index of the invocation.
 #[must_use]
 pub fn anomalies_at(
     anomalies: &[Anomaly],
@@ -111,7 +110,7 @@ pub fn anomalies_at(
     lines
 }
 
-/// A line for each of the next classes, and where the rest is.
+/// Returns one line for each further class, and one that points to the remaining anomalies.
 fn others_than(
     first: &Anomaly,
     others: &[Anomaly],
@@ -123,14 +122,14 @@ fn others_than(
     let told: Vec<&Anomaly> = news.take(OTHERS_MAX).collect();
     let rest = others.len() - told.len();
     let mut lines: Vec<String> = told.into_iter().map(sentence).collect();
-    // An outcome carries only the first few anomalies of each class, and counts all.
+    // An outcome keeps only the first few anomalies of each class, but counts all of them.
     let all = || std::iter::once(first).chain(others);
     let carried = |class: &str| all().filter(|it| it.class.name == class).count() as u64;
     let totals: BTreeMap<_, _> = all().map(|it| (it.class.name, it.count)).collect();
     if totals.iter().any(|(class, count)| *count > carried(class)) {
         let totals: Vec<_> =
             totals.iter().map(|(class, count)| format!("{count} {class}")).collect();
-        lines.push(format!("… {} in all; the first ones are in {others_in}", totals.join(", ")));
+        lines.push(format!("… {} in total; the first few are in {others_in}", totals.join(", ")));
     } else if rest > 0 {
         let anomalies = if rest == 1 { "anomaly" } else { "anomalies" };
         lines.push(format!("… and {rest} more {anomalies} in {others_in}"));
@@ -138,7 +137,8 @@ fn others_than(
     lines
 }
 
-/// Who is meant by the names in a sentence without a picture.
+/// Returns a legend that maps the names in a title (T1, T2, …) to history indices, for anomalies
+/// shown without a timeline.
 fn legend(anomaly: &Anomaly) -> String {
     let name = |(at, op): (usize, &OpRef)| {
         is_in_title(anomaly, at).then(|| format!("T{} {}", at + 1, op.index))
@@ -150,13 +150,13 @@ fn legend(anomaly: &Anomaly) -> String {
     format!(" (history index: {})", names.join(", "))
 }
 
-/// Whether the sentence names the operation at this place.
+/// Returns whether the title mentions the operation at index `at`.
 fn is_in_title(anomaly: &Anomaly, at: usize) -> bool {
     let name = format!("T{}", at + 1);
     anomaly.title.split(|c: char| !c.is_alphanumeric()).any(|word| word == name)
 }
 
-/// Which consistency models are ruled out by what was found, and which not.
+/// Returns lines that list which consistency models the anomalies do and do not rule out.
 #[must_use]
 pub fn models(outcome: &Outcome) -> Vec<String> {
     let names = |key: &str| -> Vec<&str> {
@@ -164,7 +164,7 @@ pub fn models(outcome: &Outcome) -> Vec<String> {
             return Vec::new();
         };
         let names = models.iter().filter_map(Value::as_text);
-        // Of a model without rules nothing is ruled out, ever.
+        // Skip models without rules, since they can never be ruled out.
         names.filter(|name| Model::named(name).is_some_and(consistency::has_rules)).collect()
     };
     let mut lines = Vec::new();
@@ -173,12 +173,12 @@ pub fn models(outcome: &Outcome) -> Vec<String> {
         lines.push(format!("violates {} and every stronger model", not.join(", ")));
     }
     if !left.is_empty() {
-        lines.push(format!("no violation found of {}", left.join(", ")));
+        lines.push(format!("no violation of {} was found", left.join(", ")));
     }
     lines
 }
 
-/// The operations that prove it, and why.
+/// Returns the timeline of an anomaly's operations, followed by the proof and a suggestion.
 fn proof(
     anomaly: &Anomaly,
     show: &dyn Fn(Tone, &str) -> String,
@@ -215,11 +215,11 @@ fn proof(
     lines
 }
 
-/// The operations that are drawn, in order of invocation.
+/// Returns the operations to draw, in order of invocation.
 fn shown(anomaly: &Anomaly) -> Vec<&OpRef> {
     let core = anomaly.core.as_ref().filter(|core| core.ops.len() <= OPS_MAX);
-    // The steps of the proof speak of all of its operations; another proof may need fewer. Where
-    // the sentence says what was there, it is shown who wrote that.
+    // The proof of a cycle refers to all of its operations; other anomalies may need only their
+    // core. If the title mentions the expected value, also show the operation that wrote it.
     let is_circle = !anomaly.edges.is_empty();
     let set_by = anomaly.details.get("set_by").and_then(Value::as_list).unwrap_or_default();
     let is_writer = |op: &OpRef| set_by.contains(&Value::uint(op.index));
@@ -240,8 +240,8 @@ fn shown(anomaly: &Anomaly) -> Vec<&OpRef> {
     shown
 }
 
-/// What the sentence and the steps of the proof call a transaction: `T1 `, `T2 `, …; empty if they
-/// name none.
+/// Returns a transaction's label (`T1 `, `T2 `, …), or an empty string if neither the title nor the
+/// proof uses labels.
 fn name(anomaly: &Anomaly, op: &OpRef) -> String {
     let is_said = ["T1", "T2"].iter().any(|&name| anomaly.title.contains(name));
     if anomaly.edges.is_empty() && !is_said {
@@ -252,7 +252,7 @@ fn name(anomaly: &Anomaly, op: &OpRef) -> String {
     format!("{:<width$}", place.map(|place| format!("T{}", place + 1)).unwrap_or_default())
 }
 
-/// Why some must come before others. The last step closes the circle.
+/// Returns the steps of the proof, one per ordering constraint. The last step closes the cycle.
 fn steps(anomaly: &Anomaly, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
     let Some((last, before)) = anomaly.edges.split_last() else { return Vec::new() };
     let step = |edge: &Edge| {
@@ -267,7 +267,7 @@ fn steps(anomaly: &Anomaly, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> 
     lines
 }
 
-/// How few operations are a contradiction already.
+/// Returns a sentence that states how few operations suffice for a contradiction.
 fn enough(
     anomaly: &Anomaly,
     shown_count: usize,
@@ -276,22 +276,22 @@ fn enough(
     let core = anomaly.core.as_ref()?;
     let [count, all] =
         [core.ops.len(), core.history_ops].map(|n| show(Tone::Number, &n.to_string()));
-    // That all are needed says nothing.
+    // There is nothing to report if all operations are needed.
     if core.ops.len() == core.history_ops {
         return None;
     }
     let text = match core.ops.len() {
-        1 => format!("this one of the {all} operations is wrong by itself"),
+        1 => format!("this operation is invalid on its own ({all} operations in total)"),
         some if some < shown_count => {
-            format!("{count} of these operations already contradict each other ({all} in all)")
+            format!("{count} of these operations suffice for a contradiction ({all} in total)")
         }
         2..=OPS_MAX => {
-            format!("these {count} of the {all} operations already contradict each other")
+            format!("these {count} of the {all} operations suffice for a contradiction")
         }
-        // Nobody reads so many, and their number only casts doubt on the story above.
+        // A large core is too long to read, and its size would only cast doubt on the report.
         _ => return None,
     };
-    let fewer = if core.is_minimal { "" } else { "; there may be a smaller set" };
+    let fewer = if core.is_minimal { "" } else { "; a smaller set may exist" };
     Some(text + fewer)
 }
 
@@ -300,11 +300,12 @@ fn text(op: &OpRef, chars_max: usize, show: &dyn Fn(Tone, &str) -> String) -> St
     short(&show(Tone::Plain, &op.text), chars_max) + refused
 }
 
-/// How the begin, the middle and the end of a bar are drawn.
+/// The characters that draw the start, middle and end of a bar.
 type Strokes = [char; 3];
 const OPERATION: Strokes = ['├', '─', '┤'];
 
-/// When something was, beside the others: `├──┤`. What nobody knows the end of goes on.
+/// Draws an interval on the shared timeline: `├──┤`. A bar whose end is unknown extends to the
+/// right edge.
 fn bar<M: PartialEq + Copy>(
     (begin, end): (M, Option<M>),
     ends: &[M],

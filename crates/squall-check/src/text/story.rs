@@ -1,4 +1,4 @@
-//! What was found in a run: when and where it was, and which faults were near.
+//! Reports an anomaly in a run, with the times and nodes of its operations and the nearby faults.
 //!
 //! ```text
 //! Client 0 read 1 in key 0, but the value was 4.
@@ -9,7 +9,7 @@
 //!  4    2.903 s  client 0 → n1  read 1                          ├─┤
 //! ```
 //!
-//! Near is a word about time. Whether a fault is the cause, no history can tell.
+//! "Nearby" refers only to time. A history cannot show whether a fault caused the anomaly.
 
 use squall_history::{Event, History, Kind, Value, wrapped};
 
@@ -21,45 +21,44 @@ use crate::answers::NET_TIMEOUT;
 use crate::faults::FaultSpan;
 use crate::verdict::Outcome;
 
-/// Letters of a line: two of the eighty that every terminal has are left for who indents it.
+/// Line width. Two of a terminal's 80 columns are reserved for the caller's indentation.
 const WIDTH: usize = 78;
-/// Numbered lines. Faults that do not fit are left out, the farthest first.
+/// Maximum number of numbered lines. Faults that do not fit are omitted, most distant first.
 const NUMBERED_MAX: usize = 12;
-/// Letters of a number and a time.
+/// Width of the line number and time columns together.
 const TIME_WIDTH: usize = 15;
-/// With more ends than these, each has one letter of a bar instead of two.
+/// With more interval endpoints than this, each takes one column of the timeline instead of two.
 const WIDE_ENDS_MAX: usize = 10;
-/// A fault that had ended so long before the first operation is not near.
+/// A fault counts as nearby if it ended at most this long before the first operation.
 const NEAR_NS: u64 = 1_000_000_000;
-/// If none is near, so many of the last ones before are told.
+/// Maximum number of earlier faults to show if none is nearby.
 const BEFORE_MAX: usize = 3;
 
-/// Lines of a fault that strikes many nodes; what is beyond them is in the plan.
+/// Maximum number of lines for a fault that affects many nodes. The plan has the full list.
 const FAULT_LINES_MAX: usize = 4;
 
 const FAULT: Strokes = ['┣', '━', '┫'];
 
-/// What is known of a run beside what its checker has found.
+/// The context of a run, in addition to the checker's outcome.
 #[derive(Clone, Copy, Debug)]
 pub struct Scene<'a> {
-    /// What the checker had read.
+    /// The history that was checked.
     pub history: &'a History,
-    /// The faults that struck somebody.
+    /// The faults that affected at least one node.
     pub faults: &'a [Struck],
 }
 
-/// A fault that struck somebody.
+/// A fault that affected at least one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Struck {
-    /// Its kind, and whom it struck.
+    /// The kind of fault and the nodes that it affected.
     pub text: String,
-    /// When it was in force.
+    /// The period in which the fault was active.
     pub span: FaultSpan,
 }
 
-/// Lines about a promise that a run broke: what a client saw, the operations that show it and the
-/// faults near them in the order of time, and what that is called. Every piece that comes from the
-/// run goes through `show`.
+/// Returns the report of a violation: what a client observed, a timeline of the relevant operations
+/// and nearby faults, and the name of the anomaly. All text from the run is passed through `show`.
 #[must_use]
 pub fn story(
     outcome: &Outcome,
@@ -70,7 +69,7 @@ pub fn story(
     story_with(outcome, scene, &[], others_in, show)
 }
 
-/// The same with this advice about the first anomaly, if there is any, instead of its class's own.
+/// Like [`story`], but a non-empty `advice` replaces the suggestion of the first anomaly's class.
 #[must_use]
 pub fn story_with(
     outcome: &Outcome,
@@ -81,11 +80,12 @@ pub fn story_with(
 ) -> Vec<String> {
     let Some((first, others)) = outcome.anomalies.split_first() else { return Vec::new() };
     let mut lines = story_alone(outcome, scene, show);
-    // Advice about several faults lists alternatives; silent nodes are a cause of their own.
+    // Advice about several faults lists alternatives, but nodes that never communicate are an
+    // independent cause.
     let has_two_causes = advice.len() == 2 && advice.contains(&Advice::TellOthers);
     let mut advice: Vec<&str> = advice.iter().map(|advice| advice.text()).collect();
     if has_two_causes {
-        advice.push("these are two separate causes: correcting one does not remove the other");
+        advice.push("these are two separate causes: fixing one does not fix the other");
     }
     if advice.is_empty() && !first.class.suggestion.is_empty() {
         advice.push(first.class.suggestion);
@@ -103,7 +103,7 @@ pub fn story_with(
     lines
 }
 
-/// The first anomaly alone, without advice: for whoever has some of their own.
+/// Returns the report of the first anomaly only, without advice, for callers that add their own.
 #[must_use]
 pub fn story_alone(
     outcome: &Outcome,
@@ -125,7 +125,8 @@ pub fn story_alone(
     lines
 }
 
-/// A sentence that begins with `T1` comes before the picture that has these names.
+/// Prefixes "transaction" to a title that starts with a label such as `T1`, because the title
+/// precedes the timeline that introduces the labels.
 fn with_subject(title: &str) -> String {
     let (first, rest) = title.split_once(' ').unwrap_or((title, ""));
     let is_name = first.strip_prefix('T').is_some_and(|rest| rest.starts_with(char::is_numeric));
@@ -136,7 +137,7 @@ fn with_subject(title: &str) -> String {
     }
 }
 
-/// The name of an anomaly with a text about it.
+/// Returns `text`, prefixed with the anomaly's class name and wrapped.
 fn named(anomaly: &Anomaly, text: &str, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
     let class = anomaly.class.name;
     let mut lines = wrapped(&format!("{class}: {text}"), WIDTH, "  ");
@@ -146,22 +147,21 @@ fn named(anomaly: &Anomaly, text: &str, show: &dyn Fn(Tone, &str) -> String) -> 
     lines
 }
 
-/// When something happened. At one moment, what comes first in the history was first; a fault was
-/// there before it.
+/// A point in time. Ties are broken by history order, with faults before operations.
 type Moment = (u64, u64);
 
-/// A line of the picture.
+/// A row of the timeline.
 struct Row {
     begin: Moment,
-    /// `None`: nobody knows, or it went on.
+    /// `None` if the end is unknown or was never reached.
     end: Option<Moment>,
     text: String,
-    /// What does not fit the first line.
+    /// Continuation lines, for text that does not fit on the first line.
     rest: Vec<String>,
     strokes: Strokes,
 }
 
-/// The operations, the faults near them, and the steps of the proof.
+/// Returns numbered lines for the operations, the nearby faults and the steps of the proof.
 fn numbered(
     anomaly: &Anomaly,
     scene: Scene<'_>,
@@ -185,7 +185,7 @@ fn numbered(
     lines
 }
 
-/// The rows, each with its bar: so many letters for every begin and end.
+/// Renders the rows with their bars, using `letters` columns per interval endpoint.
 fn drawn(rows: &[Row], letters: usize, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
     let mut ends: Vec<Moment> =
         rows.iter().flat_map(|row| [Some(row.begin), row.end]).flatten().collect();
@@ -207,13 +207,13 @@ fn drawn(rows: &[Row], letters: usize, show: &dyn Fn(Tone, &str) -> String) -> V
 }
 
 impl<'a> Scene<'a> {
-    /// What is in the history at this index.
+    /// Returns the event with this history index.
     fn event(&self, index: u64) -> Option<&'a Event> {
         let events = &self.history.events;
         events.binary_search_by_key(&index, |event| event.index).ok().map(|place| &events[place])
     }
 
-    /// When an operation was under way.
+    /// Returns the period from an operation's invocation to its completion.
     fn span(&self, op: &OpRef) -> Option<FaultSpan> {
         let (begin, end) = (self.event(op.invoke)?, self.event(op.index)?);
         Some(FaultSpan { begin_ns: begin.time, end_ns: end.time })
@@ -237,7 +237,7 @@ impl<'a> Scene<'a> {
         let row = |(op, who): (&&OpRef, &String)| {
             let time = |index| self.event(index).map_or(0, |event| event.time);
             let refused = match self.event(op.index).and_then(|event| event.error.as_ref()) {
-                Some(error) if error.as_text() == Some(NET_TIMEOUT) => ", no answer",
+                Some(error) if error.as_text() == Some(NET_TIMEOUT) => ", timed out",
                 _ if op.outcome == Kind::Fail => ", refused",
                 _ => "",
             };
@@ -254,7 +254,7 @@ impl<'a> Scene<'a> {
         ops.iter().zip(&who).map(row).collect()
     }
 
-    /// What an operation did. The key that all of them are about is in the sentence already.
+    /// Describes an operation, omitting the key if the title already names it.
     fn what(&self, anomaly: &Anomaly, op: &OpRef) -> String {
         let Some(event) = self.event(op.index) else { return op.text.clone() };
         let has_steps = ["txn", "send", "poll"].contains(&op.f.as_str());
@@ -275,25 +275,25 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// What a client of a log has committed for the key that an anomaly is about, or was told.
+/// Describes the offset that a log client committed or was assigned for the anomaly's key.
 fn committed(event: &Event, anomaly: &Anomaly) -> String {
     let field = event.other.iter().find(|(name, _)| name == "committed");
     let key = anomaly.details.get("key").and_then(Value::as_text);
     match field.zip(key).and_then(|((_, offsets), key)| offsets.get(key)) {
-        Some(offset) if event.f == "assign" => format!(", told {}", offset.to_edn()),
+        Some(offset) if event.f == "assign" => format!(", starts at {}", offset.to_edn()),
         Some(offset) => format!(", commits {}", offset.to_edn()),
         None => String::new(),
     }
 }
 
-/// The keys that an anomaly of transactions is about, if that is known.
+/// Returns the keys involved in a transaction anomaly, if known.
 fn keys(anomaly: &Anomaly) -> Vec<&Value> {
     let keys = anomaly.edges.iter().filter_map(|edge| edge.key.as_ref());
     keys.chain(anomaly.details.get("key")).collect()
 }
 
-/// `read 9: [1 2], append 3 to 9`, if that is what these are. Of those of other keys than these it
-/// is only said that there are some.
+/// Formats a list of micro-operations, such as `read 9: [1 2], append 3 to 9`, or returns `None`
+/// for any other list. Those on keys outside `keys` are elided.
 fn micro_operations(list: &[Value], keys: &[&Value]) -> Option<String> {
     let step = |step: &Value| {
         let (f, rest) = step.as_list()?.split_first()?;
@@ -326,8 +326,8 @@ fn micro_operations(list: &[Value], keys: &[&Value]) -> Option<String> {
     (!steps.is_empty()).then(|| steps.join(", "))
 }
 
-/// The faults nearest to these operations, in order of their begin. One that began after the last
-/// of them had ended is none.
+/// Returns the faults nearest to these operations, ordered by start time. Faults that began after
+/// the last operation ended are ignored.
 fn near<'a>(faults: &'a [Struck], ops: &[FaultSpan], count_max: usize) -> Vec<&'a Struck> {
     let last = ops.iter().map(|op| op.end_ns).max().unwrap_or(0);
     let gap = |fault: &FaultSpan| {
@@ -361,9 +361,9 @@ impl Struck {
         let mut lines = wrapped(&text, text_max - 1, "   ");
         if lines.len() > FAULT_LINES_MAX {
             lines.truncate(FAULT_LINES_MAX);
-            lines[FAULT_LINES_MAX - 1] = "   … (all in plan.json)".to_owned();
+            lines[FAULT_LINES_MAX - 1] = "   … (see plan.json)".to_owned();
         }
-        // Only a name can be longer than a line.
+        // Only a single long name can exceed the line width.
         for line in lines.iter_mut().filter(|line| columns(line) > text_max) {
             *line = line.chars().take(text_max - 2).chain(['…']).collect();
         }
@@ -386,12 +386,13 @@ fn seconds(time_ns: u64) -> String {
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
-/// How wide a text is in a terminal: of what stands here only the lightning takes two columns.
+/// Returns the width of `text` in terminal columns. The lightning bolt is the only double-width
+/// character used here.
 fn columns(text: &str) -> usize {
     text.chars().map(|c| if c == '⚡' { 2 } else { 1 }).sum()
 }
 
-/// A text as a sentence.
+/// Capitalizes `text` and ends it with a period.
 fn sentence(text: &str) -> String {
     let mut chars = text.chars();
     let first = chars.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
