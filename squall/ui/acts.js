@@ -27,7 +27,7 @@ function tell(text, isWrong = false) {
 export function returnToFuture() {
   const hasOther = page.kept !== null;
   changeFuture();
-  tell(hasOther ? '' : 'There is no other future: go back, and do something there.', !hasOther);
+  tell(hasOther ? '' : 'There is no other timeline. Rewind and change something.', !hasOther);
   show();
   return hasOther;
 }
@@ -48,12 +48,12 @@ function move(words) {
   const time = Number(number) * (UNITS[unit.toLowerCase()] ?? 1e6);
   if (verb.toLowerCase() === 'back') {
     go(run.shown(Math.max(0, run.clock(t) - time)), page.playing);
-    tell(`It is ${seconds(run.clock(page.t))}.`);
+    tell(`The time is ${seconds(run.clock(page.t))}.`);
     return true;
   }
   const isEnd = (page.isOver || page.isOld) && t >= page.end - 1;
   if (!isEnd) waitUntil(run.clock(t) + time);
-  tell(isEnd ? 'This run is over.' : `Time passes until ${seconds(run.clock(t) + time)}.`, isEnd);
+  tell(isEnd ? 'This run is over.' : `Running until ${seconds(run.clock(t) + time)}.`, isEnd);
   return !isEnd;
 }
 
@@ -65,8 +65,8 @@ export async function act(words, goesOn = false) {
   if (!isOpen()) {
     tell(
       page.isOld
-        ? 'This future is over. Go back to the new one to change something.'
-        : 'This page can only look: open the address that the terminal shows.',
+        ? 'This timeline is read-only. Return to the new one to make changes.'
+        : 'This page is read-only. Open the URL shown in the terminal.',
       true,
     );
     return false;
@@ -91,7 +91,7 @@ export async function act(words, goesOn = false) {
   else go(effectOf(at ?? 0), page.playing || goesOn);
   const asked = lastAsked();
   const isNew = asked && at !== null && page.run.clock(asked.from) >= at;
-  if (isNew && asked.to > page.t && !page.playing) tell(`${text} Time stands still: press play.`);
+  if (isNew && asked.to > page.t && !page.playing) tell(`${text} Paused: press play.`);
   return true;
 }
 
@@ -175,17 +175,17 @@ export function openNode(number) {
       html('dd', cut(typeof value === 'string' ? value : JSON.stringify(value), 60)),
     ]);
   const more = [html('dl.fields', ...table)];
-  if (seat.isService) return openMenu(seat.drawn, name, 'a service that nodes ask', [], ...more);
+  if (seat.isService) return openMenu(seat.drawn, name, 'a service used by nodes', [], ...more);
   const isCut = [...run.cutsAt(t)].some(
     (link) => link >> 16 === number || (link & 65_535) === number,
   );
   /** @type {[string, string][]} */
   const acts =
     life === 'down'
-      ? [['Start again', `start ${name}`]]
+      ? [['Start', `start ${name}`]]
       : [
           ['Kill', `kill ${name}`],
-          life === 'paused' ? ['Go on', `resume ${name}`] : ['Pause', `pause ${name}`],
+          life === 'paused' ? ['Resume', `resume ${name}`] : ['Pause', `pause ${name}`],
           ['Restart', `restart ${name}`],
         ];
   acts.push(isCut ? ['Heal its links', `heal ${name}`] : ['Isolate', `isolate ${name}`]);
@@ -205,7 +205,7 @@ export function openNode(number) {
       );
     if (buttons.length) more.unshift(html('p.peers', 'Cut its link to ', ...buttons));
     if (page.about.functions?.length)
-      more.unshift(html('button', { 'data-ask': name }, 'Ask it …'));
+      more.unshift(html('button', { 'data-ask': name }, 'Send a request …'));
   }
   openMenu(
     seat.drawn.firstChild,
@@ -231,7 +231,7 @@ export function openMessage(element, i) {
     ? [
         ['Drop', `drop ${key}`],
         isLate ? ['Deliver', `deliver ${key}`] : ['Hold', `hold ${key}`],
-        ['Double', `double ${key}`],
+        ['Duplicate', `double ${key}`],
       ]
     : [];
   const lost = run.lost.get(i);
@@ -249,8 +249,8 @@ const FATES = /** @type {Record<string, string>} */ ({
   cut: 'the link is cut',
   down: 'its receiver is down',
   drop: 'the network drops it',
-  queue: 'too many wait',
-  end: 'the run ends before',
+  queue: 'the queue is full',
+  end: 'the run ends first',
   nowhere: 'there is no such node',
 });
 

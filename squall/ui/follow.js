@@ -28,8 +28,8 @@ let isSpeedChosen = false;
 /** Questions without an answer, one after the other. */
 let failures = 0;
 const FAILURES_MAX = 3;
-const CUT_SHORT = 'squall has ended before this page had the whole run.';
-const GONE = 'squall has ended. What happened can still be played back.';
+const CUT_SHORT = 'squall exited before the whole run was loaded.';
+const GONE = 'squall has exited. You can still play back the run.';
 
 /** @param {string} what */
 export const can = (what) => page.about.can?.includes(what) ?? false;

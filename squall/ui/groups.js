@@ -22,7 +22,7 @@ export function showGroups() {
   panel.hidden = !(count > 0);
   if (panel.hidden) return undefined;
   const scale = Math.ceil(Math.max(1, ...members.flatMap(({ keys }) => keys)) / KEY_DOTS);
-  const title = `${count} groups of keys; a dot is ${scale > 1 ? `${scale} keys` : 'a key'}`;
+  const title = `${count} key groups; each dot is ${scale > 1 ? `${scale} keys` : 'one key'}`;
   if (!changed(panel, run, JSON.stringify(members))) return title;
   panel.replaceChildren(
     ...members.map(({ name, life, keys, places }) => {
@@ -35,7 +35,7 @@ export function showGroups() {
         'li',
         html('b', name),
         html('span.places', { 'aria-hidden': 'true' }, ...squares),
-        html('span.soft', life === 'down' ? 'down' : `keeps ${copies}, leads ${led}`),
+        html('span.soft', life === 'down' ? 'down' : `stores ${copies}, leads ${led}`),
       );
     }),
   );

@@ -130,7 +130,7 @@ function laneHalf(lanes) {
  * @param {string} whom */
 function minority(whom) {
   const groups = whom.split(' | ').map((group) => group.split(/[ ,]+/));
-  if (groups.length === 1) return whom.includes(' hears ') ? [] : groups[0];
+  if (groups.length === 1) return whom.includes(' hear ') ? [] : groups[0];
   const largest = Math.max(...groups.map((group) => group.length));
   const rest = groups.filter((group) => group.length < largest);
   return (rest.length ? rest : groups.slice(1)).flat();

@@ -76,7 +76,7 @@ function showKeys(count) {
       const isOld =
         op.from >= newest.to &&
         (value === null || (written !== undefined && written.to < newest.from));
-      return isOld ? html('td.old', text, html('small', ' old')) : html('td.later', text);
+      return isOld ? html('td.old', text, html('small', ' stale')) : html('td.later', text);
     }),
   ]);
   return {
@@ -126,20 +126,20 @@ function showValues(count) {
       );
     });
     const text = !read
-      ? 'not asked'
+      ? 'no requests'
       : missing.size
-        ? `${missing.size.toLocaleString('en')} not yet`
-        : `${shown.size.toLocaleString('en')} shown`;
+        ? `${missing.size.toLocaleString('en')} missing`
+        : `${shown.size.toLocaleString('en')} returned`;
     return [
       html('th', { scope: 'row' }, nameOf(node)),
       html(missing.size ? 'td.old' : 'td', text),
       html('td.chips', ...chips),
     ];
   });
-  return { title: 'What each node has shown', head: ['node', 'last read', 'newest values'], rows };
+  return { title: 'Values seen on each node', head: ['node', 'last read', 'newest values'], rows };
 }
 
-const SAYS = { has: 'has', misses: 'did not show', unasked: 'was not asked since' };
+const SAYS = { has: 'has', misses: 'did not return', unasked: 'has not been read since' };
 
 /** @param {number} count @returns {Panel} */
 function showSums(count) {
@@ -156,7 +156,7 @@ function showSums(count) {
     if (!read)
       return [
         html('th', { scope: 'row' }, nameOf(node)),
-        html('td.later', 'not asked'),
+        html('td.later', 'no requests'),
         html('td'),
       ];
     const isOld = read.from > last && read.value !== sum;
@@ -167,7 +167,7 @@ function showSums(count) {
     ];
   });
   return {
-    title: `Sums: ${sum.toLocaleString('en')} was added in all`,
+    title: `Total added: ${sum.toLocaleString('en')}`,
     head: ['node', 'last sum', 'read at'],
     rows,
   };
@@ -182,10 +182,10 @@ function showAnswers(count) {
     return [
       html('th', { scope: 'row' }, nameOf(node)),
       html('td.later', op ? clientOf(op.process) : ''),
-      html('td.text', { title: op ? requestText(op) : '' }, op ? requestText(op) : 'not asked'),
+      html('td.text', { title: op ? requestText(op) : '' }, op ? requestText(op) : 'no requests'),
     ];
   });
-  return { title: 'Last answers', head: ['node', 'to', 'answer'], rows };
+  return { title: 'Last responses', head: ['node', 'client', 'response'], rows };
 }
 
 /** Whether real members serve a chat. */
@@ -206,7 +206,7 @@ function showChat(t) {
       html('td', isDown ? '' : (fields.messages ?? 0).toLocaleString('en')),
     ];
   });
-  return { title: 'Who chats where', head: ['page', 'people', 'messages'], rows };
+  return { title: 'Users on each server', head: ['page', 'people', 'messages'], rows };
 }
 
 /** Whether nobody can ask these members by the page. */
@@ -218,7 +218,7 @@ function showAddresses() {
     html('th', { scope: 'row' }, nameOf(node)),
     html('td.text', `http://${page.about.addresses?.[at]}`),
   ]);
-  return { title: 'Where to ask', head: ['node', 'address'], rows };
+  return { title: 'Client addresses', head: ['node', 'address'], rows };
 }
 
 const PANELS = { keys: showKeys, values: showValues, sums: showSums };
@@ -247,7 +247,7 @@ export function showSystem() {
   table.tHead.replaceChildren(
     html('tr', ...head.map((name, at) => html('th', { scope: 'col', class: kindAt(at) }, name))),
   );
-  const none = [html('td.later', { colspan: head.length }, 'No value was seen yet.')];
+  const none = [html('td.later', { colspan: head.length }, 'No values yet.')];
   table.tBodies[0].replaceChildren(
     ...(rows.length ? rows : [none]).map((cells) => html('tr', ...cells)),
   );
@@ -316,7 +316,7 @@ export function buildForm() {
   );
   form.member.replaceChildren(...nodes().map((node) => html('option', nameOf(node))));
   const title = (/** @type {string} */ name) =>
-    name === 'peek' ? 'what this member has itself, which may be old' : '';
+    name === 'peek' ? 'read the local value, which may be stale' : '';
   const button = (/** @type {string} */ name) =>
     html('button', { value: name, title: title(name) }, name);
   $('#verbs').replaceChildren(...functions.map(button));

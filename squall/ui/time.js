@@ -62,8 +62,8 @@ export function showTime() {
   $('[data-do=latest]').hidden = isView || t > head - 1;
   $('[data-do=return]').hidden = !kept;
   $('[data-do=return]').textContent = page.isOld
-    ? 'Back to the new future'
-    : 'Back to the old future';
+    ? 'Back to the new timeline'
+    : 'Back to the old timeline';
 }
 
 /** @param {number} begin @param {number} end @param {number} width */

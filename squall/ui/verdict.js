@@ -39,7 +39,7 @@ const failureOf = ({ node, code }) =>
   node === undefined
     ? undefined
     : page.run.events.find(
-        ({ kind, text }) => kind === 'broken' && text.startsWith(`${node} said (${code})`),
+        ({ kind, text }) => kind === 'broken' && text.startsWith(`${node} reported (${code})`),
       );
 
 /** Requests by hand have negative numbers, and are yours.
@@ -87,9 +87,9 @@ export function showVerdict() {
   const sign = SIGNS[word ?? ''] ?? 'unknown';
   const judged =
     verdict.word === 'held'
-      ? 'Every promise was kept'
-      : textOf(verdict) || capital(verdict.word || 'Not judged');
-  const title = finished?.text ?? (isJudged ? judged : 'Nothing broken so far');
+      ? 'All guarantees held'
+      : textOf(verdict) || capital(verdict.word || 'Not checked');
+  const title = finished?.text ?? (isJudged ? judged : 'No violations so far');
   const promises = verdict.promises?.[0]?.name ?? '';
   const requests = done === 1 ? 'request' : 'requests';
   const soFar = done && `${done.toLocaleString('en')} ${requests} so far`;
@@ -103,7 +103,7 @@ export function showVerdict() {
     html('span', flaw),
   );
   if (broken && broken.t <= head) {
-    const what = broken.isFailure ? 'A node fails' : 'It breaks';
+    const what = broken.isFailure ? 'Node failure' : 'Violation';
     place.append(jump(broken.t, `${what} at ${seconds(run.clock(broken.t))}`));
   }
 }
@@ -155,7 +155,7 @@ function showBroken(place) {
   place.ariaLive = 'polite';
   place.replaceChildren(
     html('span.mark', icon(isFailure ? 'unknown' : 'broken')),
-    html('strong', `${textOf(verdict) || (isFailure ? FAILED : 'A promise is broken')}.`),
+    html('strong', `${textOf(verdict) || (isFailure ? FAILED : 'A guarantee was violated')}.`),
     html('ol', ...lines),
     html('div.needed', ...why, html('p', verdict.advice ? `${capital(verdict.advice)}.` : '')),
   );
@@ -164,7 +164,7 @@ function showBroken(place) {
 /** What the checker knows about such a contradiction. */
 function meaning() {
   const { meaning = '', promise } = page.verdict;
-  const title = promise ? `Broken: ${promise}` : 'A promise is broken';
+  const title = promise ? `Violated: ${promise}` : 'A guarantee was violated';
   return [html('b', page.broken?.isFailure ? FAILED : title), html('p', meaning)];
 }
 
@@ -173,13 +173,13 @@ function needed({ all, kept }) {
   const isLess = kept.length < all.length;
   const [left, whole] = [inWords(kept.length), inWords(all.length)];
   const isView = page.about.kind === 'view';
-  const name = (isView ? 'fault' : 'act') + (all.length > 1 ? 's' : '');
+  const name = (isView ? 'fault' : 'action') + (all.length > 1 ? 's' : '');
   const title = !kept.length
-    ? `No ${isView ? 'fault' : 'act'} was needed`
+    ? `No ${isView ? 'fault' : 'action'} was needed`
     : isLess
       ? `${left} of ${isView ? '' : 'your '}${whole} ${name} ` +
         `${kept.length === 1 ? 'was' : 'were'} enough`
-      : 'Nothing less is enough';
+      : `No ${isView ? 'fault' : 'action'} can be left out`;
   const words = all.map((act, i) => html(kept.includes(i) ? 'mark' : 's', act));
   return [html('b', capital(title)), html('p', ...words.flatMap((word) => [word, ' ']))];
 }

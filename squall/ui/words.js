@@ -83,17 +83,17 @@ export function askedText(op) {
 /** Requests that are objects, as somebody would say them.
  * @type {Record<string, (value: any) => string>} */
 const SAID = {
-  enqueue: ({ job }) => `put in job ${job}`,
-  dequeue: ({ job }) => (job === undefined ? 'ask for a job' : `got job ${job}`),
+  enqueue: ({ job }) => `enqueue job ${job}`,
+  dequeue: ({ job }) => (job === undefined ? 'request a job' : `got job ${job}`),
   complete: ({ job }) => `job ${job} is done`,
   fail: ({ job }) => `job ${job} failed`,
-  heartbeat: ({ job }) => `still at job ${job}`,
+  heartbeat: ({ job }) => `heartbeat for job ${job}`,
   say: ({ text, room }) => `say ${short(text)} in ${room}`,
   history: ({ room, messages }) =>
-    messages ? `${messages.length} new in ${room}` : `ask for ${room}`,
+    messages ? `${messages.length} new in ${room}` : `read ${room}`,
   post: ({ letter, to }) => `letter ${letter} to ${to}`,
-  leader: ({ leader, term }) => (leader ? `${leader} leads in term ${term}` : 'nobody leads'),
-  alive: ({ user }) => `${user} is here`,
+  leader: ({ leader, term }) => (leader ? `${leader} leads in term ${term}` : 'no leader'),
+  alive: ({ user }) => `${user} is online`,
 };
 
 /** What a client asked, and what it was told: `read x = 7`.
@@ -123,7 +123,7 @@ export function faultText({ what, whom }) {
   if (!what.startsWith('partition')) return `${what} ${whom}`;
   const link = whom
     .replace(/^between (\S+) and/, 'cut $1')
-    .replace(/^(\S+) hears no (\S+)$/, 'cut $2>$1');
+    .replace(/^(\S+) cannot hear (\S+)$/, 'cut $2>$1');
   if (link !== whom) return link;
   const groups = whom.split(' | ');
   const alone = groups.length === 2 && groups.find((group) => !group.includes(' '));

@@ -1,4 +1,4 @@
-//! Operations that contradict each other: when each took place, and which must come before which.
+//! A diagram of conflicting operations: their time spans and the ordering constraints among them.
 //!
 //! ```text
 //! T1  client 3, 1.2 s: txn [["append", 8, 1]]
@@ -16,40 +16,40 @@ use crate::ink::{self, FAINT, GRID, TEXT};
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::seconds;
 
-/// What is drawn.
+/// The contents of a conflict diagram.
 #[derive(Clone, Debug, Default)]
 pub struct Conflict {
-    /// What is wrong, in a sentence.
+    /// A one-sentence description of the anomaly.
     pub title: String,
-    /// The operations, in the order in which they are named.
+    /// The operations, in display order.
     pub operations: Vec<Shown>,
-    /// Why some must come before others. For a contradiction they form a circle.
+    /// The ordering constraints, which form a cycle if the operations contradict each other.
     pub orders: Vec<Order>,
 }
 
-/// An operation in time.
+/// An operation and its time span.
 #[derive(Clone, Debug)]
 pub struct Shown {
-    /// `T1`.
+    /// A short label, such as `T1`.
     pub name: String,
-    /// Who, what, and what came of it.
+    /// A description of the client, request and result.
     pub text: String,
-    /// How it ended.
+    /// The operation's outcome.
     pub outcome: Kind,
-    /// When it was invoked, ns.
+    /// The invocation time, in ns.
     pub from_ns: u64,
-    /// When it ended; `None` if nobody knows.
+    /// The completion time in ns, or `None` if it is unknown.
     pub until_ns: Option<u64>,
 }
 
-/// That an operation must come before another one; places in [`Conflict::operations`].
+/// A constraint that one operation precedes another, as indexes into [`Conflict::operations`].
 #[derive(Clone, Debug)]
 pub struct Order {
-    /// The earlier one.
+    /// The earlier operation.
     pub from: usize,
-    /// The later one.
+    /// The later operation.
     pub to: usize,
-    /// Why, in a sentence.
+    /// A one-sentence explanation.
     pub why: String,
 }
 
@@ -59,13 +59,13 @@ const SIZE: f32 = 12.5;
 const SMALL: f32 = 11.0;
 const ROW: usize = 42;
 const LINE: usize = 17;
-/// Above the operations and below them, without lines of text.
+/// Total height of the margins above and below the operations, excluding text.
 const OTHERS: usize = 60;
-/// Between the vertical parts of arrows, of which there are so many before they share places.
+/// Horizontal spacing between arrows. Beyond `LANES_MAX` arrows, lanes are reused.
 const LANE: f32 = 20.0;
 const LANES_MAX: usize = 16;
 
-/// Where things are.
+/// The diagram's bounds and time range.
 struct Place {
     left: f32,
     right: f32,
@@ -81,7 +81,7 @@ impl Place {
         self.left + (self.right - self.left) * (at as f32 / span)
     }
 
-    /// The middle of the bar of an operation.
+    /// Returns the y coordinate of the center of an operation's bar.
     fn y(&self, at: usize) -> f32 {
         self.top + (ROW * at) as f32 + 24.0
     }
@@ -89,7 +89,7 @@ impl Place {
 
 impl Conflict {
     pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
-        // The browser may have a wider font.
+        // Leave a margin, because the browser may use a wider font.
         let (font, room) = (Font::new()?, 0.84 * (f32::from(WIDTH) - 2.0 * MARGIN));
         let title = font.wrapped(&self.title, 15.0, room);
         let reasons = self.orders.iter().enumerate().map(|(at, order)| {
@@ -110,7 +110,7 @@ impl Conflict {
         let lines = title.len() + reasons.len();
         let height = u16::try_from(OTHERS + ROW * self.operations.len() + LINE * lines);
         let height = height.map_err(|_| {
-            DrawError(format!("{} operations are too many for a picture", self.operations.len()))
+            DrawError(format!("too many operations to draw ({})", self.operations.len()))
         })?;
         let mut sheet =
             Sheet { size: (WIDTH, height), title: self.title.clone(), shapes: Vec::new() };
@@ -145,7 +145,7 @@ impl Shown {
         let text = format!("{}  {}", self.name, self.text);
         let text = font.fitted(&text, SIZE, place.right - MARGIN);
         sheet.text((MARGIN, y - 10.0), Anchor::Start, (SIZE, TEXT), text);
-        // What nobody knows the end of may happen at any later time.
+        // An operation with an unknown outcome may take effect at any later time.
         let (from, until) = (place.x(self.from_ns), self.until_ns.map(|until| place.x(until)));
         let dash = if until.is_none() { Some([6.0, 6.0]) } else { None };
         let pen = Pen { ink: ink::of_mark(self.outcome), width: 5.0, dash };
@@ -157,7 +157,7 @@ impl Shown {
 }
 
 impl Order {
-    /// An arrow beside the operations, with the number of its sentence.
+    /// Draws an arrow beside the operations, labeled with the number of its explanation.
     fn draw(&self, at: usize, place: &Place, sheet: &mut Sheet) {
         let lane = place.right + 16.0 + LANE * (at % LANES_MAX) as f32;
         let (from, to) = (place.y(self.from) + 5.0, place.y(self.to) - 5.0);

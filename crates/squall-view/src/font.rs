@@ -1,5 +1,5 @@
-//! The one font of pictures that are no text themselves. It is in the program, so that they are
-//! the same on a machine that has none.
+//! The font for measuring and rasterizing text. It is embedded in the binary, so that images do not
+//! depend on the installed fonts.
 
 use tiny_skia::{Path, PathBuilder};
 use ttf_parser::{Face, OutlineBuilder};
@@ -16,24 +16,24 @@ impl Font {
             .map_err(|error| DrawError(error.to_string()))
     }
 
-    /// How long a text is.
+    /// Returns the width of `text` in pixels.
     pub(crate) fn width(&self, text: &str, size: f32) -> f32 {
         text.chars().map(|char| self.advance(char)).sum::<f32>() * self.scale(size)
     }
 
-    /// As much of a text as fits into this width.
+    /// Returns the longest prefix of `text` that fits in `width_max`.
     pub(crate) fn fitted(&self, text: &str, size: f32, width_max: f32) -> String {
         let mut text = text.to_owned();
         while self.width(&text, size) > width_max && text.pop().is_some() {}
         text
     }
 
-    /// A text in lines of this width, broken at blanks where there are any.
+    /// Wraps `text` to `width_max`, breaking at spaces where possible.
     pub(crate) fn wrapped(&self, text: &str, size: f32, width_max: f32) -> Vec<String> {
         let (mut lines, mut rest) = (Vec::new(), text);
         while !rest.is_empty() {
             let fitting = self.fitted(rest, size, width_max).len();
-            // Something of it, however narrow the place is.
+            // Take at least one character, however narrow the line is.
             let fitting = fitting.max(rest.chars().next().map_or(0, char::len_utf8));
             let end = if fitting == rest.len() {
                 fitting
@@ -46,7 +46,7 @@ impl Font {
         lines
     }
 
-    /// The outline of a text; `None` if nothing of it is to be seen.
+    /// Returns the outline of `text`, or `None` if it has no visible glyphs.
     pub(crate) fn outline(
         &self,
         text: &str,
@@ -77,7 +77,7 @@ impl Font {
     }
 }
 
-/// Draws what the font says, whose y grows upwards.
+/// Builds a path from glyph outlines, flipping the font's upward y axis.
 struct Pencil {
     path: PathBuilder,
     at: (f32, f32),

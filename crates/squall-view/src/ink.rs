@@ -1,10 +1,10 @@
-//! Colours, and what they stand for in every picture.
+//! The color palette shared by all diagrams.
 
 use std::fmt;
 
 use squall_history::Kind;
 
-/// A colour: red, green, blue.
+/// An RGB color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ink(pub(crate) u8, pub(crate) u8, pub(crate) u8);
 
@@ -14,13 +14,13 @@ pub(crate) const FAINT: Ink = Ink(0x66, 0x66, 0x66);
 pub(crate) const GRID: Ink = Ink(0xe4, 0xe4, 0xe4);
 
 impl fmt::Display for Ink {
-    /// As in HTML and SVG.
+    /// Formats the color as `#rrggbb`, for HTML and SVG.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{:02x}{:02x}{:02x}", self.0, self.1, self.2)
     }
 }
 
-/// The colour of an outcome where it is a thin mark on white, and must be dark enough for that.
+/// Returns the color for an outcome, dark enough for thin marks on a white background.
 pub(crate) const fn of_mark(outcome: Kind) -> Ink {
     match outcome {
         Kind::Ok | Kind::Invoke => Ink(0x1f, 0x78, 0xc8),
@@ -29,7 +29,7 @@ pub(crate) const fn of_mark(outcome: Kind) -> Ink {
     }
 }
 
-/// The colour of a kind of fault; those of partition, kill and pause are Maelstrom's.
+/// Returns the color for a kind of fault. Partition, kill and pause use Maelstrom's colors.
 pub(crate) fn of_fault(what: &str) -> Ink {
     match what {
         "kill" => Ink(0xe9, 0xa4, 0xa0),

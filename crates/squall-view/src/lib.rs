@@ -1,5 +1,4 @@
-//! The pictures of a run, made from what its clients saw and from its trace; and one of many runs
-//! side by side.
+//! Diagrams of a run, drawn from its history and trace, and charts that compare several runs.
 //!
 //! ```text
 //! history + trace → Run → PICTURES → bytes of a file each
@@ -9,13 +8,13 @@
 //! trace           → Scene          → the rows that the live page shows
 //! ```
 //!
-//! - A picture is a function of a [`Run`] and a line in [`PICTURES`]. Equal runs give equal bytes,
-//!   on every machine: there is no clock, no font of the system, and no logarithm of the system.
-//! - What nodes and clients say is hostile. It reaches a picture only through `text`, so that
-//!   it is never markup, and nothing in it turns or hides what stands beside it.
-//! - Nothing needs a script, a network or another file.
-//! - Nothing is left out silently. What does not fit is counted in the picture.
-//! - No colour stands alone: a shape, a dash or a word says the same.
+//! - Each diagram is a function of a [`Run`] and an entry in [`PICTURES`]. Identical runs produce
+//!   identical bytes on every machine: nothing uses the system's clock, fonts or logarithms.
+//! - Text from nodes and clients is untrusted. It reaches a diagram only through `text`, so it
+//!   cannot inject markup, or reorder or hide the surrounding text.
+//! - Diagrams need no scripts, network access or other files.
+//! - Nothing is omitted silently. A diagram states how much did not fit.
+//! - Color is never the only cue: a shape, dash pattern or label carries the same information.
 
 mod run;
 
@@ -53,7 +52,7 @@ pub use plots::{Curve, Curves};
 pub use run::{Page, ReadError, Run, whom};
 pub use scene::{Scene, Tone};
 
-/// Every picture of a run.
+/// All diagrams that are drawn for a run.
 pub const PICTURES: &[Picture] = &[
     Picture { file: "timeline.html", draw: |run| Ok(timeline::draw(run).into_bytes()) },
     Picture { file: "latency-raw.svg", draw: |run| svg::write(&plots::latency_raw(run)?) },
@@ -65,29 +64,30 @@ pub const PICTURES: &[Picture] = &[
     Picture { file: "messages.svg", draw: |run| Ok(messages::draw(run).into_bytes()) },
 ];
 
-/// A kind of picture.
+/// A kind of diagram.
 #[derive(Clone, Copy, Debug)]
 pub struct Picture {
-    /// Name of its file.
+    /// The name of the output file.
     pub file: &'static str,
     draw: fn(&Run<'_>) -> Result<Vec<u8>, DrawError>,
 }
 
 impl Picture {
-    /// The bytes of its file.
+    /// Draws the diagram and returns the file's contents.
     ///
     /// # Errors
-    /// If it cannot be drawn. A panic is an error too: no picture is worth a run.
+    /// Fails if the diagram cannot be drawn. Panics are returned as errors, so they cannot ruin a
+    /// run.
     pub fn draw(&self, run: &Run<'_>) -> Result<Vec<u8>, DrawError> {
         caught(|| (self.draw)(run))
     }
 }
 
 impl Comparison {
-    /// The same picture as SVG and as PNG.
+    /// Renders the chart as both SVG and PNG, each paired with its file extension.
     ///
     /// # Errors
-    /// As for [`Picture::draw`].
+    /// See [`Picture::draw`].
     pub fn files(&self) -> Result<[(&'static str, Vec<u8>); 2], DrawError> {
         caught(|| {
             let sheet = self.draw()?;
@@ -97,30 +97,30 @@ impl Comparison {
 }
 
 impl Curves {
-    /// The picture as PNG, with the faults of this run.
+    /// Renders the plot as PNG, with the faults of `run` shaded.
     ///
     /// # Errors
-    /// As for [`Picture::draw`].
+    /// See [`Picture::draw`].
     pub fn png(&self, run: &Run<'_>) -> Result<Vec<u8>, DrawError> {
         caught(|| png::write(&self.draw(run)?))
     }
 }
 
 impl Log {
-    /// The picture as SVG.
+    /// Renders the diagram as SVG.
     ///
     /// # Errors
-    /// As for [`Picture::draw`].
+    /// See [`Picture::draw`].
     pub fn svg(&self) -> Result<Vec<u8>, DrawError> {
         caught(|| svg::write(&self.draw()?))
     }
 }
 
 impl Conflict {
-    /// The picture as SVG.
+    /// Renders the diagram as SVG.
     ///
     /// # Errors
-    /// As for [`Picture::draw`].
+    /// See [`Picture::draw`].
     pub fn svg(&self) -> Result<Vec<u8>, DrawError> {
         caught(|| svg::write(&self.draw()?))
     }
@@ -132,8 +132,8 @@ fn caught<T>(draw: impl FnOnce() -> Result<T, DrawError>) -> Result<T, DrawError
     DRAWING.set(false);
     drawn.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no words");
-        Err(DrawError(format!("this is a defect of squall: {text}")))
+        let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no panic message");
+        Err(DrawError(format!("this is a bug in squall: {text}")))
     })
 }
 
@@ -141,13 +141,14 @@ thread_local! {
     static DRAWING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether this thread draws. For panic hooks: a panic there is caught, and told as an error.
+/// Returns whether this thread is drawing. Panic hooks can use this to stay silent, since such
+/// panics are caught and returned as errors.
 #[must_use]
 pub fn is_drawing() -> bool {
     DRAWING.get()
 }
 
-/// Why a picture could not be drawn. The run itself is not touched by that.
+/// An error from drawing a diagram. It does not affect the run itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DrawError(String);
 

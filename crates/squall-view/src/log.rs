@@ -1,4 +1,4 @@
-//! A log as operations saw it: a column for each offset, a line for each of them.
+//! A diagram of a log as clients observed it, with a column per offset and a row per operation.
 //!
 //! ```text
 //! offset            0   1   2   5
@@ -12,23 +12,24 @@ use crate::ink::{FAINT, GRID, Ink, TEXT};
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::{counted, cut};
 
-/// What is drawn.
+/// The contents of a log diagram.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// Which log.
+    /// The title, which identifies the log.
     pub title: String,
-    /// Its offsets, ascending.
+    /// The log's offsets, in ascending order.
     pub offsets: Vec<u64>,
-    /// Who saw what.
+    /// The observations, one row per operation.
     pub lines: Vec<LogLine>,
 }
 
-/// What an operation sent or polled.
+/// The messages that one operation sent or polled.
 #[derive(Clone, Debug)]
 pub struct LogLine {
-    /// The operation.
+    /// The operation's label.
     pub name: String,
-    /// Place in [`Log::offsets`], message, and whether it was sent.
+    /// For each message: its index in [`Log::offsets`], its text, and whether it was sent rather
+    /// than polled.
     pub seen: Vec<(usize, String, bool)>,
 }
 
@@ -38,7 +39,7 @@ const NAMES: usize = 190;
 const COLUMN: usize = 44;
 const LINE: usize = 16;
 const TOP: usize = 64;
-/// So much is drawn: a browser shows it at once. The rest is counted.
+/// Size limits that keep the diagram quick to render. Omitted columns and rows are counted.
 const COLUMNS_MAX: usize = 1_000;
 const LINES_MAX: usize = 2_000;
 const VALUE_CHARS_MAX: usize = 6;
@@ -47,7 +48,7 @@ const SENT: Ink = Ink(0xcf, 0xe3, 0xf5);
 impl Log {
     pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
         let font = Font::new()?;
-        // The newest: what is wrong with older messages is seen by those who poll them again.
+        // Show the newest offsets; problems with older messages show up when they are polled again.
         let skipped = self.offsets.len().saturating_sub(COLUMNS_MAX);
         let is_shown = |line: &&LogLine| line.seen.iter().any(|(place, ..)| *place >= skipped);
         let lines: Vec<_> = self.lines.iter().filter(is_shown).take(LINES_MAX).collect();
@@ -63,7 +64,7 @@ impl Log {
         if skipped + left_out > 0 {
             let (offsets, operations) =
                 (counted(skipped, "offset"), counted(left_out, "operation"));
-            let text = format!("not drawn: {offsets} before these, {operations}");
+            let text = format!("omitted: the first {offsets} and {operations}");
             sheet.text((MARGIN, 40.0), Anchor::Start, (SIZE, FAINT), text);
         }
         let x = |column: usize| (NAMES + COLUMN * column) as f32;

@@ -1,4 +1,4 @@
-//! A [`Sheet`] as PNG.
+//! Renders a [`Sheet`] as PNG.
 
 use squall_history::plain;
 use tiny_skia::{
@@ -11,11 +11,11 @@ use crate::font::Font;
 use crate::ink::{Ink, PAPER};
 use crate::sheet::{Pen, Shape, Sheet, Step};
 
-/// The bytes of the file.
+/// Returns the contents of the PNG file.
 pub(crate) fn write(sheet: &Sheet) -> Result<Vec<u8>, DrawError> {
     let (width, height) = sheet.size;
     let mut pixels = Pixmap::new(width.into(), height.into())
-        .ok_or_else(|| DrawError(format!("a picture of {width}x{height} has no pixels")))?;
+        .ok_or_else(|| DrawError(format!("invalid image size {width}x{height}")))?;
     pixels.fill(Color::from_rgba8(PAPER.0, PAPER.1, PAPER.2, 255));
     let font = Font::new()?;
     for shape in &sheet.shapes {
@@ -24,7 +24,7 @@ pub(crate) fn write(sheet: &Sheet) -> Result<Vec<u8>, DrawError> {
     encode(&pixels).map_err(|error| DrawError(error.to_string()))
 }
 
-/// The paper is opaque, so that no pixel needs more than three bytes.
+/// Encodes the pixels as RGB; the background is opaque, so no alpha channel is needed.
 fn encode(pixels: &Pixmap) -> Result<Vec<u8>, png::EncodingError> {
     let mut bytes = Vec::new();
     let mut encoder = png::Encoder::new(&mut bytes, pixels.width(), pixels.height());
@@ -40,7 +40,7 @@ fn encode(pixels: &Pixmap) -> Result<Vec<u8>, png::EncodingError> {
     Ok(bytes)
 }
 
-/// What has no size leaves no trace, as in SVG.
+/// Draws one shape. Empty shapes are skipped, as in SVG.
 fn one(shape: &Shape, font: &Font, pixels: &mut Pixmap) {
     let still = Transform::identity();
     match shape {

@@ -1,4 +1,4 @@
-//! [`Run`]: what the pictures are made from.
+//! [`Run`]: the data from which the diagrams are drawn.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -8,79 +8,79 @@ use std::ops::RangeInclusive;
 use squall_history::trace::{Header, Kind, Line, Role};
 use squall_history::{History, Operation, Value};
 
-/// So many messages from the begin of a run are in its diagram, and as many from its end: a browser
-/// opens a diagram of all of these in a second.
+/// Number of messages from each end of a run that the main diagram shows. A browser opens a diagram
+/// of that size in about a second.
 const MESSAGES_HALF_MAX: usize = 5_000;
-/// And so many of those between are on a page of their own.
+/// Number of messages on each additional page.
 pub(crate) const PAGE_MESSAGES_MAX: usize = 2 * MESSAGES_HALF_MAX;
-/// Of a longer body only the size is told.
+/// Maximum size of a displayed body; for a larger one, only the size is shown.
 const BODY_BYTES_MAX: usize = 2_000;
-/// So many faults, and other remarks about nodes, are shown.
+/// Maximum number of faults shown; later ones are ignored.
 const FAULTS_MAX: usize = 10_000;
 
 /// A run that can be drawn.
 #[derive(Debug)]
 pub struct Run<'h> {
     pub(crate) workload: String,
-    /// Whether times are those of the World's own clock.
+    /// Whether the times come from the World's virtual clock.
     pub(crate) is_virtual: bool,
-    /// The time of the last line, ns.
+    /// The time of the last trace line, in ns.
     pub(crate) end_ns: u64,
     pub(crate) operations: Vec<Operation<'h>>,
     pub(crate) faults: Vec<Fault>,
     pub(crate) actors: Actors,
-    /// The first messages, by their `e`.
+    /// The first messages, ordered by event number.
     pub(crate) first: Vec<Message>,
-    /// The last ones of those that came later.
+    /// The last messages, excluding any in `first`.
     pub(crate) last: VecDeque<Message>,
-    /// How many there were between these.
+    /// Number of messages between `first` and `last`.
     pub(crate) messages_between: u64,
-    /// Those of them that are on no page yet.
+    /// Messages between `first` and `last` that have not been put on a page yet.
     between: Vec<Message>,
-    /// If this is a page: the lines of the trace that it is about.
+    /// For a page, the range of trace events that it covers.
     pub(crate) span: Option<RangeInclusive<u64>>,
 }
 
-/// Messages from the middle of a long run.
+/// A page of messages from the middle of a long run.
 #[derive(Debug)]
 pub struct Page {
-    /// The run as far as this page shows it.
+    /// The part of the run that this page shows.
     pub(crate) run: Run<'static>,
-    /// Which page, from 1, and whether no further one follows.
+    /// The page number, starting at 1.
     pub(crate) number: u64,
     pub(crate) is_last: bool,
 }
 
-/// A fault that took place.
+/// A fault that occurred during the run.
 #[derive(Clone, Debug)]
 pub(crate) struct Fault {
-    /// Its kind.
+    /// The kind of fault.
     pub(crate) what: String,
-    /// Whom it struck, in words.
+    /// A description of the fault's targets.
     pub(crate) whom: String,
     id: Option<u64>,
-    /// Line and time of its begin.
+    /// The event number and time of its start.
     pub(crate) begin: (u64, u64),
-    /// Line and time of its end, unless it lasted until the run ended.
+    /// The event number and time of its end, or `None` if it lasted until the end of the run.
     pub(crate) end: Option<(u64, u64)>,
 }
 
-/// A message of the diagram.
+/// A message in the diagram.
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
-    /// Line and time of its `send`.
+    /// The event number and time of its `send`.
     pub(crate) sent: (u64, u64),
     pub(crate) from: usize,
     pub(crate) to: usize,
     pub(crate) name: String,
-    /// What people read of a message that is binary, its name included.
+    /// A human-readable summary of a binary message, including its name.
     pub(crate) text: Option<String>,
-    /// JSON, or a remark about its size.
+    /// The JSON body, or its size if it is too large.
     pub(crate) body: String,
     pub(crate) end: Fate,
 }
 
-/// What stands for a binary body, which nobody can read: what its trace says of it, or its size.
+/// Returns a readable substitute for a binary body: the trace's summary, or else its size.
 fn text_of_binary(line: &Line<'_>, body: &str) -> Option<String> {
     let letters = body.strip_prefix("{\"b64\":\"")?.strip_suffix("\"}")?.trim_end_matches('=');
     let told = line.text.as_deref().map(str::to_owned);
@@ -88,18 +88,18 @@ fn text_of_binary(line: &Line<'_>, body: &str) -> Option<String> {
     Some(told.unwrap_or_else(|| format!("{name}, {} bytes", letters.len() * 3 / 4)))
 }
 
-/// What became of a message.
+/// The outcome of sending a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// Nothing is known: the trace ends.
+    /// The message was still in flight when the trace ended.
     Open,
-    /// It came, at this line and time.
+    /// The message was received, with the event number and time.
     Received((u64, u64)),
-    /// It was lost, at this line and time, for this reason.
+    /// The message was lost, with the event number, time and reason.
     Lost((u64, u64), String),
 }
 
-/// Those who take part, in the order in which the trace names them.
+/// The actors, in order of their first appearance in the trace.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Actors {
     pub(crate) list: Vec<(String, Role)>,
@@ -117,12 +117,12 @@ impl Actors {
     }
 }
 
-/// Why a trace cannot be drawn.
+/// An error from reading a trace.
 #[derive(Debug)]
 pub enum ReadError {
-    /// It cannot be read.
+    /// An I/O error occurred.
     Read(io::Error),
-    /// A line is none of a trace; they are counted from 1.
+    /// The line with this 1-based number is not a valid trace line.
     Line(usize, serde_json::Error),
 }
 
@@ -138,11 +138,11 @@ impl fmt::Display for ReadError {
 impl std::error::Error for ReadError {}
 
 impl<'h> Run<'h> {
-    /// A run from its history and its trace. Of a long trace it keeps the first and the last
-    /// messages, and hands out those between as pages.
+    /// Builds a run from its history and trace. For a long trace, keeps the first and last
+    /// messages, and passes the rest to `each` as pages.
     ///
     /// # Errors
-    /// If the trace cannot be read, or is none.
+    /// Fails if the trace is unreadable or invalid.
     pub fn read(
         history: &'h History,
         mut trace: impl BufRead,
@@ -172,13 +172,13 @@ impl<'h> Run<'h> {
         Ok(run)
     }
 
-    /// The same run, of which only a part of the history is looked at, and no messages.
+    /// Returns a copy of this run with only the operations in `part`, and no messages.
     #[must_use]
     pub fn of<'p>(&self, part: &'p History) -> Run<'p> {
         self.bare(part.operations().list)
     }
 
-    /// Its time and its faults, with these operations and no messages.
+    /// Copies the run's duration and faults, with the given operations and no messages.
     fn bare<'p>(&self, operations: Vec<Operation<'p>>) -> Run<'p> {
         Run {
             workload: self.workload.clone(),
@@ -195,7 +195,7 @@ impl<'h> Run<'h> {
         }
     }
 
-    /// The next messages that are on no page yet, and the faults of that time.
+    /// Builds the next page from the pending messages and the faults of that period.
     fn page(&mut self) -> Page {
         let count = self.between.len().min(PAGE_MESSAGES_MAX);
         let rest = self.between.split_off(count);
@@ -256,7 +256,7 @@ impl<'h> Run<'h> {
         }
     }
 
-    /// Set-up is the same in every run, and left out as in Maelstrom.
+    /// Records a sent message. As in Maelstrom, `init` messages are omitted, since they never vary.
     fn send(&mut self, line: &Line<'_>) {
         let name = line.name.as_deref().unwrap_or_default();
         if matches!(name, "init" | "init_ok") {
@@ -301,8 +301,8 @@ impl<'h> Run<'h> {
     }
 }
 
-/// Whether a line is of a kind that is drawn. Most of a long trace is not, and is not even parsed.
-/// What is before the kind are numbers.
+/// Returns whether a line is of a kind that is drawn, so that most of a long trace need not be
+/// parsed. Only numbers precede the kind, so the first match is the right one.
 fn matters(line: &[u8]) -> bool {
     let key = br#""k":""#;
     let Some(at) = line.windows(key.len()).position(|part| part == key) else { return true };
@@ -310,7 +310,7 @@ fn matters(line: &[u8]) -> bool {
     [&b"send"[..], b"recv", b"lost", b"fault"].iter().any(|known| kind.starts_with(known))
 }
 
-/// What a plan says about the targets of a fault, in words: `n2 | n0 n1 n3 n4`.
+/// Formats a fault's targets from the plan for display, such as `n2 | n0 n1 n3 n4`.
 #[must_use]
 pub fn whom(targets: &str) -> String {
     let targets = Value::from_json(targets).unwrap_or_default();
@@ -333,7 +333,7 @@ pub fn whom(targets: &str) -> String {
     });
     let cuts: BTreeSet<_> = cuts.collect();
     if cuts.iter().all(|&(one, other)| cuts.contains(&(other, one))) {
-        // Neither hears the other: each pair is named once.
+        // All cuts are symmetric, so list each pair once.
         let pairs = cuts.iter().filter(|(one, other)| one < other);
         let pairs: Vec<_> = pairs.map(|((_, one), (_, other))| (one, other)).collect();
         if let [(one, other)] = &pairs[..] {
@@ -342,7 +342,7 @@ pub fn whom(targets: &str) -> String {
         let pairs: Vec<_> = pairs.iter().map(|(one, other)| format!("{one}–{other}")).collect();
         return pairs.join(" ");
     }
-    // Those that are deaf to the same nodes are named together.
+    // Group the nodes that are cut off from the same senders.
     let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
     for (deaf, silent) in blocked {
         let silent = names(silent);
@@ -351,10 +351,8 @@ pub fn whom(targets: &str) -> String {
             None => groups.push((silent, vec![deaf.as_text().unwrap_or_default()])),
         }
     }
-    let deaf = groups.iter().map(|(silent, nodes)| {
-        let hear = if nodes.len() == 1 { "hears" } else { "hear" };
-        format!("{} {hear} no {silent}", nodes.join(" "))
-    });
+    let deaf =
+        groups.iter().map(|(silent, nodes)| format!("{} cannot hear {silent}", nodes.join(" ")));
     deaf.collect::<Vec<_>>().join(", ")
 }
 

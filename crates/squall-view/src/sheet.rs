@@ -2,11 +2,11 @@
 
 use crate::ink::Ink;
 
-/// Shapes on white paper, each above those before it. Lengths are pixels.
+/// Shapes on a white background, drawn in order. All lengths are in pixels.
 #[derive(Clone, Debug)]
 pub(crate) struct Sheet {
     pub(crate) size: (u16, u16),
-    /// What the picture shows, for those who don't see it.
+    /// An accessible description of the picture.
     pub(crate) title: String,
     pub(crate) shapes: Vec<Shape>,
 }
@@ -15,18 +15,18 @@ pub(crate) struct Sheet {
 pub(crate) enum Shape {
     /// A rectangle: left, top, width, height.
     Area { at: [f32; 4], ink: Ink, opacity: f32 },
-    /// Lines with round ends.
+    /// Lines with round caps.
     Lines { steps: Vec<Step>, pen: Pen },
-    /// One line of text on its baseline.
+    /// One line of text, positioned by its baseline.
     Text { at: (f32, f32), anchor: Anchor, size: f32, ink: Ink, text: String },
 }
 
-/// A part of a line.
+/// One segment of a path.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Step {
-    /// A new line begins here. If it goes nowhere else, it is a dot.
+    /// Starts a new line at this point. Without a following `To`, it is drawn as a dot.
     From(f32, f32),
-    /// It goes on to here.
+    /// Extends the line to this point.
     To(f32, f32),
 }
 
@@ -34,11 +34,11 @@ pub(crate) enum Step {
 pub(crate) struct Pen {
     pub(crate) ink: Ink,
     pub(crate) width: f32,
-    /// Lengths of dashes and of gaps between them; none if the line is solid.
+    /// The dash and gap lengths, or `None` for a solid line.
     pub(crate) dash: Option<[f32; 2]>,
 }
 
-/// Which end of a text its place is.
+/// The horizontal alignment of text relative to its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Anchor {
     Start,

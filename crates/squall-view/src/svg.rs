@@ -1,4 +1,4 @@
-//! A [`Sheet`] as SVG.
+//! Renders a [`Sheet`] as SVG.
 
 use std::fmt::{self, Write};
 
@@ -6,11 +6,11 @@ use crate::DrawError;
 use crate::sheet::{Anchor, Shape, Sheet, Step};
 use crate::text::Safe;
 
-/// A length in tenths of pixels, as short as it can be written.
+/// A length that is displayed to a tenth of a pixel, without trailing zeros.
 pub(crate) struct Px(pub(crate) f32);
 
 impl fmt::Display for Px {
-    #[allow(clippy::cast_possible_truncation, reason = "no picture is so large")]
+    #[allow(clippy::cast_possible_truncation, reason = "no picture is that large")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tenths = (f64::from(self.0) * 10.0).round_ties_even() as i64;
         let sign = if tenths < 0 { "-" } else { "" };
@@ -21,7 +21,7 @@ impl fmt::Display for Px {
     }
 }
 
-/// The text of the file.
+/// Returns the contents of the SVG file.
 pub(crate) fn write(sheet: &Sheet) -> Result<Vec<u8>, DrawError> {
     let mut out = String::new();
     body(sheet, &mut out).map_err(|error| DrawError(error.to_string()))?;

@@ -138,7 +138,7 @@ function connect() {
   const current = new WebSocket(address());
   socket = current;
   isNamed = false;
-  patience = setTimeout(lose, PATIENCE_MS, `${server} does not answer`);
+  patience = setTimeout(lose, PATIENCE_MS, `${server} is not responding`);
   current.onmessage = ({ data }) => hear(JSON.parse(data));
   current.onopen = () => {
     tell(`connected to ${server}`);
@@ -147,7 +147,7 @@ function connect() {
     sending = '';
     beat();
   };
-  current.onclose = () => lose(`the connection to ${server} is lost`);
+  current.onclose = () => lose(`lost the connection to ${server}`);
 }
 
 /** Asks the server whether it is there, and reaches the others. */
@@ -155,7 +155,7 @@ function beat() {
   clearTimeout(patience);
   send({ type: 'ping' });
   const server = servers[at % servers.length];
-  patience = setTimeout(lose, ANSWER_MS, `${server} does not answer`);
+  patience = setTimeout(lose, ANSWER_MS, `${server} is not responding`);
 }
 
 /** Goes on at another server. The last one may hang, so nobody waits until it says goodbye.
@@ -183,7 +183,7 @@ async function prove() {
   // This client needs some name of its own.
   if (user === name || !user) hello((own = user = guest));
   $('#who').user.value = user === guest ? '' : user;
-  complain(`${name} belongs to somebody else, or to you in another browser. You are ${user}.`);
+  complain(`${name} is taken, possibly by you in another browser. You are ${user}.`);
 }
 
 /** @param {string} name @param {Room} known */
@@ -202,7 +202,7 @@ function begin(name, known) {
   const { people, count, typing } = known;
   rooms.set(name, Object.assign(new Room(), { people, count, typing }));
   send({ type: 'history', room: name });
-  complain(`The servers have begun a new history of #${name}.`);
+  complain(`The history of #${name} was reset on the servers.`);
   if (name === room) draw();
 }
 
@@ -270,7 +270,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
   },
   private({ from, content, timestamp, sequence }) {
     lastPrivate[user] = sequence;
-    const made = line({ user: from, content, timestamp, sequence }, 'to you alone');
+    const made = line({ user: from, content, timestamp, sequence }, 'privately to you');
     made.className = 'private';
     whisper(made, timestamp);
   },
@@ -303,7 +303,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     forget(clientMsgId);
     if (!isPrivate) return list.remove(sent.line);
     sent.line.className = 'private mine';
-    sent.line.lastChild?.replaceWith(element('small', `to ${name.slice(1)} alone`));
+    sent.line.lastChild?.replaceWith(element('small', `privately to ${name.slice(1)}`));
     const timestamp = Date.now();
     const all = [...sentAlone(), { to: name.slice(1), content: sent.content, timestamp }];
     sessionStorage.setItem('sent', JSON.stringify(all.slice(-SENT_MAX)));
@@ -315,14 +315,14 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     if (!sent) {
       // The server does not reach the others: it could not even let this client in.
       const server = servers[at % servers.length];
-      if (code === 'unavailable') return lose(`${server} does not reach the others`);
+      if (code === 'unavailable') return lose(`${server} cannot reach the other servers`);
       if (code === 'auth') return void prove();
       if (code === 'history_truncated') return miss(data);
       return complain(message);
     }
     sent.line.className = 'failed';
     const isOver = !['unknown', 'unavailable', 'not_joined'].includes(code);
-    sent.line.lastChild?.replaceWith(element('small', isOver ? message : 'sending again …'));
+    sent.line.lastChild?.replaceWith(element('small', isOver ? message : 'retrying …'));
     if (isOver) forget(clientMsgId);
     setTimeout(
       () => {
@@ -476,7 +476,7 @@ function showPeople() {
     if (name === own) return element('li', name, ' (you)');
     const button = element('button', name);
     button.className = 'plain';
-    button.title = `Say something to ${name} alone`;
+    button.title = `Send ${name} a private message`;
     button.onclick = () => speakTo(name);
     return element('li', button);
   };
@@ -496,7 +496,7 @@ function showTyping() {
 function speakTo(name) {
   receiver = name;
   $('#to').hidden = !name;
-  $('#to span').textContent = `to ${name} alone`;
+  $('#to span').textContent = `privately to ${name}`;
   $('#say').content.focus();
 }
 
@@ -558,8 +558,8 @@ function draw() {
 /** @param {{ from: number, oldest: number } | undefined} gone */
 const gap = (gone) => {
   const [first, last] = [gone?.from, (gone?.oldest ?? 0) - 1];
-  const one = `Message ${first} is no longer there.`;
-  const several = `Messages ${first} to ${last} are no longer there.`;
+  const one = `Message ${first} is no longer available.`;
+  const several = `Messages ${first} to ${last} are no longer available.`;
   const made = element('li', first === last ? one : several);
   made.className = 'gap';
   return made;
@@ -598,13 +598,13 @@ $('#say').onsubmit = (/** @type {SubmitEvent} */ event) => {
   const [command] = /^\/\w*/.exec(text) ?? [];
   if (command && !text.startsWith('//')) {
     field.value = text;
-    return complain(`${command} is no command. Write // for a message that begins with /.`);
+    return complain(`${command} is not a command. Type // to start a message with /.`);
   }
   if (text.startsWith('//')) text = text.slice(1);
   if (!text) return;
   const id = crypto.getRandomValues(new Uint32Array(3)).join('-');
   const timestamp = Date.now();
-  const note = receiver ? `to ${receiver} alone, sending …` : 'sending …';
+  const note = receiver ? `privately to ${receiver}, sending …` : 'sending …';
   const made = line({ user: own, content: text, timestamp, sequence: 0 }, note);
   made.className = receiver ? 'own private' : 'own';
   list.add(made);
@@ -663,7 +663,7 @@ $('#talk').onclick = () => {
 };
 
 for (const { to, content, timestamp } of sentAlone()) {
-  const made = line({ user, content, timestamp, sequence: 0 }, `to ${to} alone`);
+  const made = line({ user, content, timestamp, sequence: 0 }, `privately to ${to}`);
   made.className = 'private mine';
   whispers.push({ line: made, timestamp });
 }

@@ -1,4 +1,4 @@
-//! Runs side by side: a line for each, a panel for each of their figures.
+//! A chart that compares runs, with one row per run and one panel per metric.
 //!
 //! ```text
 //! topology  rate            latency in ms         answered a second    messages
@@ -17,55 +17,54 @@ use crate::ink::{FAINT, GRID, Ink, TEXT};
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::cut;
 
-/// What is compared.
+/// A comparison of several runs.
 #[derive(Clone, Debug, Default)]
 pub struct Comparison {
-    /// The title.
+    /// The chart's title.
     pub title: String,
-    /// What has to be known of all runs.
+    /// A subtitle that applies to all runs.
     pub remark: String,
-    /// What differs between them, by name.
+    /// The names of the parameters that differ between the runs.
     pub varied: Vec<String>,
-    /// The runs.
+    /// The runs, one per row.
     pub runs: Vec<Compared>,
-    /// Their figures.
+    /// The metrics, one per panel.
     pub panels: Vec<Panel>,
-    /// The command that makes them again.
+    /// The command that reproduces the runs.
     pub command: String,
 }
 
-/// A run among others.
+/// One run in a comparison.
 #[derive(Clone, Debug, Default)]
 pub struct Compared {
-    /// The values of what differs.
+    /// The run's value for each varied parameter.
     pub values: Vec<String>,
-    /// The word of its verdict.
+    /// The run's verdict, such as `held`.
     pub verdict: String,
 }
 
 const WIDTH: u16 = 1_000;
 const MARGIN: f32 = 16.0;
-/// Where the names of columns stand, and where the lines begin.
+/// The y coordinates of the column headings and of the first row.
 const HEADS: f32 = 92.0;
 const TOP: f32 = 104.0;
 const LINE: u16 = 26;
-/// What is above the lines, and below them: labels of scales, and the command.
+/// Total height of everything but the rows: the header, axis labels and command.
 const OTHERS: u16 = 154;
-/// More runs than this are no longer a picture.
+/// Maximum number of runs; drawing more is an error.
 const RUNS_MAX: u16 = 1_000;
-/// A value is cut behind so many letters.
+/// Length at which a parameter value is truncated.
 const VALUE_CHARS_MAX: usize = 24;
 const GAP: f32 = 22.0;
 const SIZE: f32 = 12.0;
 const SMALL: f32 = 10.5;
 
 impl Comparison {
-    /// All runs in one picture.
+    /// Draws all runs in one chart.
     pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
         let count = u16::try_from(self.runs.len()).ok().filter(|count| *count <= RUNS_MAX);
-        let count = count.ok_or_else(|| {
-            DrawError(format!("{} runs are too many to compare", self.runs.len()))
-        })?;
+        let count = count
+            .ok_or_else(|| DrawError(format!("too many runs to compare ({})", self.runs.len())))?;
         let (size, bottom) = ((WIDTH, OTHERS + LINE * count), TOP + f32::from(LINE * count));
         let mut sheet = Sheet { size, title: self.title.clone(), shapes: Vec::new() };
         sheet.text((MARGIN, 26.0), Anchor::Start, (16.0, TEXT), &self.title);
@@ -91,7 +90,7 @@ impl Comparison {
         Ok(sheet)
     }
 
-    /// A line above every group of runs of which the first value is the same.
+    /// Draws a separator above each group of runs that share their first parameter value.
     fn rules(&self, sheet: &mut Sheet) {
         let pen = Pen { ink: GRID, width: 1.0, dash: None };
         let mut before = None;
@@ -106,7 +105,7 @@ impl Comparison {
         }
     }
 
-    /// The values and verdicts. Says where they end.
+    /// Draws the parameter and verdict columns, and returns the x coordinate where they end.
     fn words(&self, sheet: &mut Sheet) -> Result<f32, DrawError> {
         let font = Font::new()?;
         let mut x = MARGIN;
@@ -133,7 +132,7 @@ fn value(run: &Compared, at: usize) -> String {
     cut(value, VALUE_CHARS_MAX).into_owned()
 }
 
-/// The middle of a run's line.
+/// Returns the y coordinate of the center of a run's row.
 fn middle(at: usize) -> f32 {
     TOP + f32::from(LINE) * (at as f32 + 0.5)
 }

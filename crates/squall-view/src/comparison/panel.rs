@@ -1,4 +1,4 @@
-//! One figure of all runs, in a column.
+//! A column of the comparison chart, which shows one metric for all runs.
 
 use super::{HEADS, SIZE, SMALL, TOP, middle};
 use crate::DrawError;
@@ -8,25 +8,25 @@ use crate::plots::Scale;
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::thousandths;
 
-/// A figure of all runs.
+/// One metric across all runs.
 #[derive(Clone, Debug)]
 pub struct Panel {
-    /// What it is, with its unit.
+    /// The metric's name, including its unit.
     pub name: String,
-    /// The figure of each run, in their order.
+    /// The value for each run, in row order.
     pub figures: Figures,
 }
 
-/// `None` where a run has no such figure.
+/// A metric's values, with `None` for runs that lack it.
 #[derive(Clone, Debug)]
 pub enum Figures {
-    /// Durations in ns: half of all, 95 %, 99 %, and all were shorter. A logarithmic scale.
+    /// The median, p95, p99 and maximum of a duration in ns, drawn on a logarithmic scale.
     Durations(Vec<Option<[u64; 4]>>),
-    /// Thousandths of anything. Bars from 0.
+    /// Quantities in thousandths, drawn as bars that start at 0.
     Amounts(Vec<Option<u64>>),
 }
 
-/// Where a panel is drawn.
+/// The bounds of a panel.
 pub(super) struct Place {
     pub(super) left: f32,
     pub(super) right: f32,
@@ -36,16 +36,16 @@ pub(super) struct Place {
 const MARK: Ink = Ink(0x1f, 0x78, 0xc8);
 const MEDIAN: Ink = Ink(0x10, 0x3e, 0x7b);
 const BAR: Ink = Ink(0x9c, 0xc4, 0xe4);
-/// Room for two numbers behind the marks.
+/// Width reserved for the two numbers after the marks.
 const NUMBERS: f32 = 84.0;
-/// Room for one behind a bar.
+/// Width reserved for the number after a bar.
 const NUMBER: f32 = 44.0;
-/// Bands from one quantile to the next: half their heights, and what stays below their ends.
-const BANDS: [(f32, &str); 3] = [(4.5, "95 %"), (2.5, "99 %"), (0.75, "all")];
+/// The bands between consecutive quantiles: the half-height and legend label of each.
+const BANDS: [(f32, &str); 3] = [(4.5, "p95"), (2.5, "p99"), (0.75, "max")];
 const DOT: Pen = Pen { ink: MEDIAN, width: 10.0, dash: None };
 
 impl Panel {
-    /// How much of the width it gets, beside others.
+    /// Returns the panel's width relative to other panels.
     pub(super) fn share(&self) -> f32 {
         match self.figures {
             Figures::Durations(_) => 2.0,
@@ -64,12 +64,12 @@ impl Panel {
     }
 }
 
-/// What the marks of durations mean.
+/// Draws the legend for duration panels.
 pub(super) fn legend(left: f32, sheet: &mut Sheet) -> Result<(), DrawError> {
     let (font, y) = (Font::new()?, HEADS - 25.0);
     sheet.lines(vec![Step::From(left + 5.0, y)], DOT);
-    sheet.text((left + 14.0, y + 4.0), Anchor::Start, (SMALL, FAINT), "half of them");
-    let mut x = left + 30.0 + font.width("half of them", SMALL);
+    sheet.text((left + 14.0, y + 4.0), Anchor::Start, (SMALL, FAINT), "median");
+    let mut x = left + 30.0 + font.width("median", SMALL);
     for (half, text) in BANDS {
         sheet.area([x, y - half, 20.0, 2.0 * half], MARK, 1.0);
         sheet.text((x + 25.0, y + 4.0), Anchor::Start, (SMALL, FAINT), text);
@@ -117,7 +117,7 @@ fn amounts(all: &[Option<u64>], place: &Place, sheet: &mut Sheet) {
     sheet.lines(axis, Pen { ink: FAINT, width: 1.0, dash: None });
 }
 
-/// Thousandths with three digits that count, as in the picture: `0.254`, `12.3`, `1,204`.
+/// Formats thousandths with at least three significant digits: `0.254`, `12.3`, `1,204`.
 #[must_use]
 pub fn rounded(n: u64) -> String {
     let step = match n {

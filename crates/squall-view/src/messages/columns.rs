@@ -1,4 +1,4 @@
-//! Who stands where.
+//! Assigns actors to the columns of the message diagram.
 
 use std::collections::BTreeSet;
 
@@ -10,17 +10,17 @@ use crate::run::Run;
 const CLIENTS_MAX: usize = 3;
 const WIDTH_MIN: f32 = 1_200.0;
 const COLUMN_MIN: f32 = 40.0;
-/// Room for times, left of all columns.
+/// Width reserved for timestamps, left of the columns.
 const GUTTER: f32 = 70.0;
 
-/// Clients, then nodes, then services, each in the order of the trace.
+/// The columns: clients, then nodes, then services, each in trace order.
 pub(super) struct Columns {
     pub(super) width: f32,
-    /// The middles and names of all columns.
+    /// The center x coordinate and name of each column.
     pub(super) heads: Vec<(f32, String)>,
-    /// How many clients share one column.
+    /// Number of clients that share a column, or 0 if each has its own.
     pub(super) clients_folded: usize,
-    /// For each actor its role and column.
+    /// The role and column of each actor.
     places: Vec<(Role, usize)>,
 }
 
@@ -51,7 +51,7 @@ impl Columns {
         Self { width, heads, clients_folded: if is_folded { clients.len() } else { 0 }, places }
     }
 
-    /// The middle of an actor's column.
+    /// Returns the x coordinate of the center of an actor's column.
     pub(super) fn x(&self, actor: usize) -> f32 {
         self.heads[self.places[actor].1].0
     }
@@ -60,7 +60,7 @@ impl Columns {
         self.places[actor].0 == Role::Client
     }
 
-    /// Whether its column does not tell who it is.
+    /// Returns whether the actor shares its column with other clients.
     pub(super) fn is_folded(&self, actor: usize) -> bool {
         self.clients_folded > 0 && self.is_client(actor)
     }

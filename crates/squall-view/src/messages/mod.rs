@@ -1,8 +1,8 @@
 //! `messages.svg`: every message as an arrow from its sender to its receiver.
 //!
-//! Columns are those who take part, rows are events in their order, whatever time lies between
-//! them. Lost messages are dashed and end with a cross. Of a long run this file has the first and
-//! the last messages, and those between are on pages of their own.
+//! Columns are actors, and rows are events in order, evenly spaced regardless of time. Lost
+//! messages are dashed and end in a cross. For a long run, this file shows the first and last
+//! messages, and the rest are on separate pages.
 
 mod columns;
 mod rows;
@@ -21,38 +21,38 @@ use crate::{DrawError, caught};
 
 const STYLE: &str = include_str!("style.css");
 const ROW: f32 = 20.0;
-/// Room for title and remarks.
+/// Height reserved for the title and caption.
 const HEAD: f32 = 70.0;
-/// Names are repeated after so many rows.
+/// Number of rows after which the column names are repeated.
 const NAMES_EVERY: usize = 50;
 const LABEL_CHARS: usize = 48;
-/// So many links to pages have space.
+/// Maximum number of page links that fit on one line.
 const LINKS_MAX: u64 = 25;
-/// About as wide as a letter of a label is.
+/// Approximate width of a character in a label.
 const LETTER: f32 = 5.8;
 
-/// The text of the file.
+/// Returns the contents of `messages.svg`.
 pub(crate) fn draw(run: &Run<'_>) -> String {
     text(run, None)
 }
 
 fn text(run: &Run<'_>, page: Option<&Page>) -> String {
     let mut out = String::new();
-    Diagram::new(run, page).write(&mut out).expect("a string takes everything");
+    Diagram::new(run, page).write(&mut out).expect("writing to a string cannot fail");
     out
 }
 
 impl Page {
-    /// Its file, beside `messages.svg`.
+    /// Returns the page's path, relative to the directory of `messages.svg`.
     #[must_use]
     pub fn file(&self) -> String {
         format!("messages/{}", name_of(self.number))
     }
 
-    /// The bytes of that.
+    /// Draws the page and returns the file's contents.
     ///
     /// # Errors
-    /// As for [`crate::Picture::draw`].
+    /// See [`crate::Picture::draw`].
     pub fn draw(&self) -> Result<Vec<u8>, DrawError> {
         caught(|| Ok(text(&self.run, Some(self)).into_bytes()))
     }
@@ -64,7 +64,7 @@ fn name_of(page: u64) -> String {
 
 struct Diagram<'r> {
     run: &'r Run<'r>,
-    /// Which page, if it is one.
+    /// The page being drawn, or `None` for the main diagram.
     page: Option<&'r Page>,
     columns: Columns,
     rows: Rows,
@@ -87,7 +87,7 @@ impl<'r> Diagram<'r> {
         let width = Px(self.columns.width);
         let height = Px(self.y(self.rows.count) + ROW);
         let page = self.page.map_or_else(String::new, |page| format!(", page {}", page.number));
-        let title = format!("{}: messages in their order{page}", self.run.workload);
+        let title = format!("{}: message sequence{page}", self.run.workload);
         let title = Safe(&title);
         let arrow = |id: &str, ink: &str| {
             format!(
@@ -136,9 +136,9 @@ impl<'r> Diagram<'r> {
         };
         writeln!(
             out,
-            "<text class=\"faint\" x=\"12\" y=\"40\">{count} messages, {} of these lost (dashed, \
-             with a cross). Blue: with a client. Pink: an error. {folded}Set-up is left out. Point \
-             at a message to read all of it.</text>",
+            "<text class=\"faint\" x=\"12\" y=\"40\">{count} messages, {} lost (dashed, with a \
+             cross). Client messages are blue and errors are pink. {folded}Initialization is \
+             omitted. Hover over a message for details.</text>",
             grouped(lost as u64)
         )?;
         let Some(page) = self.page else { return Ok(()) };
@@ -147,13 +147,13 @@ impl<'r> Diagram<'r> {
         let after = if page.is_last { ends() } else { name_of(page.number + 1) };
         writeln!(
             out,
-            "<text class=\"link end\" x=\"{}\" y=\"22\"><a href=\"{before}\">before</a>  \
-             <a href=\"{after}\">after</a></text>",
+            "<text class=\"link end\" x=\"{}\" y=\"22\"><a href=\"{before}\">previous</a>  <a \
+             href=\"{after}\">next</a></text>",
             Px(self.columns.width - 12.0)
         )
     }
 
-    /// The lines that arrows connect, and their names, again and again.
+    /// Draws the actors' lifelines, and repeats their names at intervals.
     fn lives(&self, out: &mut String) -> fmt::Result {
         let bottom = Px(self.y(self.rows.count));
         for (x, _) in &self.columns.heads {
@@ -173,7 +173,7 @@ impl<'r> Diagram<'r> {
         Ok(())
     }
 
-    /// Two lines across: where a fault begins, and where it ends.
+    /// Draws horizontal bands at the start and end of a fault.
     fn fault(&self, fault: &Fault, out: &mut String) -> fmt::Result {
         let ends = fault.end.map(|end| (end, "ends"));
         for ((e, _), word) in [Some((fault.begin, "begins")), ends].into_iter().flatten() {
@@ -192,7 +192,7 @@ impl<'r> Diagram<'r> {
         Ok(())
     }
 
-    /// The time of a row, where it is another one than above.
+    /// Labels each row with its time, unless that equals the time of the row above.
     fn times(&self, out: &mut String) -> fmt::Result {
         let mut before = String::new();
         for (row, at) in self.rows.times.iter().enumerate() {
@@ -212,7 +212,7 @@ impl<'r> Diagram<'r> {
         let (x, y) = (self.columns.x(message.from), self.y(row));
         let to = self.columns.x(message.to);
         let (end, is_lost) = match &message.end {
-            // It was never on its way: the arrow ends half way to the next row.
+            // The message was dropped when sent, so the arrow ends halfway to the next row.
             Fate::Lost(at, _) if at.0 == message.sent.0 => ((x + (to - x) * 0.4, y + 10.0), true),
             Fate::Lost(at, _) => ((to, self.y_of(at.0, row)), true),
             Fate::Received(at) => ((to, self.y_of(at.0, row)), false),
@@ -234,7 +234,7 @@ impl<'r> Diagram<'r> {
             write!(out, "<path d=\"M{x1} {y1}L{x2} {y2}\"/>")?;
         }
         let label = cut(&self.label(message), LABEL_CHARS).into_owned();
-        // Beside the sender, on the side of the arrow if there is room.
+        // Place the label next to the sender, on the arrow's side if it fits.
         let length = LETTER * label.chars().count() as f32;
         let fits_right = x + length + 12.0 < self.columns.width;
         let is_right = if to >= x { fits_right } else { x - length - 6.0 < 70.0 };
@@ -243,12 +243,13 @@ impl<'r> Diagram<'r> {
         writeln!(out, "<text class=\"{class}\" x=\"{at}\" y=\"{y}\">{}</text></g>", Safe(&label))
     }
 
-    /// The y of a line of the trace; what is not drawn itself ends in the gap.
+    /// Returns the y coordinate of a trace event, or that of the gap if the event is omitted.
     fn y_of(&self, e: u64, sent_row: usize) -> f32 {
         self.y(self.rows.row(e).or(self.rows.gap).unwrap_or(sent_row + 1))
     }
 
-    /// What stands at the arrow: who, if that is not clear from the column; name; body.
+    /// Returns an arrow's label: the client if its column is shared, then the message name and
+    /// body.
     fn label(&self, message: &Message) -> String {
         let folded = [message.from, message.to].into_iter().find(|it| self.columns.is_folded(*it));
         let who = folded.map_or_else(String::new, |it| format!("{}: ", self.run.actors.list[it].0));
@@ -270,12 +271,12 @@ impl<'r> Diagram<'r> {
         label
     }
 
-    /// What is told to who points at an arrow.
+    /// Returns the tooltip for a message.
     fn about(&self, message: &Message) -> String {
         let name = |place: usize| &self.run.actors.list[place].0;
         let took = |at: &(u64, u64)| duration(at.1.saturating_sub(message.sent.1));
         let fate = match &message.end {
-            Fate::Open => "still on its way at the end of the run".to_owned(),
+            Fate::Open => "still in flight at the end of the run".to_owned(),
             Fate::Received(at) => format!("received after {}, #{}", took(at), at.0),
             Fate::Lost(at, why) => format!("lost after {}, #{}: {why}", took(at), at.0),
         };
@@ -289,7 +290,7 @@ impl<'r> Diagram<'r> {
         )
     }
 
-    /// How much is left out, where it is.
+    /// Draws a band in place of the omitted messages, with their count and links to their pages.
     fn gap(&self, out: &mut String) -> fmt::Result {
         let Some(row) = self.rows.gap else { return Ok(()) };
         let (y, text) = (Px(self.y(row) - 8.0), Px(self.y(row) + 5.0));
@@ -297,9 +298,8 @@ impl<'r> Diagram<'r> {
         let pages = self.run.messages_between.div_ceil(PAGE_MESSAGES_MAX as u64);
         write!(
             out,
-            "<rect y=\"{y}\" width=\"{}\" height=\"18\" fill=\"#222\"/>\
-             <text x=\"76\" y=\"{text}\" style=\"fill:#fff\">{count} messages between are on pages \
-             of their own:",
+            "<rect y=\"{y}\" width=\"{}\" height=\"18\" fill=\"#222\"/><text x=\"76\" \
+             y=\"{text}\" style=\"fill:#fff\">{count} more messages are on separate pages:",
             Px(self.columns.width)
         )?;
         let step = usize::try_from(pages / LINKS_MAX + 1).unwrap_or(usize::MAX);

@@ -1,4 +1,4 @@
-//! Which line of the trace stands in which row.
+//! Assigns trace events to the rows of the message diagram.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ pub(super) struct Rows {
     /// The time of each row.
     pub(super) times: Vec<u64>,
     pub(super) count: usize,
-    /// The row that stands for all messages that are left out.
+    /// The row that represents all omitted messages.
     pub(super) gap: Option<usize>,
     of_line: BTreeMap<u64, usize>,
 }
 
 impl Rows {
-    /// Rows for all that is drawn: each message's begin and end, and those of faults.
+    /// Creates a row for the start and end of each message and fault that is drawn.
     pub(super) fn of(run: &Run<'_>) -> Self {
         let mut lines = BTreeMap::new();
-        // What happens in the gap is part of it.
+        // Events that fall within the gap get no rows of their own.
         let after =
             if run.messages_between > 0 { run.last.front().map(|it| it.sent) } else { None };
         let before = run.first.last().map_or(0, |message| message.sent.0);

@@ -1,4 +1,4 @@
-//! Anything that changes over the time of a run, beside its faults.
+//! Plots of arbitrary time series, with the run's faults shaded.
 
 use super::frame::{self, Frame, Key, round_step};
 use super::{SIZE, Scale};
@@ -8,30 +8,30 @@ use crate::run::Run;
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::{counted, thousandths};
 
-/// Lines over the time of a run.
+/// A set of time series from one run.
 #[derive(Clone, Debug, Default)]
 pub struct Curves {
-    /// What they show, with its unit.
+    /// The plotted quantity, including its unit.
     pub title: String,
-    /// What each of them is: `key`.
+    /// The kind of thing that each series represents, such as `key`.
     pub what: String,
-    /// The lines.
+    /// The series to plot.
     pub lines: Vec<Curve>,
-    /// Whether the values are durations in ns, on a logarithmic scale; else they are numbers, each
-    /// of which holds until the next one.
+    /// Whether the values are durations in ns, drawn on a logarithmic scale. Otherwise they are
+    /// drawn as a step function on a linear scale.
     pub are_durations: bool,
 }
 
-/// One of them.
+/// One time series.
 #[derive(Clone, Debug, Default)]
 pub struct Curve {
-    /// Its name.
+    /// The series' name in the legend.
     pub name: String,
-    /// Time in ns and value, in order of time.
+    /// Pairs of time in ns and value, in chronological order.
     pub points: Vec<(u64, u64)>,
 }
 
-/// So many lines can be told apart: by colour, and by dashes.
+/// The line styles, which differ in both color and dashes. They limit the number of series drawn.
 const PENS: [Pen; 6] = [
     pen(Ink(0x1f, 0x78, 0xc8), None),
     pen(Ink(0xc2, 0x68, 0x00), Some([7.0, 4.0])),
@@ -49,7 +49,7 @@ impl Curves {
     pub(crate) fn draw(&self, run: &Run<'_>) -> Result<Sheet, DrawError> {
         let most = |curve: &Curve| curve.points.iter().map(|(_, value)| *value).max();
         let mut lines: Vec<_> = self.lines.iter().filter(|it| most(it) > Some(0)).collect();
-        // Those that are worth a look; equal ones in their order.
+        // Keep the series with the highest peaks; ties keep their order.
         lines.sort_by_key(|curve| std::cmp::Reverse(most(curve)));
         let all = lines.len();
         lines.truncate(PENS.len());
@@ -72,8 +72,8 @@ impl Curves {
         }
         let rest = all - lines.len();
         if all == 0 || rest > 0 {
-            let less = format!("and {} with less", counted(rest, &self.what));
-            let text = if all == 0 { "Always 0." } else { &less };
+            let less = format!("and {} with lower values", counted(rest, &self.what));
+            let text = if all == 0 { "All values are 0." } else { &less };
             let middle = (f32::from(SIZE.0) - 16.0, 24.0);
             sheet.text(middle, Anchor::End, (12.0, FAINT), text);
         }
@@ -109,7 +109,7 @@ impl Curves {
     }
 }
 
-/// From values to heights.
+/// A mapping from values to heights.
 enum Height {
     Durations(Scale),
     Numbers { step: u64, top: u64 },

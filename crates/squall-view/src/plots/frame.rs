@@ -1,4 +1,4 @@
-//! What all plots have in common: axes, shaded faults, legend.
+//! The elements common to all plots: axes, fault shading and the legend.
 
 use std::collections::BTreeSet;
 
@@ -11,35 +11,35 @@ use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::seconds;
 
 const SMALL: f32 = 11.0;
-/// Where the panels begin, below title and legend.
+/// The y coordinate where the panels start, below the title and legend.
 const TOP: f32 = 56.0;
-/// Room for the name of a kind of fault.
+/// Height of the label row for one kind of fault.
 const LANE: f32 = 13.0;
-/// Room for the upper half of the highest marks.
+/// Headroom for the upper half of the highest marks.
 const ABOVE: f32 = 8.0;
 const GRID_PEN: Pen = Pen { ink: GRID, width: 1.0, dash: None };
 
-/// The place of a panel's contents.
+/// The plotting area of one panel.
 pub(super) struct Frame {
     left: f32,
     right: f32,
     top: f32,
     bottom: f32,
     end_ns: u64,
-    /// Kinds of faults, each with a line for its name.
+    /// The kinds of faults in the run, each of which gets a label row.
     kinds: Vec<String>,
 }
 
-/// A sign and what it means.
+/// A legend entry: a symbol and its meaning.
 pub(super) struct Key {
-    /// Drawn around the origin, at most 16 pixels wide.
+    /// The symbol, centered on the origin and at most 16 pixels wide.
     pub(super) steps: Vec<Step>,
     pub(super) pen: Pen,
     pub(super) text: String,
 }
 
 impl Frame {
-    /// Places for so many panels, side by side.
+    /// Lays out `count` panels side by side.
     pub(super) fn of_all(count: usize, run: &Run<'_>) -> Vec<Self> {
         let kinds: BTreeSet<_> = run.faults.iter().map(|fault| fault.what.clone()).collect();
         let kinds: Vec<_> = kinds.into_iter().collect();
@@ -55,12 +55,12 @@ impl Frame {
         (0..count).map(place).collect()
     }
 
-    /// The x of a time.
+    /// Returns the x coordinate for a time.
     pub(super) fn x(&self, at_ns: u64) -> f32 {
         self.left + (self.right - self.left) * (at_ns as f32 / self.end_ns as f32)
     }
 
-    /// The y of a part of the height from below.
+    /// Returns the y coordinate for a fraction of the height, measured from the bottom.
     pub(super) fn y(&self, part: f32) -> f32 {
         self.bottom - (self.bottom - self.top - ABOVE) * part
     }
@@ -92,7 +92,7 @@ impl Frame {
         Ok(())
     }
 
-    /// The name of what is in the panel, and a remark if there is room for it.
+    /// Draws the panel's name, followed by `remark` if it fits.
     pub(super) fn label(
         &self,
         name: &str,
@@ -110,8 +110,8 @@ impl Frame {
         Ok(())
     }
 
-    /// Shades the times of faults. Each kind has a line above the contents for its name, so that
-    /// those that overlap are told apart.
+    /// Shades the duration of each fault. Each kind has its own label row above the plot, so that
+    /// overlapping faults can be distinguished.
     fn faults(&self, run: &Run<'_>, sheet: &mut Sheet) -> Result<(), DrawError> {
         let font = Font::new()?;
         for (lane, kind) in self.kinds.iter().enumerate() {
@@ -124,8 +124,7 @@ impl Frame {
                 sheet.area([x, top, width, LANE - 1.0], ink, 1.0);
                 sheet.area([x, self.top, width, self.bottom - self.top], ink, 0.4);
             }
-            // A name may go on where its fault is over. Where the next begins before it ends, it
-            // stands for both.
+            // A label may extend past its fault. If the next fault starts under it, they share it.
             for fault in of_kind() {
                 let x = self.x(fault.begin.1) + 3.0;
                 let end = x + font.width(kind, 10.0);
@@ -139,7 +138,7 @@ impl Frame {
     }
 }
 
-/// Signs and words in a line below the title.
+/// Draws the legend in a row below the title.
 pub(super) fn legend(keys: &[Key], sheet: &mut Sheet) -> Result<(), DrawError> {
     let font = Font::new()?;
     let mut x = 28.0;
@@ -155,13 +154,13 @@ pub(super) fn legend(keys: &[Key], sheet: &mut Sheet) -> Result<(), DrawError> {
     Ok(())
 }
 
-/// Round times from 0, at most so many and one more.
+/// Returns at most `count_max + 1` labeled ticks at round times, starting at 0.
 pub(crate) fn ticks_of_time(end_ns: u64, count_max: u64) -> Vec<(u64, String)> {
     let step = round_step(end_ns, count_max);
     (0..=end_ns / step).map(|at| (at * step, seconds(at * step))).collect()
 }
 
-/// The least of 1, 2, 5, 10, 20, … that is not more than so many times in a span.
+/// Returns the smallest of 1, 2, 5, 10, 20, … that fits into `span` at most `count_max` times.
 pub(super) fn round_step(span: u64, count_max: u64) -> u64 {
     let mut steps = (0..19).flat_map(|digits| [1, 2, 5].map(|first| first * 10_u64.pow(digits)));
     steps.find(|step| span / step <= count_max).unwrap_or(u64::MAX)

@@ -1,4 +1,4 @@
-//! How long operations took: each of them, and what most of them stay below.
+//! Latency plots: a scatter plot of all operations, and quantiles over time.
 
 use squall_history::Kind;
 
@@ -10,19 +10,19 @@ use crate::ink::{self, Ink};
 use crate::run::Run;
 use crate::sheet::{Pen, Sheet, Step};
 
-/// A scale has so many powers of ten at least.
+/// Minimum number of powers of ten that the scale spans.
 const DECADES_MIN: u32 = 3;
 
-/// Quantiles in thousandths, with their names and pens. The widest is drawn first, so that those
-/// that are the same are seen nevertheless.
+/// Quantiles in thousandths, with their labels and pens. The widest line is drawn first, so that
+/// equal quantiles remain visible.
 const QUANTILES: [(usize, &str, Pen); 4] = [
-    (1_000, "1 (longest)", Pen { ink: Ink(0xe0, 0x8a, 0x2e), width: 7.0, dash: None }),
+    (1_000, "1 (maximum)", Pen { ink: Ink(0xe0, 0x8a, 0x2e), width: 7.0, dash: None }),
     (990, "0.99", Pen { ink: Ink(0x9c, 0x2f, 0x6e), width: 4.5, dash: None }),
     (950, "0.95", Pen { ink: Ink(0x8f, 0xd0, 0xf0), width: 2.5, dash: None }),
     (500, "0.5 (median)", Pen { ink: Ink(0x10, 0x3e, 0x7b), width: 1.2, dash: None }),
 ];
 
-/// A mark for every operation.
+/// Draws a scatter plot with one mark per operation.
 pub(crate) fn latency_raw(run: &Run<'_>) -> Result<Sheet, DrawError> {
     let scale = scale(run);
     let key = |(outcome, text): (Kind, &str)| Key {
@@ -30,9 +30,9 @@ pub(crate) fn latency_raw(run: &Run<'_>) -> Result<Sheet, DrawError> {
         pen: pen(outcome),
         text: text.to_owned(),
     };
-    let legend = [(Kind::Ok, "ok"), (Kind::Info, "info: nobody knows"), (Kind::Fail, "fail")];
+    let legend = [(Kind::Ok, "ok"), (Kind::Info, "info: outcome unknown"), (Kind::Fail, "fail")];
     let plot = Plot {
-        title: "latency in ms of each operation, by the time at which it began",
+        title: "latency of each operation in ms, by start time",
         legend: legend.map(key).into(),
         ticks: scale.ticks(),
     };
@@ -46,7 +46,7 @@ pub(crate) fn latency_raw(run: &Run<'_>) -> Result<Sheet, DrawError> {
                     place(frame.x(it.invocation.time), y)
                 })
                 .collect();
-            // Marks at the same place look like one.
+            // Drop duplicate marks, which would look identical.
             places.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
             places.dedup();
             let steps = places.into_iter().flat_map(|place| mark(outcome, place));
@@ -64,7 +64,7 @@ fn pen(outcome: Kind) -> Pen {
     Pen { ink: ink::of_mark(outcome), width, dash: None }
 }
 
-/// A dot, a triangle or a cross.
+/// Returns the mark for an outcome: a dot, a triangle or a cross.
 fn mark(outcome: Kind, (x, y): (f32, f32)) -> Vec<Step> {
     let (from, to) = (|dx, dy| Step::From(x + dx, y + dy), |dx, dy| Step::To(x + dx, y + dy));
     match outcome {
@@ -74,7 +74,7 @@ fn mark(outcome: Kind, (x, y): (f32, f32)) -> Vec<Step> {
     }
 }
 
-/// Quantiles in windows of the run.
+/// Plots latency quantiles for each time window of the run.
 pub(crate) fn quantiles(run: &Run<'_>) -> Result<Sheet, DrawError> {
     let scale = scale(run);
     let key = |(_, name, pen): (usize, &str, Pen)| Key {
@@ -84,7 +84,7 @@ pub(crate) fn quantiles(run: &Run<'_>) -> Result<Sheet, DrawError> {
     };
     let span = crate::text::seconds(run.end_ns / windows_count(run));
     let plot = Plot {
-        title: &format!("quantiles of the latency in ms, in windows of {span}"),
+        title: &format!("latency quantiles in ms, in windows of {span}"),
         legend: QUANTILES.map(key).into(),
         ticks: scale.ticks(),
     };

@@ -1,6 +1,6 @@
-//! Latencies and rates over the time of a run: a panel for each function, all with the same scales.
+//! Plots of latency and throughput over time, with one panel per operation type and shared scales.
 //!
-//! Faults are shaded, with their names above what they shade.
+//! Faults are shaded, and labeled above the shaded area.
 
 mod curves;
 mod frame;
@@ -23,27 +23,27 @@ use crate::run::Run;
 use crate::sheet::{Anchor, Pen, Sheet, Step};
 use crate::text::counted;
 
-/// Functions that have a panel of their own; the others share the last one.
+/// Maximum number of panels. Any further operation types share the last one.
 const PANELS_MAX: usize = 3;
 const SIZE: (u16, u16) = (900, 400);
 const OUTCOMES: [Kind; 3] = [Kind::Ok, Kind::Info, Kind::Fail];
 
-/// The operations of one function, or of several.
+/// The operations shown in one panel, of one or several types.
 struct Panel<'r> {
     name: String,
     operations: Vec<&'r Operation<'r>>,
 }
 
-/// What a plot has beside its panels.
+/// The parts of a plot that all its panels share.
 struct Plot<'p> {
     title: &'p str,
     legend: Vec<Key>,
-    /// Lines across, as parts of the height from below, with their labels.
+    /// Horizontal grid lines, as fractions of the height from the bottom, with their labels.
     ticks: Vec<(f32, String)>,
 }
 
 impl Plot<'_> {
-    /// Draws all panels; `fill` draws what is in one of them.
+    /// Draws all panels, calling `fill` for the contents of each.
     fn draw(
         self,
         run: &Run<'_>,
@@ -62,14 +62,14 @@ impl Plot<'_> {
         }
         if panels.is_empty() {
             let middle = (f32::from(SIZE.0) / 2.0, f32::from(SIZE.1) / 2.0);
-            let text = "No client has asked anything.";
+            let text = "No requests were made.";
             sheet.text(middle, Anchor::Middle, (13.0, FAINT), text);
         }
         Ok(sheet)
     }
 }
 
-/// The operations by function: those that are asked most have panels of their own.
+/// Groups the operations by type. The most frequent types get their own panels.
 fn panels<'r>(run: &'r Run<'_>) -> Vec<Panel<'r>> {
     let mut panels: Vec<Panel<'r>> = Vec::new();
     for operation in &run.operations {
@@ -92,18 +92,18 @@ fn panels<'r>(run: &'r Run<'_>) -> Vec<Panel<'r>> {
     panels
 }
 
-/// How long an operation took, ns; one that is open has taken as long as the run has lasted since.
+/// Returns an operation's latency in ns. An incomplete operation lasts until the end of the run.
 fn latency(run: &Run<'_>, operation: &Operation<'_>) -> u64 {
     let end = operation.completion.map_or(run.end_ns, |completion| completion.time);
     end.saturating_sub(operation.invocation.time)
 }
 
-/// In how many parts a run is divided, so that many have operations enough to say something.
+/// Returns the number of time windows, chosen so that most contain enough operations.
 fn windows_count(run: &Run<'_>) -> u64 {
     (run.operations.len() as u64 / 10).clamp(5, 40)
 }
 
-/// The window of a time, and the middle of a window.
+/// Returns the index of the window that contains time `at`.
 fn window(run: &Run<'_>, at: u64) -> usize {
     let count = windows_count(run);
     let place = u128::from(at) * u128::from(count) / u128::from(run.end_ns.max(1));
@@ -114,7 +114,7 @@ fn middle_of(run: &Run<'_>, window: usize) -> u64 {
     run.end_ns / windows_count(run) * (2 * window as u64 + 1) / 2
 }
 
-/// A line through those windows that have a value: where one has none, the line is broken.
+/// Connects the windows that have a value, leaving gaps at those that do not.
 fn through<V: Copy>(values: &[Option<V>], place: impl Fn(usize, V) -> (f32, f32)) -> Vec<Step> {
     let mut steps = Vec::new();
     for (at, value) in values.iter().enumerate() {
@@ -126,7 +126,7 @@ fn through<V: Copy>(values: &[Option<V>], place: impl Fn(usize, V) -> (f32, f32)
     steps
 }
 
-/// The pen of an outcome; dashes tell them apart without colours.
+/// Returns the pen for an outcome. The dash patterns distinguish outcomes without color.
 fn pen_of(outcome: Kind) -> Pen {
     let (width, dash) = match outcome {
         Kind::Ok | Kind::Invoke => (2.0, None),

@@ -1,4 +1,4 @@
-//! How many operations ended in a second, by outcome.
+//! The throughput plot: completed operations per second, by outcome.
 
 use squall_history::Kind;
 
@@ -9,7 +9,7 @@ use crate::run::Run;
 use crate::sheet::{Sheet, Step};
 use crate::text::{seconds, thousandths};
 
-/// A line for each outcome, in windows of the run.
+/// Plots the rate of each outcome for each time window of the run.
 pub(crate) fn rate(run: &Run<'_>) -> Result<Sheet, DrawError> {
     let panels = panels(run);
     let all = panels.iter().flat_map(|panel| OUTCOMES.map(|outcome| rates(run, panel, outcome)));
@@ -24,7 +24,7 @@ pub(crate) fn rate(run: &Run<'_>) -> Result<Sheet, DrawError> {
     };
     let span = seconds(run.end_ns / windows_count(run));
     let plot = Plot {
-        title: &format!("operations that ended per second, in windows of {span}"),
+        title: &format!("completed operations per second, in windows of {span}"),
         legend: OUTCOMES.map(key).into(),
         ticks: (0..=top / step).map(|at| tick(at * step)).collect(),
     };
@@ -40,7 +40,7 @@ pub(crate) fn rate(run: &Run<'_>) -> Result<Sheet, DrawError> {
     })
 }
 
-/// Thousandths of operations a second, in each window.
+/// Returns the rate in each window, in thousandths of an operation per second.
 fn rates(run: &Run<'_>, panel: &Panel<'_>, outcome: Kind) -> Vec<u64> {
     let mut counts = vec![0_u64; usize::try_from(windows_count(run)).unwrap_or(1)];
     for operation in panel.operations.iter().filter(|it| it.outcome() == outcome) {

@@ -1,22 +1,22 @@
-//! The scale of durations: logarithmic, since what takes long may take a thousand times as long.
+//! The scale for durations, which is logarithmic because they span several orders of magnitude.
 
 use crate::text::thousandths;
 
-/// Over whole powers of ten; what is shorter than the least of them lies below, at 0.
+/// A scale that spans whole powers of ten. Durations below 1 µs are drawn separately, at 0.
 pub(crate) struct Scale {
-    /// Digits of the least and the greatest time, ns.
+    /// The base-10 exponents of the lower and upper bounds, in ns.
     low: u32,
     high: u32,
     has_zero: bool,
 }
 
-/// Shorter times than 1 µs are none: ten to this many ns.
+/// The exponent of the shortest duration shown, in ns. Anything below 1 µs counts as zero.
 const LOW_MIN: u32 = 3;
-/// Where 0 is, and where the logarithms begin, if anything took no time.
+/// The positions of 0 and of the start of the logarithmic range, if any duration is zero.
 const ZERO: (f32, f32) = (0.05, 0.14);
 
 impl Scale {
-    /// A scale for these durations, ns, of so many powers of ten at least.
+    /// Returns a scale for these durations in ns that spans at least `decades_min` powers of ten.
     pub(crate) fn of(all: impl Iterator<Item = u64> + Clone, decades_min: u32) -> Self {
         let least = 10_u64.pow(LOW_MIN);
         let low = all.clone().filter(|ns| *ns >= least).min().map_or(6, u64::ilog10);
@@ -27,7 +27,7 @@ impl Scale {
         Self { low: low.min(high - decades_min), high, has_zero }
     }
 
-    /// Where a duration is, as a part of the whole length.
+    /// Returns the position of a duration, as a fraction of the axis length.
     pub(crate) fn part(&self, ns: u64) -> f32 {
         if ns < 10_u64.pow(LOW_MIN) {
             return ZERO.0;
@@ -37,8 +37,8 @@ impl Scale {
         zero + (1.0 - zero) * (libm::log10f(ns as f32) - self.low as f32) / decades
     }
 
-    /// Every power of ten, in ms, and 0 if anything took no time. Where there are few, some times
-    /// between them, too.
+    /// Returns ticks in ms at each power of ten, and at 0 if any duration is zero. Narrow scales
+    /// also get intermediate ticks.
     pub(crate) fn ticks(&self) -> Vec<(f32, String)> {
         let zero = self.has_zero.then(|| (ZERO.0, "0".to_owned()));
         let firsts: &[u64] = if self.high - self.low < 3 { &[1, 2, 5] } else { &[1] };

@@ -1,29 +1,29 @@
-//! Which links are cut, by the faults that are in force.
+//! Tracks the links that are cut by the faults in force.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::Value;
 
-/// The links that each fault cuts, as sender and receiver.
+/// The links that each fault cuts, as pairs of sender and receiver.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cuts(BTreeMap<u64, BTreeSet<(String, String)>>);
 
 impl Cuts {
-    /// A fault begins with these targets, or ends. Says whether links are concerned.
+    /// Starts a fault, or ends it if `targets` is `None`. Returns whether it affects any links.
     pub(super) fn change(&mut self, fault: u64, targets: Option<&str>) -> bool {
         let Some(targets) = targets else { return self.0.remove(&fault).is_some() };
         let cut = links(&Value::from_json(targets).unwrap_or_default());
         !cut.is_empty() && self.0.insert(fault, cut).is_none()
     }
 
-    /// Every link that is cut, once.
+    /// Returns all cut links, without duplicates.
     pub(super) fn all(&self) -> impl Iterator<Item = &(String, String)> {
         self.0.values().flatten().collect::<BTreeSet<_>>().into_iter()
     }
 }
 
-/// What the words of a partition mean: groups that hear nothing of each other, or for each node
-/// those that it does not hear.
+/// Returns the links that a partition cuts. Its targets are either mutually isolated groups, or a
+/// list of blocked senders for each node.
 pub(super) fn links(targets: &Value) -> BTreeSet<(String, String)> {
     if let Some(groups) = targets.get("groups").and_then(Value::as_list) {
         let groups: Vec<Vec<&str>> = groups.iter().map(names).collect();

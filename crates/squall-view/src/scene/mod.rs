@@ -1,27 +1,26 @@
-//! A run as the page shows it: rows that are only ever added, so that a page can follow a run, and
-//! a run that was changed in its middle shares its first rows with the run before.
+//! The data that the page displays for a run, as append-only rows. This lets the page follow a live
+//! run, and a run that was rewound and changed shares a prefix of rows with the original.
 //!
-//! Each row is a JSON array: a letter, in most rows a time in µs since the start, and what follows
-//! here. Actors, names, messages and operations are numbered by their rows, from 0. Each row is a
-//! line.
+//! Each row is a JSON array on its own line: a letter, usually a time in µs since the start, and
+//! the fields below. Actors, names, messages and operations are numbered from 0 in row order.
 //!
 //! | row | | meaning |
 //! |---|---|---|
-//! | `a` | `name, role` | an actor: a `node`, a `service`, or a `client` with the name that reports give it |
-//! | `n` | `name` | a name of messages |
-//! | `m` | `t, took, from, to, name, link, body` | a message; `took` is -1 if it is not known when it arrives. `link` counts earlier ones of this name on this way. `body` is its JSON text, or words if it is binary |
-//! | `r` | `t, message` | it arrives at another time than `took` said |
-//! | `l` | `t, message, why` | it is lost: `drop`, `cut`, `down`, `queue`, `end`, `nowhere` |
-//! | `t` | `t, from, to, count` | so many messages were sent on this way since its last such row: for real members, whose messages are counted only |
-//! | `w` | `t, message, what` | somebody touches it on its way: `hold`, `deliver`, `repeat`, `lose` |
-//! | `o` | `t, process, node, f, value, index` | a client asks a node; `index` is the place in the history. What people ask by hand has a negative process |
-//! | `d` | `t, operation, result, value, error, index` | its end: `ok`, `fail` or `info`; `value` is `null` if it is that of the request |
-//! | `v` | `t, node, fields` | values that a node shows of itself; `null`: no longer there |
+//! | `a` | `name, role` | an actor: a `node`, a `service`, or a `client` named as in reports |
+//! | `n` | `name` | a message name |
+//! | `m` | `t, took, from, to, name, link, body` | a message; `took` is -1 if its arrival time is unknown. `link` counts earlier messages with this name on this link. `body` is its JSON text, or a summary if it is binary |
+//! | `r` | `t, message` | a message arrives at a different time than `took` predicted |
+//! | `l` | `t, message, why` | a message is lost: `drop`, `cut`, `down`, `queue`, `end`, `nowhere` |
+//! | `t` | `t, from, to, count` | the number of messages on this link since its last such row; used for real members, whose messages are only counted |
+//! | `w` | `t, message, what` | a manual edit of a message in flight: `hold`, `deliver`, `repeat`, `lose` |
+//! | `o` | `t, process, node, f, value, index` | a client request; `index` is its position in the history. Manual requests have a negative process |
+//! | `d` | `t, operation, result, value, error, index` | a request completes: `ok`, `fail` or `info`; `value` is `null` if it equals the request's |
+//! | `v` | `t, node, fields` | changes to a node's view; `null` removes a field |
 //! | `x` | `t, node, life` | `start`, `kill`, `pause`, `resume` or `exit` |
 //! | `f` | `t, id, begins, what, whom, nodes` | a fault begins or ends |
-//! | `c` | `t, [from, to, from, to, …]` | all links that are cut from now on, in their direction |
+//! | `c` | `t, [from, to, from, to, …]` | all directed links that are cut from now on |
 //! | `p` | `t, name` | a phase begins |
-//! | `h` | `t, kind, text` | a sentence about what happened |
+//! | `h` | `t, kind, text` | a sentence that describes an event |
 
 mod cuts;
 mod sentences;
@@ -38,24 +37,23 @@ use crate::run::{ReadError, whom};
 
 pub use self::sentences::Tone;
 
-/// Bodies of so many messages are in the rows; those of later messages are left out.
+/// Number of messages whose bodies are included; later bodies are omitted.
 const BODIES_MAX: u32 = 200_000;
-/// Bytes of a body that is shown whole.
+/// Maximum size of a displayed body; for a larger one, only the size is shown.
 const BODY_BYTES_MAX: usize = 2_000;
-/// Between two rows. No other line break is in the rows, so a page can read a long run piece by
-/// piece.
+/// The row separator. Rows contain no other line breaks, so the page can parse them incrementally.
 const ROW_END: &str = ",\n";
-/// Letters of a line that a node prints.
+/// Length at which a node's output line is truncated.
 const LINE_CHARS_MAX: usize = 300;
 
-/// An operation without an end.
+/// An operation that has not completed yet.
 #[derive(Clone, Debug)]
 struct Open {
-    /// Its value, as JSON.
+    /// The request's value, as JSON.
     value: String,
-    /// The number of its row.
+    /// The operation's number.
     operation: u32,
-    /// Whether it asks for a key: then a read is answered with the key and its value.
+    /// Whether the request names a key, in which case a read returns a key-value pair.
     has_key: bool,
 }
 
@@ -63,28 +61,28 @@ struct Open {
 #[derive(Clone, Debug, Default)]
 pub struct Scene {
     text: String,
-    /// Where each row begins.
+    /// The offset of each row in `text`.
     starts: Vec<usize>,
-    /// The number of each actor's row.
+    /// Each actor's number, by name.
     actors: HashMap<String, u32>,
     actors_count: u32,
     names: HashMap<String, u32>,
-    /// Messages that are on their way: their number, and when they should arrive.
+    /// Messages in flight, each with its number and expected arrival time.
     flying: HashMap<u64, (u32, Option<u64>)>,
     messages_count: u32,
-    /// Operations that are open, by process.
+    /// Pending operations, by process.
     open: HashMap<i64, Open>,
     operations_count: u32,
     cuts: Cuts,
-    /// Role and term of each node that has them.
+    /// The role and term of each node that reports them.
     roles: BTreeMap<String, (String, u64)>,
-    /// The newest term, and who has asked for votes in it. `None`: somebody has won.
+    /// The latest term and its candidates, or `None` once one of them has won.
     votes: (u64, Option<Vec<String>>),
     end_us: u64,
 }
 
 impl Scene {
-    /// A run of which nothing is known but who takes part.
+    /// Creates a scene that contains only the actors in `header`.
     #[must_use]
     pub fn new(header: &Header) -> Self {
         let mut scene = Self::default();
@@ -99,7 +97,7 @@ impl Scene {
     /// Reads a whole trace.
     ///
     /// # Errors
-    /// If it cannot be read, or is none.
+    /// Fails if the trace is unreadable or invalid.
     pub fn read(mut trace: impl BufRead) -> Result<(Header, Self), ReadError> {
         let (mut text, mut number) = (Vec::new(), 1);
         let mut next = |text: &mut Vec<u8>| {
@@ -117,25 +115,25 @@ impl Scene {
         Ok((header, scene))
     }
 
-    /// The number of rows.
+    /// Returns the number of rows.
     #[must_use]
     pub fn len(&self) -> usize {
         self.starts.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no rows.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.starts.is_empty()
     }
 
-    /// The time of the last line, µs since the start.
+    /// Returns the time of the last event, in µs since the start.
     #[must_use]
     pub const fn end_us(&self) -> u64 {
         self.end_us
     }
 
-    /// The rows from this one on, as a JSON array.
+    /// Returns the rows starting at `row` as a JSON array.
     #[must_use]
     pub fn json_from(&self, row: usize) -> String {
         let start = self.starts.get(row).copied().unwrap_or(self.text.len());
@@ -143,7 +141,7 @@ impl Scene {
         ["[", rows.strip_suffix(ROW_END).unwrap_or(rows), "]"].concat()
     }
 
-    /// The sentences among the rows from this one on, each with its time, µs since the start.
+    /// Returns the sentences starting at `row`, each with its time in µs since the start.
     #[must_use]
     pub fn sentences_from(&self, row: usize) -> Vec<(u64, String)> {
         let starts = self.starts.get(row..).unwrap_or_default();
@@ -158,7 +156,7 @@ impl Scene {
         said.filter_map(read).collect()
     }
 
-    /// How many of the first rows are the same in another run.
+    /// Returns the number of leading rows that are identical in `other`.
     #[must_use]
     pub fn shared_with(&self, other: &Self) -> usize {
         let (ours, theirs) = (self.text.as_bytes(), other.text.as_bytes());
@@ -195,7 +193,7 @@ impl Scene {
         }
     }
 
-    /// Adds a sentence about what happened at this time, ns.
+    /// Adds a sentence that describes an event at time `t`, in ns.
     pub fn say(&mut self, t: u64, tone: Tone, text: &str) {
         self.end_us = self.end_us.max(us(t));
         self.row('h', t, |out| {
@@ -205,29 +203,28 @@ impl Scene {
         });
     }
 
-    /// Adds how many messages were sent from one node to another since this was last told, at this
-    /// time, ns.
+    /// Adds the number of messages sent on a link since its previous count, at time `t` in ns.
     pub fn count(&mut self, t: u64, from: &str, to: &str, count: u64) {
         self.end_us = self.end_us.max(us(t));
         let (from, to) = (self.actor(from, Role::Node), self.actor(to, Role::Node));
         self.row('t', t, |out| {
-            write!(out, "{from},{to},{count}").expect("a string takes everything");
+            write!(out, "{from},{to},{count}").expect("writing to a string cannot fail");
         });
     }
 
-    /// Adds a row with a time.
+    /// Adds a timestamped row.
     fn row(&mut self, letter: char, t: u64, rest: impl FnOnce(&mut String)) {
         self.starts.push(self.text.len());
-        write!(self.text, "[\"{letter}\",{},", us(t)).expect("a string takes everything");
+        write!(self.text, "[\"{letter}\",{},", us(t)).expect("writing to a string cannot fail");
         rest(&mut self.text);
         self.text.push(']');
         self.text.push_str(ROW_END);
     }
 
-    /// Adds a row that gives something its number.
+    /// Adds a row that defines an actor or a message name.
     fn definition(&mut self, letter: char, rest: impl FnOnce(&mut String)) {
         self.starts.push(self.text.len());
-        write!(self.text, "[\"{letter}\",").expect("a string takes everything");
+        write!(self.text, "[\"{letter}\",").expect("writing to a string cannot fail");
         rest(&mut self.text);
         self.text.push(']');
         self.text.push_str(ROW_END);
@@ -240,7 +237,7 @@ impl Scene {
         self.named_actor(name, name, role)
     }
 
-    /// A new actor that people know by another name than the trace.
+    /// Adds an actor whose display name may differ from its name in the trace.
     fn named_actor(&mut self, name: &str, shown: &str, role: Role) -> u32 {
         let number = self.actors_count;
         self.actors_count += 1;
@@ -252,7 +249,7 @@ impl Scene {
         };
         self.definition('a', |out| {
             quote(shown, out);
-            write!(out, ",\"{role}\"").expect("a string takes everything");
+            write!(out, ",\"{role}\"").expect("writing to a string cannot fail");
         });
         number
     }
@@ -260,7 +257,7 @@ impl Scene {
     fn send(&mut self, line: &Line<'_>) {
         let name = line.name.as_deref().unwrap_or_default();
         let to = line.to.as_deref().unwrap_or_default();
-        // Set-up is the same in every run.
+        // Skip initialization, which is the same in every run.
         if matches!(name, "init" | "init_ok") {
             return;
         }
@@ -282,7 +279,7 @@ impl Scene {
                 None => write!(out, "-1"),
             }
             .and_then(|()| write!(out, ",{from},{to},{name},{link}"))
-            .expect("a string takes everything");
+            .expect("writing to a string cannot fail");
             if message < BODIES_MAX {
                 body(line, out);
             }
@@ -299,24 +296,24 @@ impl Scene {
         let Some((message, due)) = line.of.and_then(|of| self.flying.remove(&of)) else { return };
         if due.map(us) != Some(us(line.t)) {
             self.row('r', line.t, |out| {
-                write!(out, "{message}").expect("a string takes everything");
+                write!(out, "{message}").expect("writing to a string cannot fail");
             });
         }
     }
 
     fn lose(&mut self, t: u64, message: u32, why: &str) {
         self.row('l', t, |out| {
-            write!(out, "{message},").expect("a string takes everything");
+            write!(out, "{message},").expect("writing to a string cannot fail");
             quote(why, out);
         });
     }
 
-    /// An edit of the plan does something to a message that is under way.
+    /// Records a manual edit of a message in flight.
     fn touch(&mut self, line: &Line<'_>) {
         let flying = line.of.and_then(|of| self.flying.get(&of));
         let Some(message) = flying.map(|(message, _)| *message) else { return };
         self.row('w', line.t, |out| {
-            write!(out, "{message},").expect("a string takes everything");
+            write!(out, "{message},").expect("writing to a string cannot fail");
             quote(line.what_is_done.as_deref().unwrap_or_default(), out);
         });
         self.say_touched(line);
@@ -338,22 +335,22 @@ impl Scene {
             self.operations_count += 1;
             self.row('o', line.t, |out| {
                 let node = node.map_or(-1, i64::from);
-                write!(out, "{process},{node},").expect("a string takes everything");
+                write!(out, "{process},{node},").expect("writing to a string cannot fail");
                 quote(line.f.as_deref().unwrap_or_default(), out);
                 let index = line.index.unwrap_or(0);
-                write!(out, ",{value},{index}").expect("a string takes everything");
+                write!(out, ",{value},{index}").expect("writing to a string cannot fail");
             });
             return;
         }
         let Some(open) = self.open.remove(&process) else { return };
         let Open { value: asked, operation, has_key } = open;
-        // Most answers to writes repeat the request.
+        // Most responses to writes repeat the request's value.
         let value = if value == asked { "null" } else { value };
         let error = line.error.map_or("null", |error| error.get());
         self.row('d', line.t, |out| {
             let index = line.index.unwrap_or(0);
             write!(out, "{operation},\"{done}\",{value},{error},{index}")
-                .expect("a string takes everything");
+                .expect("writing to a string cannot fail");
         });
         self.say_done(line, has_key);
     }
@@ -362,7 +359,7 @@ impl Scene {
         let node = self.actor(&line.a, Role::Node);
         let fields = line.fields.map_or("{}", |fields| fields.get());
         self.row('v', line.t, |out| {
-            write!(out, "{node},{fields}").expect("a string takes everything");
+            write!(out, "{node},{fields}").expect("writing to a string cannot fail");
         });
         self.say_role(line.t, &line.a, fields);
     }
@@ -371,7 +368,7 @@ impl Scene {
         let node = self.actor(&line.a, Role::Node);
         let life = line.what_is_done.as_deref().unwrap_or_default();
         self.row('x', line.t, |out| {
-            write!(out, "{node},").expect("a string takes everything");
+            write!(out, "{node},").expect("writing to a string cannot fail");
             quote(life, out);
         });
         self.say_life(line);
@@ -386,7 +383,7 @@ impl Scene {
         let targets = line.targets.map_or("{}", |targets| targets.get());
         let id = line.id.unwrap_or(0);
         self.row('f', line.t, |out| {
-            write!(out, "{id},{},", u8::from(begins)).expect("a string takes everything");
+            write!(out, "{id},{},", u8::from(begins)).expect("writing to a string cannot fail");
             quote(what, out);
             out.push(',');
             quote(&whom(targets), out);
@@ -402,14 +399,14 @@ impl Scene {
     }
 }
 
-/// µs of ns.
+/// Converts nanoseconds to microseconds.
 const fn us(ns: u64) -> u64 {
     ns / 1_000
 }
 
-/// Adds a text as JSON.
+/// Appends `text` as a JSON string.
 fn quote(text: &str, out: &mut String) {
-    // Most names need no escape.
+    // Most names need no escaping.
     if text.bytes().all(|b| b.is_ascii_graphic() && b != b'"' && b != b'\\' || b == b' ') {
         out.push('"');
         out.push_str(text);
@@ -419,7 +416,7 @@ fn quote(text: &str, out: &mut String) {
     }
 }
 
-/// Adds what people can read of a message.
+/// Appends a human-readable form of a message's body.
 fn body(line: &Line<'_>, out: &mut String) {
     out.push(',');
     let json = line.body.map_or("", |body| body.get());
@@ -428,7 +425,7 @@ fn body(line: &Line<'_>, out: &mut String) {
         None if json.len() <= BODY_BYTES_MAX => quote(json, out),
         None => {
             let size = squall_history::grouped(json.len() as u64);
-            write!(out, "\"{size} bytes\"").expect("a string takes everything");
+            write!(out, "\"{size} bytes\"").expect("writing to a string cannot fail");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What happened, one sentence an event. The page and the terminal say the same.
+//! Describes each event in one sentence, for both the page and the terminal.
 
 use std::borrow::Cow;
 
@@ -10,42 +10,42 @@ use super::{LINE_CHARS_MAX, Scene, systems};
 use crate::run::whom;
 use crate::text::cut;
 
-/// The error of a request that was not answered in time.
+/// The error for a request that timed out.
 const NET_TIMEOUT: &str = "net-timeout";
-/// The error of a request whose answer was wrong.
+/// The error for a request whose response was invalid.
 const MALFORMED_REPLY: &str = "malformed-reply";
-/// Letters of a transaction.
+/// Length at which the description of a transaction is truncated.
 const DEED_CHARS_MAX: usize = 120;
-/// Messages of a room that are shown; beyond it, the last ones are.
+/// Maximum number of chat messages quoted; only the newest are shown.
 const MESSAGES_SHOWN: usize = 5;
 
-/// What a sentence is about: the page has a sign for each.
+/// The category of a sentence, which determines its icon on the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// Something was broken.
+    /// A fault was injected.
     Fault,
-    /// It was mended.
+    /// A fault ended.
     Heal,
-    /// A node leads.
+    /// A node became the leader.
     Leader,
-    /// Another change of roles.
+    /// Any other role change.
     Role,
-    /// A request was answered.
+    /// A request succeeded.
     Ok,
-    /// It was refused: it has certainly not happened.
+    /// A request failed and definitely had no effect.
     Refused,
-    /// Nobody knows whether it has happened.
+    /// A request's outcome is unknown.
     Unknown,
-    /// A promise is broken.
+    /// A guarantee was violated.
     Broken,
-    /// A node has said something that is no message.
+    /// A node printed output other than a message.
     Said,
-    /// The run takes its course.
+    /// The run entered a new phase.
     Phase,
 }
 
 impl Tone {
-    /// Its name in the rows.
+    /// Returns the name used in the rows.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -66,9 +66,9 @@ impl Tone {
 impl Scene {
     pub(super) fn say_phase(&mut self, t: u64, name: &str) {
         let text = match name {
-            "main" => "Clients begin.",
+            "main" => "Clients start sending requests.",
             "heal" => "All faults end.",
-            "final" => "Clients ask for the last time.",
+            "final" => "Clients make their final requests.",
             _ => return,
         };
         self.say(t, Tone::Phase, text);
@@ -78,21 +78,23 @@ impl Scene {
         let node = &line.a;
         let is_first = line.incarnation.unwrap_or(0) == 0;
         let (tone, text) = match line.what_is_done.as_deref().unwrap_or_default() {
-            "start" if !is_first => (Tone::Heal, format!("{node} was started again.")),
+            "start" if !is_first => (Tone::Heal, format!("{node} was restarted.")),
             "kill" => (Tone::Fault, format!("{node} was killed.")),
             "pause" => (Tone::Fault, format!("{node} was paused.")),
-            "resume" => (Tone::Heal, format!("{node} goes on.")),
-            "absent" => (Tone::Phase, format!("{node} can join: start {node}.")),
+            "resume" => (Tone::Heal, format!("{node} was resumed.")),
+            "absent" => {
+                (Tone::Phase, format!("{node} has not joined yet; to add it, type: start {node}."))
+            }
             "exit" => {
-                let status = line.status.as_deref().unwrap_or("nobody knows why");
-                (Tone::Broken, format!("{node} has ended by itself: {}.", plain(status)))
+                let status = line.status.as_deref().unwrap_or("reason unknown");
+                (Tone::Broken, format!("{node} exited unexpectedly: {}.", plain(status)))
             }
             _ => return,
         };
         self.say(line.t, tone, &text);
     }
 
-    /// A node has changed its view of itself: who leads, and who would like to.
+    /// Describes a change of role or term in a node's view.
     pub(super) fn say_role(&mut self, t: u64, node: &str, fields: &str) {
         if !fields.contains("\"role\"") && !fields.contains("\"term\"") {
             return;
@@ -113,24 +115,24 @@ impl Scene {
             "candidate" if is_new => {
                 self.say_lost_votes(t, term);
                 self.votes.1.iter_mut().for_each(|nodes| nodes.push(node.to_owned()));
-                self.say(t, Tone::Role, &format!("{node} asks for votes in term {term}."));
+                self.say(t, Tone::Role, &format!("{node} requests votes in term {term}."));
             }
             "pre-candidate" if role != before => {
-                let text = format!("{node} hears no leader, and asks who would vote for it.");
+                let text = format!("{node} has not heard from a leader and starts a pre-vote.");
                 self.say(t, Tone::Role, &text);
             }
             "follower" if before == "leader" => {
                 let why = match term > term_before {
-                    true => format!(": it has heard of the newer term {term}"),
+                    true => format!(" after seeing the newer term {term}"),
                     false => String::new(),
                 };
-                self.say(t, Tone::Role, &format!("{node} leads no longer{why}."));
+                self.say(t, Tone::Role, &format!("{node} stepped down as leader{why}."));
             }
             _ => {}
         }
     }
 
-    /// There is a vote in this term: an earlier one that nobody has won never will be.
+    /// Reports a split vote in the previous election once one starts in the newer `term`.
     fn say_lost_votes(&mut self, t: u64, term: u64) {
         if term <= self.votes.0 {
             return;
@@ -140,13 +142,15 @@ impl Scene {
             && !others.is_empty()
         {
             let nodes = format!("{} and {last}", others.join(", "));
-            let text = format!("Nobody won term {before}: of {nodes}, none got enough votes.");
+            let text = format!(
+                "Nobody won term {before}: the candidates {nodes} all fell short of a majority."
+            );
             self.say(t, Tone::Role, &text);
         }
     }
 
     pub(super) fn say_fault(&mut self, t: u64, what: &str, targets: &str, begins: bool) {
-        // Lives of nodes speak for themselves.
+        // Kills and pauses are already described by the node's lifecycle events.
         if matches!(what, "kill" | "pause") {
             return;
         }
@@ -155,18 +159,18 @@ impl Scene {
         let cut = links(&Value::from_json(targets).unwrap_or_default());
         let text = match (cut.len(), begins) {
             (0, true) => format!("{}: {names}.", described(what)),
-            (0, false) => format!("{} is over: {names}.", described(what)),
+            (0, false) => format!("{} ended: {names}.", described(what)),
             (count, _) => {
                 if let Some(node) = isolated(&names) {
-                    let done = if begins { "was isolated" } else { "is connected again" };
+                    let done = if begins { "was isolated" } else { "was reconnected" };
                     return self.say(t, tone, &format!("{node} {done}."));
                 }
                 let link = named(&cut.into_iter().collect::<Vec<_>>());
                 match (link, begins) {
                     (Some(link), true) => format!("{link} was cut."),
                     (Some(link), false) => format!("{link} was healed."),
-                    (None, true) => format!("The network was cut: {names}."),
-                    (None, false) if count > 0 => format!("The network was healed: {names}."),
+                    (None, true) => format!("The network was partitioned: {names}."),
+                    (None, false) if count > 0 => format!("The partition was healed: {names}."),
                     (None, false) => return,
                 }
             }
@@ -174,12 +178,12 @@ impl Scene {
         self.say(t, tone, &text);
     }
 
-    /// Somebody has touched a message on its way.
+    /// Describes a manual edit of a message in flight.
     pub(super) fn say_touched(&mut self, line: &Line<'_>) {
         let (tone, done) = match line.what_is_done.as_deref().unwrap_or_default() {
             "hold" => (Tone::Fault, "was held"),
             "deliver" => (Tone::Heal, "was delivered"),
-            "repeat" => (Tone::Fault, "was sent twice"),
+            "repeat" => (Tone::Fault, "was duplicated"),
             _ => (Tone::Fault, "was dropped"),
         };
         let text = |text: &Option<Cow<'_, str>>| text.as_deref().unwrap_or("?").to_owned();
@@ -187,11 +191,11 @@ impl Scene {
         self.say(
             line.t,
             tone,
-            &format!("The message {} from {from} to {to} {done}.", plain(&name)),
+            &format!("The {} message from {from} to {to} {done}.", plain(&name)),
         );
     }
 
-    /// An operation has ended. `has_key`: it asked for a key.
+    /// Describes a completed operation. `has_key` is true if the request named a key.
     pub(super) fn say_done(&mut self, line: &Line<'_>, has_key: bool) {
         let (client, was, does) = match line.process {
             Some(process) if process >= 0 => (format!("Client {process}"), "was", "does"),
@@ -208,15 +212,15 @@ impl Scene {
             ("ok", _) => (Tone::Ok, format!("{client} {} at {node}.", deed(f, &value, has_key))),
             (_, MALFORMED_REPLY) => {
                 let why = reason(&error);
-                (Tone::Unknown, format!("The answer of {node} to {whom} was invalid{why}."))
+                (Tone::Unknown, format!("The response from {node} to {whom} was invalid{why}."))
             }
-            ("fail", NET_TIMEOUT) => (Tone::Refused, format!("{node} did not answer {whom}.")),
+            ("fail", NET_TIMEOUT) => (Tone::Refused, format!("{node} did not respond to {whom}.")),
             ("fail", _) => {
                 (Tone::Refused, format!("{client} {was} refused by {node}{}.", reason(&error)))
             }
             _ => {
                 let text = format!(
-                    "{client} {does} not know whether {node} did this: {}.",
+                    "{client} {does} not know whether {node} executed this request: {}.",
                     plain(&request(f, &value))
                 );
                 (Tone::Unknown, text)
@@ -225,17 +229,17 @@ impl Scene {
         self.say(line.t, tone, &text);
     }
 
-    /// A node has printed something that is no message.
+    /// Describes a line of node output that is not a message.
     pub(super) fn line(&mut self, line: &Line<'_>) {
         let text = plain(line.text.as_deref().unwrap_or_default()).into_owned();
         let text = cut(text.trim_end(), LINE_CHARS_MAX);
         let code = line.code.as_deref().map(|code| format!(" ({code})")).unwrap_or_default();
         let tone = if line.code.is_some() { Tone::Broken } else { Tone::Said };
-        self.say(line.t, tone, &format!("{} said{code}: {text}", line.a));
+        self.say(line.t, tone, &format!("{} reported{code}: {text}", line.a));
     }
 }
 
-/// One link or one node, if that is all that is cut.
+/// Names the link if only one is cut, in one or both directions.
 fn named(cut: &[(String, String)]) -> Option<String> {
     match cut {
         [(from, to)] => Some(format!("{from} → {to}")),
@@ -244,7 +248,7 @@ fn named(cut: &[(String, String)]) -> Option<String> {
     }
 }
 
-/// The node that no other one hears or reaches, if that is all that is cut.
+/// Returns the isolated node if the partition separates just one node from the rest.
 fn isolated(names: &str) -> Option<&str> {
     let (a, b) = names.split_once(" | ").filter(|(_, rest)| !rest.contains('|'))?;
     let others = if a.contains(' ') { a } else { b };
@@ -252,20 +256,21 @@ fn isolated(names: &str) -> Option<&str> {
     (!alone.contains(' ') && others.contains(' ')).then_some(alone)
 }
 
-/// A kind of fault as the subject of a sentence.
+/// Returns a noun phrase that names a kind of fault.
 fn described(what: &str) -> String {
     match what {
-        "drop" => "Messages are lost at random".to_owned(),
-        "dup" => "Messages come twice at random".to_owned(),
-        "delay" => "Messages are slow".to_owned(),
-        "reorder" => "Some messages are late".to_owned(),
-        "clock-skew" => "Clocks are wrong".to_owned(),
-        "disk" => "A disk is in trouble".to_owned(),
+        "drop" => "Random message loss".to_owned(),
+        "dup" => "Random message duplication".to_owned(),
+        "delay" => "Network delay".to_owned(),
+        "reorder" => "Message reordering".to_owned(),
+        "clock-skew" => "Clock skew".to_owned(),
+        "disk" => "Disk fault".to_owned(),
         other => format!("Fault {other}"),
     }
 }
 
-/// What a client did, after its name: `wrote key 0 = 3`. `has_key`: it asked for a key.
+/// Describes a client's operation, such as `wrote key 0 = 3`, to follow the client's name.
+/// `has_key` is true if the request named a key.
 fn deed(f: &str, value: &Value, has_key: bool) -> String {
     let pair = value.as_list().filter(|list| list.len() == 2);
     match (f, pair) {
@@ -273,10 +278,10 @@ fn deed(f: &str, value: &Value, has_key: bool) -> String {
             format!("read {} = {}", key_name(key), short(value))
         }
         ("peek", Some([key, value])) => {
-            format!("saw {} = {}, which may be old,", key_name(key), short(value))
+            format!("saw {} = {}, which may be stale,", key_name(key), short(value))
         }
         ("poke", Some([key, value])) => {
-            format!("wrote {} = {}, which others may lack,", key_name(key), short(value))
+            format!("wrote {} = {}, which may not be replicated yet,", key_name(key), short(value))
         }
         ("write", Some([key, value])) => format!("wrote {} = {}", key_name(key), short(value)),
         ("cas", Some([key, change])) => match change.as_list() {
@@ -298,21 +303,20 @@ fn deed(f: &str, value: &Value, has_key: bool) -> String {
         }
         ("add", _) => format!("added {}", short(value)),
         ("broadcast", _) => format!("broadcast {}", short(value)),
-        ("echo", _) => format!("heard an echo: {}", short(value.get("echo").unwrap_or(value))),
-        ("generate", _) => format!("got the id {}", short(value)),
+        ("echo", _) => format!("received the echo {}", short(value.get("echo").unwrap_or(value))),
+        ("generate", _) => format!("got the ID {}", short(value)),
         ("enqueue", Some([id, kind])) => format!("added {} ({})", short(id), short(kind)),
         ("look", Some([id, state])) => format!("saw that {} is {}", short(id), short(state)),
         ("say", _) if value.get("room").is_some() => format!("said {}", said(value)),
         ("history", _) if value.get("room").is_some() => read_room(value),
-        ("acquire", _) => "got the lock".to_owned(),
-        ("release", _) => "gave the lock back".to_owned(),
-        _ => {
-            systems::deed(f, value).unwrap_or_else(|| format!("asked {f} and got {}", short(value)))
-        }
+        ("acquire", _) => "acquired the lock".to_owned(),
+        ("release", _) => "released the lock".to_owned(),
+        _ => systems::deed(f, value)
+            .unwrap_or_else(|| format!("requested {f} and got {}", short(value))),
     }
 }
 
-/// A message of a chat: `hello in lobby, as message 3`.
+/// Describes a chat message: `hello in lobby, as message 3`.
 fn said(message: &Value) -> String {
     let field = |name| message.get(name).filter(|it| !it.is_nil()).map(short);
     let text = field("text").unwrap_or_default();
@@ -321,7 +325,7 @@ fn said(message: &Value) -> String {
     text + &room + &number.unwrap_or_default()
 }
 
-/// What somebody has seen in a room: `"hello" by ada, "bye" by ben in lobby`.
+/// Describes the messages read from a room: `"hello" by ada, "bye" by ben in lobby`.
 fn read_room(found: &Value) -> String {
     let room = found.get("room").map(short).unwrap_or_default();
     let messages = found.get("messages").and_then(Value::as_list).unwrap_or_default();
@@ -334,19 +338,19 @@ fn read_room(found: &Value) -> String {
     match messages.len() {
         0 => format!("found nothing in {room}"),
         count if count > MESSAGES_SHOWN => {
-            format!("read {count} messages, at last {shown} in {room}")
+            format!("read {count} messages, ending with {shown} in {room}")
         }
         _ => format!("read {shown} in {room}"),
     }
 }
 
-/// A step of a transaction, or of a client of logs.
+/// Describes one step of a transaction or of a log operation.
 fn step(step: &Value) -> String {
     match step.as_list() {
         Some([f, polled]) if f.as_text() == Some("poll") => {
             let logs = polled.as_pairs().unwrap_or_default();
             match logs.iter().map(|(_, found)| found.as_list().map_or(0, <[_]>::len)).sum() {
-                0 => "polled nothing".to_owned(),
+                0 => "polled no messages".to_owned(),
                 1 => "polled one message".to_owned(),
                 count => format!("polled {count} messages"),
             }
@@ -368,7 +372,7 @@ fn step(step: &Value) -> String {
     }
 }
 
-/// What a client has asked for, and does not know whether it was done.
+/// Describes a request whose outcome is unknown.
 fn request(f: &str, value: &Value) -> String {
     match (f, value.as_list()) {
         ("write" | "poke", Some([key, value])) => {
@@ -386,7 +390,7 @@ fn request(f: &str, value: &Value) -> String {
     }
 }
 
-/// A key: names speak for themselves, numbers do not.
+/// Formats a key. Names appear as they are, and numbers get the prefix `key`.
 pub(super) fn key_name(key: &Value) -> String {
     match key.as_text() {
         Some(_) => short(key),
@@ -394,7 +398,7 @@ pub(super) fn key_name(key: &Value) -> String {
     }
 }
 
-/// The name of an error: it comes first, or alone.
+/// Returns an error's name, which is either the whole value or its first element.
 fn name(error: &Value) -> &str {
     let name = error.as_list().map_or(Some(error), <[_]>::first);
     name.and_then(Value::as_text).unwrap_or_default()

@@ -1,11 +1,11 @@
-//! What clients of queues, elections and the like did, in words: their values are maps, of which
-//! people want to know one or two fields.
+//! Descriptions of operations on queues, elections and similar systems. Their values are maps, of
+//! which only one or two fields are worth showing.
 
 use squall_history::Value;
 
 use super::sentences::{key_name, short};
 
-/// What a client did, after its name: `took job 4`. `None`: no words are known for it.
+/// Describes a client's operation, such as `took job 4`, or returns `None` if it is unknown.
 pub(super) fn deed(f: &str, value: &Value) -> Option<String> {
     let field = |name: &str| value.get(name).filter(|it| !it.is_nil()).map(short);
     let of_job = |what: &str| Some(format!("{what} job {}", field("job")?));
@@ -13,26 +13,26 @@ pub(super) fn deed(f: &str, value: &Value) -> Option<String> {
         "enqueue" => of_job("added")?,
         "dequeue" => of_job("took").unwrap_or_else(|| "found no job".to_owned()),
         "complete" => of_job("finished")?,
-        "fail" => of_job("gave up")?,
-        "heartbeat" => of_job("still works on")?,
+        "fail" => of_job("gave up on")?,
+        "heartbeat" => of_job("sent a heartbeat for")?,
         "dead_letters" => match value.as_list()? {
             [] => "found no dead letters".to_owned(),
-            jobs => format!("found the dead letters {}", names(jobs)),
+            jobs => format!("found these dead letters: {}", names(jobs)),
         },
-        "post" => format!("had letter {} sent to {}", field("letter")?, field("to")?),
+        "post" => format!("posted letter {} to {}", field("letter")?, field("to")?),
         "diary" => match value.as_list()?.len() {
             1 => "read a diary with 1 event".to_owned(),
             count => format!("read a diary with {count} events"),
         },
         "leader" => match (field("leader"), field("term")?) {
-            (Some(leader), term) => format!("heard that {leader} leads in term {term}"),
-            (None, term) => format!("heard that nobody leads in term {term}"),
+            (Some(leader), term) => format!("learned that {leader} leads in term {term}"),
+            (None, term) => format!("learned that term {term} has no leader"),
         },
         "delete" => format!("deleted {}", key_name(value.as_pair()?.0)),
-        "place" => format!("heard that {} is on {}", field("key")?, field("server")?),
-        "alive" => format!("said that {} is there", field("user")?),
+        "place" => format!("learned that {} is on {}", field("key")?, field("server")?),
+        "alive" => format!("reported that {} is online", field("user")?),
         "online" => match value.as_list()? {
-            [] => "saw nobody".to_owned(),
+            [] => "saw nobody online".to_owned(),
             users => format!("saw {}", names(users)),
         },
         _ => return None,
@@ -57,11 +57,11 @@ mod tests {
         for (f, value, said) in [
             ("dequeue", "{\"lease_ms\":2400,\"job\":4,\"token\":6}", "took job 4"),
             ("dequeue", "{\"lease_ms\":2400}", "found no job"),
-            ("dead_letters", "[1,2]", "found the dead letters 1, 2"),
-            ("post", "{\"letter\":7,\"to\":\"n2\"}", "had letter 7 sent to n2"),
+            ("dead_letters", "[1,2]", "found these dead letters: 1, 2"),
+            ("post", "{\"letter\":7,\"to\":\"n2\"}", "posted letter 7 to n2"),
             ("diary", "[[\"sent\",1,1]]", "read a diary with 1 event"),
-            ("leader", "{\"leader\":null,\"term\":0}", "heard that nobody leads in term 0"),
-            ("leader", "{\"leader\":\"n4\",\"term\":3}", "heard that n4 leads in term 3"),
+            ("leader", "{\"leader\":null,\"term\":0}", "learned that term 0 has no leader"),
+            ("leader", "{\"leader\":\"n4\",\"term\":3}", "learned that n4 leads in term 3"),
             ("online", "[\"ada\",\"ben\"]", "saw ada, ben"),
         ] {
             assert_eq!(told(f, value).as_deref(), Some(said), "{f} {value}");

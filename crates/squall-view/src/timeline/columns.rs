@@ -1,7 +1,7 @@
-//! Which process stands in which column.
+//! Assigns processes to the columns of the timeline.
 //!
-//! A client that does not know what became of its operation goes on under a new number, and in the
-//! same column. So there are as many columns as there were clients at the same time.
+//! After an operation with an unknown outcome, a client continues under a new process number but
+//! keeps its column. The number of columns therefore equals the number of concurrent clients.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use squall_history::{Kind, Operation, Process};
 use super::name;
 
 pub(super) struct Columns<'h> {
-    /// What stands above each column.
+    /// The heading of each column.
     pub(super) names: Vec<String>,
-    /// For each operation its column, and after how long the next one begins there, ns.
+    /// For each operation, its column and the time in ns until the next one starts in that column.
     pub(super) places: Vec<(usize, u64)>,
     of_process: BTreeMap<&'h Process, usize>,
-    /// The last operation of each column, if its process may have ended with it.
+    /// Each column's last operation, with its completion time if its process may have ended there.
     last: Vec<(usize, Option<u64>)>,
 }
 
@@ -43,7 +43,7 @@ impl<'h> Columns<'h> {
         columns
     }
 
-    /// The column of an operation's process; a new process takes the place of one that is gone.
+    /// Returns the column of an operation's process. A new process reuses a vacated column.
     fn find(&mut self, operation: &Operation<'h>) -> usize {
         let process = &operation.invocation.process;
         if let Some(column) = self.of_process.get(process) {

@@ -1,6 +1,6 @@
-//! `timeline.html`: what every process did, from above to below as time went by.
+//! `timeline.html`: the operations of every process, with time running from top to bottom.
 //!
-//! A column for each process; the height of a box is how long its operation took.
+//! Each process has a column, and the height of a box is the duration of its operation.
 
 mod columns;
 
@@ -16,25 +16,25 @@ use crate::svg::Px;
 use crate::text::{Safe, counted, cut, duration, seconds};
 
 const STYLE: &str = include_str!("style.css");
-/// What the browser is told to accept: this style, and nothing else at all.
+/// The hash of the style sheet, which is the only resource that the content security policy allows.
 const STYLE_HASH: &str = "sha256-7FO4yU/02P6u9i4Q9GY9vasSlCyQP/VDM2Wfj6zZPFA=";
-/// So many operations are shown; a browser needs seconds for more.
+/// Maximum number of operations shown; more would take a browser seconds to render.
 const OPERATIONS_MAX: usize = 50_000;
 
 const COLUMN: f32 = 100.0;
-/// Room for times, left of all columns.
+/// Width reserved for timestamps, left of the columns.
 const GUTTER: f32 = 64.0;
-/// A line of text.
+/// Height of a line of text.
 const LINE: f32 = 14.0;
 const HEIGHT_MIN: f32 = 500.0;
-/// So much for each operation at most.
+/// Maximum average height per operation.
 const HEIGHT_EACH: f32 = 48.0;
 const COLUMN_CHARS: usize = 15;
 
-/// The text of the file.
+/// Returns the contents of `timeline.html`.
 pub(crate) fn draw(run: &Run<'_>) -> String {
     let mut out = String::new();
-    Timeline::new(run).write(&mut out).expect("a string takes everything");
+    Timeline::new(run).write(&mut out).expect("writing to a string cannot fail");
     out
 }
 
@@ -53,13 +53,13 @@ impl<'r> Timeline<'r> {
         Self { run, operations, columns, height }
     }
 
-    /// The y of a time. The first line of text needs room above it.
+    /// Returns the y coordinate for a time, leaving space for one line of text at the top.
     fn y(&self, at_ns: u64) -> f32 {
         LINE + self.height * (at_ns as f32 / self.run.end_ns.max(1) as f32)
     }
 
     fn write(&self, out: &mut String) -> fmt::Result {
-        let title = format!("{}: operations in time", self.run.workload);
+        let title = format!("{}: timeline of operations", self.run.workload);
         let title = Safe(&title);
         writeln!(
             out,
@@ -100,14 +100,13 @@ impl<'r> Timeline<'r> {
         let all = self.run.operations.len();
         writeln!(
             out,
-            "<p>{} in {} of {clock} time. The height of a box is how long it took; point at it for \
-             more.</p>\n<p><svg width=\"620\" height=\"20\">\
-             <rect class=\"ok\" x=\"1\" y=\"3\" width=\"14\" height=\"14\"/>\
-             <text x=\"21\" y=\"14\">ok: {ok}</text>\
-             <rect class=\"info\" x=\"121\" y=\"3\" width=\"14\" height=\"14\"/>\
-             <text x=\"141\" y=\"14\">? info, nobody knows: {info}</text>\
-             <rect class=\"fail\" x=\"341\" y=\"3\" width=\"14\" height=\"14\"/>\
-             <text x=\"361\" y=\"14\">✗ fail, did not happen: {fail}</text></svg></p>",
+            "<p>{} in {} of {clock} time. The height of a box shows its duration; hover over it \
+             for details.</p>\n<p><svg width=\"620\" height=\"20\"><rect class=\"ok\" x=\"1\" \
+             y=\"3\" width=\"14\" height=\"14\"/><text x=\"21\" y=\"14\">ok: {ok}</text><rect \
+             class=\"info\" x=\"121\" y=\"3\" width=\"14\" height=\"14\"/><text x=\"141\" \
+             y=\"14\">? info, outcome unknown: {info}</text><rect class=\"fail\" x=\"341\" \
+             y=\"3\" width=\"14\" height=\"14\"/><text x=\"361\" y=\"14\">✗ fail, did not \
+             happen: {fail}</text></svg></p>",
             counted(all, "operation"),
             seconds(self.run.end_ns)
         )?;
@@ -136,7 +135,8 @@ impl<'r> Timeline<'r> {
         Ok(())
     }
 
-    /// Each fault shades its time, and has a box beside it. Those that overlap share the width.
+    /// Shades the duration of each fault and labels it with a box. Overlapping boxes share the
+    /// width.
     fn faults(&self, width: &Px, out: &mut String) -> fmt::Result {
         let end = |fault: &Fault| fault.end.map_or(self.run.end_ns, |end| end.1);
         let mut free: Vec<u64> = Vec::new();
@@ -188,8 +188,8 @@ impl<'r> Timeline<'r> {
             Px(COLUMN - 5.0),
             Px(height)
         )?;
-        // Words stand in the box, or below it if it is too low. Where the next operation follows at
-        // once, there is no room for them.
+        // Put the label inside the box, or below it if the box is too short. Omit it if the next
+        // operation follows too closely.
         let line = if height < LINE { top + height + 9.5 } else { top + 11.0 };
         if self.y(begin.saturating_add(room_ns)) >= line + 2.5 {
             let sign = match outcome {
@@ -204,18 +204,18 @@ impl<'r> Timeline<'r> {
         out.write_str("</g>\n")
     }
 
-    /// What is told of an operation to who points at it.
+    /// Returns the tooltip for an operation.
     fn about(&self, operation: &Operation<'_>, end: u64) -> String {
         let begin = operation.invocation.time;
         let node = operation.invocation.node.as_deref();
-        let asked = node.map_or_else(String::new, |node| format!(" asks {node}"));
+        let asked = node.map_or_else(String::new, |node| format!(" to {node}"));
         let process = name(&operation.invocation.process);
         let took = duration(end.saturating_sub(begin));
         let clock = if self.run.is_virtual { "virtual" } else { "real" };
         let mut about = format!("{process}{asked}: {}\n", words(operation));
         about.push_str(&match operation.completion {
             Some(completion) => format!("{} after {took}", completion.kind.as_str()),
-            None => format!("no answer in {took}"),
+            None => format!("no response after {took}"),
         });
         about.push_str(&format!("\nfrom {} to {} of {clock} time", duration(begin), duration(end)));
         if let Some(error) = operation.error() {
@@ -226,7 +226,7 @@ impl<'r> Timeline<'r> {
     }
 }
 
-/// The function, and its argument or result; of a transaction, what it consists of.
+/// Returns an operation's label: its function and value, or the steps of a transaction.
 fn words(operation: &Operation<'_>) -> String {
     let value = operation.value();
     let steps = value.as_list().unwrap_or_default();
@@ -243,7 +243,7 @@ fn words(operation: &Operation<'_>) -> String {
     squall_history::shorten(text, 300)
 }
 
-/// A process as it is called in a head of a column.
+/// Returns a process's name for a column heading.
 fn name(process: &Process) -> String {
     match process {
         Process::Client(number) => format!("process {number}"),
@@ -251,7 +251,7 @@ fn name(process: &Process) -> String {
     }
 }
 
-/// High enough that most operations have room for their words, and not much higher.
+/// Returns a timeline height that is just enough to fit the labels of most operations.
 fn height(run: &Run<'_>, operations: &[Operation<'_>], columns: &Columns<'_>) -> f32 {
     let mut rooms: Vec<u64> = columns.places.iter().map(|(_, room_ns)| *room_ns).collect();
     rooms.sort_unstable();
