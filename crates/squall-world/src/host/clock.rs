@@ -1,4 +1,4 @@
-//! The clock of a node: the World's, until a fault makes it wrong.
+//! A node's clock, which equals the World's until a fault skews it.
 
 use squall_node::{Duration, Effect, Instant, Moment};
 
@@ -6,21 +6,22 @@ use crate::faults::Skew;
 
 const MILLION: i128 = 1_000_000;
 
-/// How a node's clocks differ from the World's. The monotonic one runs at another rate, and keeps
-/// what it has gained; it never goes back. The wall clock is put right when the fault is over.
+/// The difference between a node's clocks and the World's. The monotonic clock runs at a different
+/// rate, keeps its accumulated drift, and never goes backwards. The wall clock is corrected when
+/// the fault ends.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LocalClock {
-    /// Whether it was ever set wrong.
+    /// Whether the clock has ever been skewed.
     is_touched: bool,
     skew: Skew,
-    /// Since when it runs at this rate, on the World's clock.
+    /// The World's time at which the current rate took effect.
     since: u64,
-    /// By how much the monotonic clock was ahead then, ns.
+    /// The amount by which the monotonic clock was ahead at `since`, in ns.
     ahead: i128,
 }
 
 impl LocalClock {
-    /// Adds to what is wrong with it.
+    /// Adds `skew` to the clock's current skew.
     pub(super) fn add(&mut self, now: Instant, skew: Skew) {
         self.is_touched = true;
         (self.ahead, self.since) = (self.ahead_at(now), now.0);
@@ -28,7 +29,7 @@ impl LocalClock {
         self.skew.rate_ppm += skew.rate_ppm;
     }
 
-    /// Whether it says what the World's does.
+    /// Returns `true` if the clock matches the World's.
     #[inline]
     pub(super) fn is_right(&self) -> bool {
         !self.is_touched || self.ahead == 0 && self.skew == Skew::default()
@@ -42,7 +43,7 @@ impl LocalClock {
         self.ahead + self.gained(now)
     }
 
-    /// What the node's clocks say at a moment of the World.
+    /// Converts a moment on the World's clocks to the node's clocks.
     #[inline]
     pub(super) fn read(&self, at: Moment) -> Moment {
         if self.is_right() { at } else { self.read_wrong(at) }
@@ -54,7 +55,7 @@ impl LocalClock {
         Moment { now, wall: moved(at.wall, offset), ..at }
     }
 
-    /// Puts into the World's time what a node has asked for in its own.
+    /// Converts the times in a node's effects from its own clock to the World's.
     #[inline]
     pub(super) fn translate(&self, now: Instant, effects: &mut [Effect]) {
         if !self.is_right() {
@@ -75,7 +76,7 @@ impl LocalClock {
         }
     }
 
-    /// How long something takes that takes so long on this clock. Never too short.
+    /// Converts a duration on this clock to the World's time, rounding up.
     pub(super) fn lasting(&self, local: Duration) -> Duration {
         let rate = MILLION + i128::from(self.skew.rate_ppm);
         let lasting = (i128::from(local.0) * MILLION + rate - 1) / rate;

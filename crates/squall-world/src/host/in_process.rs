@@ -1,4 +1,4 @@
-//! A node inside this process: the thin shell of a World around the one driver.
+//! The host for an in-process node: a thin adapter between the World and the driver.
 
 use std::cell::Cell;
 use std::fmt;
@@ -17,25 +17,25 @@ use super::{Finding, Host, HostInput, Life, Line, Notice, Output, Outputs, Progr
 use crate::Envelope;
 use crate::faults::Skew;
 
-/// Copies a host whose node can be cloned.
+/// A function that copies a host whose node can be cloned.
 type Fork<N> = fn(&InProcess<N>) -> Box<dyn Host>;
 
-/// Makes the value of each life of a node.
+/// A function that creates the node for each incarnation.
 pub type Factory<N> = Arc<dyn Fn() -> N + Send + Sync>;
 
 thread_local! {
-    /// Set while a node's own code runs: a panic there is the node's.
+    /// Set while a node's own code is running, so that a panic can be attributed to the node.
     static IN_NODE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether this thread is inside a node's own code. For panic hooks: a panic there is caught,
-/// and told as a finding of that node.
+/// Returns `true` if this thread is running a node's own code. Intended for panic hooks: such a
+/// panic is caught and reported as a finding about that node.
 #[must_use]
 pub fn is_in_node() -> bool {
     IN_NODE.get()
 }
 
-/// One node or service that lives inside this process, with a disk of its own.
+/// A host for one node or service that runs in this process, with its own simulated disk.
 pub struct InProcess<N: Node> {
     me: ActorId,
     roster: Arc<Roster>,
@@ -45,14 +45,14 @@ pub struct InProcess<N: Node> {
     driver: Option<Driver<N>>,
     disk: Store<MemoryDevice>,
     syncing: Option<SyncMark>,
-    /// How a sync has ended of which the node has not heard yet.
+    /// The result of a completed sync that has not been delivered to the node yet.
     ended: Option<Result<(), DiskError>>,
     clock: LocalClock,
     fork: Option<Fork<N>>,
     node: PhantomData<N>,
 }
 
-/// Runs a node's own code.
+/// Runs a node's own code, catching panics.
 fn guarded<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
     IN_NODE.set(true);
     let result = catch_unwind(AssertUnwindSafe(run));
@@ -61,7 +61,7 @@ fn guarded<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
 }
 
 impl<N: Node + 'static> InProcess<N> {
-    /// A node that can be replayed, but not cloned.
+    /// Creates a host whose node can be replayed but not cloned.
     #[must_use]
     pub fn new(
         me: ActorId,
@@ -87,7 +87,7 @@ impl<N: Node + 'static> InProcess<N> {
         }
     }
 
-    /// A node that can be cloned, and with it its World.
+    /// Makes the host cloneable, so that its World can be forked.
     #[must_use]
     pub fn cloneable(self) -> Self
     where
@@ -118,14 +118,14 @@ impl<N: Node + 'static> InProcess<N> {
         })
     }
 
-    /// A step of the node with an input that is rare.
+    /// Steps the node with an infrequent kind of input.
     #[inline(never)]
     fn drive_with(&mut self, at: Moment, input: DriverInput<'_>, out: &mut Outputs) {
         self.drive(&at, || input, out);
     }
 
-    /// One step of the node, its effects as outputs. The input is put together where the node's
-    /// own code begins: it is too large to be carried there.
+    /// Steps the node and puts its effects in `out`. The input is built by a closure at the point
+    /// of use, because it is too large to move cheaply.
     #[inline(always)]
     fn drive<'i>(
         &mut self,
@@ -149,7 +149,7 @@ impl<N: Node + 'static> InProcess<N> {
             Err(panic) => self.panicked(&panic, out),
         }
         self.clock.translate(at.now, &mut out.effects.list);
-        // A sync, if there is one, comes last: a turn ends with it.
+        // A sync ends the turn, so it is always the last effect.
         if let Some(Effect::Sync { .. }) = out.effects.list.last() {
             self.syncing = Some(self.disk.begin_sync());
         }
@@ -167,20 +167,21 @@ impl<N: Node + 'static> InProcess<N> {
         }
     }
 
-    /// The node's own code has panicked: that ends it like a crash.
+    /// Handles a panic in the node's own code, which stops the node like a crash.
     fn panicked(&mut self, panic: &Box<dyn std::any::Any + Send>, out: &mut Outputs) {
         self.driver = None;
         out.effects.clear();
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default();
         let what = format!("the node panicked: {text}");
-        let help = "a panic ends the node like a crash; the trace shows what it was handling";
+        let help =
+            "a panic stops the node like a crash; the trace shows the input that it was handling";
         let finding = Some(self.finding("SQ06", &text, what.clone(), help));
         out.list.push(Output::Line(Line { actor: self.me, text: what, finding }));
         out.list.push(Output::Exit { actor: self.me, status: "panicked".to_owned() });
     }
 
-    /// The answer to Maelstrom's `init`: the host has started the node already.
+    /// Replies to Maelstrom's `init` on behalf of the node, which the host has already started.
     fn init_ok(&self, at: Moment, envelope: &Envelope, out: &mut Outputs) {
         let id = envelope.msg_id.unwrap_or(0);
         let body = format!("{{\"type\":\"init_ok\",\"in_reply_to\":{id}}}");
@@ -218,7 +219,7 @@ impl<N: Node + 'static> Host for InProcess<N> {
                 out.stale = false;
             }
             HostInput::Timer { token, .. } => self.drive(&at, || DriverInput::Timer(token), out),
-            // The disk has caught up, or it could not: then nothing that waits may leave.
+            // If the sync failed, the driver must not release its held messages.
             HostInput::Synced { upto, .. } => {
                 if self.ended.is_none() {
                     self.end_sync();

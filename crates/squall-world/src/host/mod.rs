@@ -1,8 +1,8 @@
-//! Where a node lives, as the engine sees it.
+//! The engine's interface to the hosts that run actors.
 //!
-//! A host takes an input and gives ordered outputs; it never calls back. One loop serves virtual
-//! time and wall time, nodes inside this process and nodes that are processes of their own.
-//! Nothing here assumes that a process speaks on stdin and stdout.
+//! A host takes an input and returns ordered outputs; it never calls back into the World. One loop
+//! serves both virtual and wall time, and both in-process nodes and child processes. Nothing here
+//! assumes that a process communicates over stdin and stdout.
 
 mod clock;
 mod in_process;
@@ -27,45 +27,46 @@ use crate::Envelope;
 use crate::faults::Skew;
 use crate::plan::Plan;
 
-/// A place where one or more actors live.
+/// A component that runs one or more actors for the World.
 pub trait Host {
-    /// Hands over one input.
+    /// Handles one input.
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress;
 
-    /// Gives what has come since; called only after [`Progress::Busy`].
+    /// Returns the outputs that have arrived since the last call. Called only after
+    /// [`Progress::Busy`].
     fn collect(&mut self, at: Moment, out: &mut Outputs) -> Progress {
         let _: (Moment, &mut Outputs) = (at, out);
         Progress::Quiescent
     }
 
-    /// Hands on what was put together in steps. Called after [`Progress::Busy`], as soon as nothing
-    /// else is due at the same moment.
+    /// Passes on the input that earlier steps have buffered. Called after [`Progress::Busy`], as
+    /// soon as nothing else is due at the same time.
     fn flush(&mut self) {}
 
-    /// Begins, ends or suspends a life of an actor here.
+    /// Starts, stops, pauses or resumes one of this host's actors.
     fn life(&mut self, at: Moment, actor: ActorId, change: Life, out: &mut Outputs) -> Progress;
 
-    /// Whether what its actors keep lies on a disk of this World, which forgets what was not
-    /// durable when power is lost. Elsewhere a kill is only a kill.
+    /// Returns `true` if the host's actors use a simulated disk, which loses unsynced writes on
+    /// power loss. On other hosts, a kill loses no written data.
     fn has_disk(&self) -> bool {
         false
     }
 
-    /// Something goes wrong with the disk of its actors, until [`Host::heal`]. The key is for what
-    /// is drawn about it. Says whether there was anything to strike.
+    /// Injects a disk failure that lasts until [`Host::heal`]. `key` seeds its random draws.
+    /// Returns `true` if the failure affected anything.
     fn harm(&mut self, harm: Harm, key: u64) -> bool {
         let _: (Harm, u64) = (harm, key);
         false
     }
 
-    /// The logs of its actors take what they read for what was written.
+    /// Disables checksum verification in the actors' logs.
     fn ignore_checksums(&mut self) {}
 
-    /// The disk of its actors is well again.
+    /// Ends all injected disk failures.
     fn heal(&mut self) {}
 
-    /// The plan of the run has become longer; see [`World::amend`](crate::World::amend). Only the
-    /// host of the clients is told.
+    /// Notifies the host that the plan has been extended; see
+    /// [`World::amend`](crate::World::amend). Called only on the clients' host.
     fn amend(&mut self, at: Moment, plan: &Arc<Plan>, out: &mut Outputs) {
         let _: (Moment, &Arc<Plan>, &mut Outputs) = (at, plan, out);
     }
@@ -80,198 +81,198 @@ pub trait Host {
         false
     }
 
-    /// Whether an actor has not yet read what it was told.
+    /// Returns `true` if an actor has input that it has not read yet.
     fn has_unread_input(&self) -> bool {
         false
     }
 
-    /// Whether its actors go by clocks that a fault can make wrong.
+    /// Returns `true` if the host's actors use clocks that a fault can skew.
     fn has_clock(&self) -> bool {
         false
     }
 
-    /// The clocks of its actors are wrong by so much more, if they are ours.
+    /// Adds `skew` to the actors' clocks, if the World controls them.
     fn skew(&mut self, now: Instant, skew: Skew) {
         let _: (Instant, Skew) = (now, skew);
     }
 
-    /// The sync that is under way ends, but its node is busy and hears of it later.
+    /// Completes the sync in progress while the node is busy. The node is notified later.
     fn end_sync(&mut self) {}
 
-    /// The named values of its node as they are now, if it can be looked into. The node's own code
-    /// tells them, and may fail.
+    /// Returns the node's current named values, if it can be inspected. This runs the node's own
+    /// code, which may panic.
     fn view(&mut self, out: &mut Outputs) -> View {
         let _: &mut Outputs = out;
         View::default()
     }
 
-    /// A copy of everything; `None`: can be replayed, not cloned.
+    /// Returns a copy of the host, or `None` if it can only be replayed, not cloned.
     fn fork(&self) -> Option<Box<dyn Host>>;
 }
 
-/// Whether a host may still say something before it is given the next input.
+/// Whether a host may produce more output before its next input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// It will not.
+    /// The host will produce no further output.
     Quiescent,
-    /// It may; it rings the doorbell when it has.
+    /// The host may produce more output, and rings the doorbell when it does.
     Busy,
 }
 
-/// What the engine hands over.
+/// An input from the engine to a host.
 #[derive(Clone, Copy, Debug)]
 pub enum HostInput<'a> {
-    /// The run begins. Only the host of the clients is told.
+    /// The run begins. Sent only to the clients' host.
     Begin,
     /// A message is delivered to `to`.
     Message {
-        /// The receiver, one of this host's actors.
+        /// The recipient, which is one of this host's actors.
         to: ActorId,
         /// The message.
         envelope: &'a Envelope,
-        /// The text of its name.
+        /// The message's name.
         name: &'a str,
-        /// The name of its source: clients come and go, so no roster has them all.
+        /// The sender's name. It is passed here because clients come and go, so no roster lists
+        /// them all.
         src: &'a str,
     },
     /// A timer of `actor` is due.
     Timer {
-        /// Whose timer.
+        /// The actor that owns the timer.
         actor: ActorId,
-        /// What it handed over when it armed it.
+        /// The token with which the timer was armed.
         token: Token,
     },
-    /// A sync of `actor` has ended well.
+    /// A sync that `actor` requested has completed.
     Synced {
-        /// Whose sync.
+        /// The actor that requested the sync.
         actor: ActorId,
-        /// The position that it had asked for.
+        /// The position that the sync covers.
         upto: Position,
     },
-    /// A node has started again or gone down. Only the host of the clients is told, and services on
-    /// the node's own machine.
+    /// A node has restarted or gone down. Sent only to the clients' host and to local services.
     Notice {
         /// The node.
         node: ActorId,
-        /// What happened to it.
+        /// The change in the node's state.
         notice: Notice,
     },
 }
 
-/// What is told of a node.
+/// A notification about a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// A new life has begun.
+    /// A new incarnation has started.
     Started,
-    /// It went down by a fault.
+    /// The node was taken down by a fault.
     Killed,
-    /// It stands still by a fault. What it was told waits.
+    /// The node was paused by a fault. Its inputs are queued.
     Paused,
-    /// It goes on.
+    /// The node has resumed.
     Resumed,
-    /// It ended without a fault.
+    /// The node exited without an injected fault.
     Exited,
-    /// Its input was to be closed, and was not: it has not read yet what it was told before.
+    /// The node's input was not closed as requested, because it still has unread input.
     NotReading,
-    /// It has answered so that nobody can hear it, or in the name of somebody else.
+    /// The node sent a reply that is undeliverable or has another actor's `src`.
     Misaddressed,
 }
 
-/// A change of an actor's life. The keys are for what the host itself draws.
+/// A change in an actor's lifecycle. The keys seed the host's own random draws.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
-    /// A life begins.
+    /// An incarnation starts.
     Start {
-        /// Which one, from 0.
+        /// The incarnation number, starting at 0.
         incarnation: u32,
-        /// Key of this life's draws.
+        /// The key for this incarnation's random draws.
         key: u64,
     },
-    /// It ends at once. With a key, power is lost too: what was not synced may be gone. Only a
-    /// host that has a disk gets one.
+    /// The actor is killed instantly. If a key is given, power is lost too, and unsynced writes may
+    /// be lost. Only hosts with a simulated disk receive a key.
     Kill {
-        /// Key of what the power loss draws.
+        /// The key for the random draws of the power loss.
         power: Option<u64>,
     },
-    /// It is stopped in its tracks.
+    /// The actor is paused.
     Pause,
-    /// It goes on.
+    /// The actor resumes.
     Resume,
-    /// Its input is closed, to see whether it then says what it has kept back: a node that never
-    /// flushes answers only now.
+    /// The actor's input is closed, to find out whether it has buffered output: a node that never
+    /// flushes replies only at this point.
     CloseInput,
     /// The run is over.
     End,
 }
 
-/// Something a host says, at the moment of the step that it answers.
+/// An output of a host. It takes effect at the time of the step that produced it.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// A message of an actor that the engine knows.
+    /// A message from an actor that is known to the engine.
     Send {
-        /// Who says it.
+        /// The sender.
         from: ActorId,
         /// The message.
         message: Outgoing,
     },
-    /// A message of a process, which names both ends itself.
+    /// A message from a process, which supplies its own `src` and `dest`.
     Spoken(Spoken),
-    /// Hand a token back later.
+    /// A request to return a token after a delay.
     Arm {
-        /// Whose timer.
+        /// The actor that owns the timer.
         actor: ActorId,
         /// The token.
         token: Token,
-        /// How long from now on the actor's clock.
+        /// The delay from now, on the actor's clock.
         after: Duration,
-        /// The key of draws about it.
+        /// The key for the timer's random draws.
         lineage: Lineage,
-        /// Its name, if somebody observes.
+        /// The timer's name, if the run is being observed.
         name: Option<String>,
     },
-    /// Hand a token back later, as the plan says. Until then the run is as if it did not: so what
-    /// somebody adds to a plan changes nothing before.
+    /// A request to return a token at a time given by the plan. The request has no visible effect
+    /// until then, so extending a plan does not change the earlier part of the run.
     Wake {
-        /// A client.
+        /// The client to wake.
         actor: ActorId,
         /// The token.
         token: Token,
-        /// How long from now.
+        /// The delay from now.
         after: Duration,
-        /// The key of draws about it.
+        /// The key for the timer's random draws.
         lineage: Lineage,
     },
-    /// A line that is no message, or something wrong with one.
+    /// A line that is not a message, or a finding about a line.
     Line(Line),
-    /// An actor has ended by itself.
+    /// An actor has exited on its own.
     Exit {
-        /// Which one.
+        /// The actor.
         actor: ActorId,
-        /// How, in words: `exit status 3`, `signal 9`.
+        /// A description of the exit, such as `exit status 3` or `signal 9`.
         status: String,
     },
-    /// A client's operation begins or ends.
+    /// A client operation is invoked or completes.
     Op(Op),
-    /// A new client appears. Its id must be the next one that is free.
+    /// A new client connects. Its id must be the next free one.
     Open {
-        /// The id it will have.
+        /// The new client's id.
         actor: ActorId,
-        /// Its name.
+        /// The new client's name.
         name: Arc<str>,
     },
-    /// A client goes. What comes for it later goes nowhere.
+    /// A client disconnects. Later messages to it are discarded.
     Close {
-        /// Which one.
+        /// The actor.
         actor: ActorId,
     },
     /// A phase of the run begins.
     Phase(Phase),
-    /// A node that was started again has told the clients that it is back.
+    /// A restarted node has reported to the clients that it is ready.
     Ready {
         /// The node.
         node: ActorId,
     },
-    /// Close the input of a node that does not answer; see [`Life::CloseInput`].
+    /// A request to close the input of an unresponsive node; see [`Life::CloseInput`].
     CloseInput {
         /// The node.
         node: ActorId,
@@ -285,103 +286,103 @@ pub enum Output {
 pub struct Spoken {
     /// The process that printed it.
     pub by: ActorId,
-    /// `src` of the line.
+    /// The line's `src` field.
     pub src: String,
-    /// `dest` of the line.
+    /// The line's `dest` field.
     pub dest: String,
-    /// `type` of the body, or an empty text.
+    /// The body's `type` field, or an empty string.
     pub name: String,
-    /// `msg_id` of the body.
+    /// The body's `msg_id` field.
     pub msg_id: Option<u64>,
-    /// `in_reply_to` of the body.
+    /// The body's `in_reply_to` field.
     pub in_reply_to: Option<u64>,
-    /// The form of the body.
+    /// The encoding of the body.
     pub form: Form,
     /// The body, byte for byte.
     pub body: Bytes,
-    /// Number of the line on the node's stdout, from 1.
+    /// The line number in the node's stdout, starting at 1.
     pub line_no: u64,
 }
 
-/// A finding or a line of text at an actor.
+/// A finding or a line of text that is attributed to an actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// Whose line.
+    /// The actor that the line belongs to.
     pub actor: ActorId,
-    /// The text, as it was.
+    /// The original text.
     pub text: String,
-    /// What is wrong, if something is.
+    /// The finding, if there is a problem.
     pub finding: Option<Finding>,
 }
 
-/// What is wrong with a line, a message or a node, where, and what to do.
+/// A diagnostic about a line, a message or a node, with its location and a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// `SQ01` … as `squall explain` knows them.
+    /// The diagnostic code, such as `SQ01`, as accepted by `squall explain`.
     pub code: &'static str,
     /// The node.
     pub node: String,
-    /// Number of the line on the node's stdout, from 1.
+    /// The line number in the node's stdout, starting at 1.
     pub line_no: Option<u64>,
-    /// Byte column in the line, from 1.
+    /// The byte column in the line, starting at 1.
     pub column: Option<u64>,
-    /// The line, shortened.
+    /// The offending line, truncated.
     pub raw: String,
-    /// One sentence: what is wrong.
+    /// A one-sentence description of the problem.
     pub what: String,
-    /// One sentence: what to do.
+    /// A one-sentence suggestion for fixing the problem.
     pub help: String,
 }
 
-/// Part of a client's operation.
+/// The invocation or completion of a client operation.
 #[derive(Clone, Debug)]
 pub struct Op {
-    /// The client that does it.
+    /// The client that performs the operation.
     pub actor: ActorId,
-    /// Begin or end.
+    /// Whether this is the invocation or a completion.
     pub stage: Stage,
-    /// Process number of the history.
+    /// The process number in the history.
     pub process: i64,
     /// The function.
     pub f: Cow<'static, str>,
     /// The value, as JSON.
     pub value: Arc<str>,
-    /// Why it failed or is unknown, as JSON.
+    /// The reason that the operation failed or has an unknown outcome, as JSON.
     pub error: Option<Arc<str>>,
-    /// What else its client knows of it, as a JSON object: fields of the event beside its value.
+    /// Extra fields that the client adds to the history event, as a JSON object.
     pub fields: Option<Arc<str>>,
-    /// Whether it belongs to the final phase.
+    /// Whether the operation belongs to the final phase.
     pub is_final: bool,
-    /// The node that is asked.
+    /// The node to which the request is sent.
     pub node: Option<ActorId>,
 }
 
-/// Begin or end of an operation.
+/// The stage of an operation: its invocation or one of three completions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// It begins.
+    /// The operation is invoked.
     Invoke,
-    /// It succeeded.
+    /// The operation succeeded.
     Ok,
-    /// It certainly did not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Unknown.
+    /// The outcome is unknown.
     Info,
 }
 
 /// The phases of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Operations and faults.
+    /// Clients run operations while faults are injected.
     Main,
-    /// Faults end, nodes come back, the cluster gets time to recover.
+    /// Faults end, nodes restart, and the cluster gets time to recover.
     Heal,
-    /// Last operations.
+    /// Clients run their final operations.
     Final,
 }
 
 impl Phase {
-    /// Its name in the trace.
+    /// Returns the phase's name in the trace.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -396,21 +397,21 @@ impl Phase {
 /// buffers are reused.
 #[derive(Debug, Default)]
 pub struct Outputs {
-    /// What a driver asked for, as it is: nothing is copied on the way to the engine.
+    /// The driver's effects, which reach the engine without being copied.
     pub effects: Effects,
-    /// Whose effects these are.
+    /// The actor that produced the effects.
     pub from: ActorId,
-    /// The key of draws about the step.
+    /// The key for the step's random draws.
     pub lineage: Lineage,
-    /// Everything else.
+    /// All other outputs.
     pub list: Vec<Output>,
-    /// Whether the input came too late to mean anything; the step then counts as not having
-    /// happened.
+    /// Whether the input was stale. If so, the step is treated as if it never happened.
     pub stale: bool,
 }
 
 impl Outputs {
-    /// Whether somebody records: if not, texts that only people read are not made.
+    /// Returns `true` if the run is being recorded. If not, text that is meant only for humans is
+    /// not generated.
     #[must_use]
     pub const fn observing(&self) -> bool {
         self.effects.observing
@@ -428,7 +429,7 @@ impl Outputs {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Some sentences begin with the node.
+        // Some descriptions already begin with the node's name.
         let rest = self.what.strip_prefix(&*self.node);
         match self.line_no {
             None if rest.is_some_and(|rest| rest.starts_with([' ', ','])) => {

@@ -1,5 +1,5 @@
-//! One life of a process node: three pipes and an inbox. The World's thread writes and takes the
-//! inbox, the poller's thread reads.
+//! One incarnation of a process node: three pipes and an inbox. The World's thread writes to stdin
+//! and drains the inbox; the poller's thread reads the output pipes.
 //!
 //! Locks are taken in the order end, stdin, stdout, stderr, log, inbox, and none is held while
 //! waiting for a pipe.
@@ -25,16 +25,16 @@ use super::stdin::{Stdin, Written};
 use crate::host::Output;
 use crate::wall::Doorbell;
 
-/// A process whose host holds so many outputs is not read from until they are taken.
+/// Once the inbox holds this many outputs, reading from the process pauses until it is drained.
 const INBOX_OUTPUTS_MAX: usize = 1_024;
-/// The same for bytes of messages.
+/// Once the inbox holds this many bytes of messages, reading pauses until it is drained.
 const INBOX_BYTES_MAX: usize = 1 << 20;
-/// What has no newline for so long, and is a message, is taken as one.
+/// A complete message without a trailing newline is accepted after this much silence.
 const QUIET: Duration = Duration::from_millis(200);
-/// A pipe that has been closed for so long by a process that lives was closed on purpose.
+/// If a process is still alive this long after closing a pipe, it closed the pipe on purpose.
 const CLOSED: Duration = Duration::from_millis(150);
 
-/// One life of a process.
+/// One incarnation of a process.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) speaker: Speaker,
@@ -45,15 +45,16 @@ pub(super) struct Process {
     pub(super) log: Arc<Mutex<Log>>,
     inbox: Mutex<Inbox>,
     bell: (Doorbell, usize),
-    /// Whether the World waits for it after each line, and reads what it says.
+    /// Whether the process runs in turns, where the World waits after each line and reads the
+    /// output itself.
     is_in_turns: bool,
 }
 
-/// An end of a pipe that is read from.
+/// The read end of a pipe.
 #[derive(Debug)]
 pub(super) struct Mouth {
     pipe: Option<Receiver>,
-    /// Whether nobody can write any more; what is in the pipe is still to be read.
+    /// Whether all writers have closed the pipe. It may still contain unread data.
     is_hung_up: bool,
     closed: Closed,
 }
@@ -63,11 +64,12 @@ pub(super) struct Stdout {
     pub(super) mouth: Mouth,
     pub(super) lines: Lines,
     pub(super) speech: Speech,
-    /// Since when nothing has been added to a line that has begun, and whether it was looked at.
+    /// The time since which a partial line has not grown, and whether it has been tried as a
+    /// message.
     quiet: Option<(Instant, bool)>,
 }
 
-/// Whether a process has closed a pipe, and whether that was told.
+/// Whether a process has closed a pipe, and whether that has been reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Closed {
     #[default]
@@ -76,7 +78,7 @@ enum Closed {
     Told,
 }
 
-/// What waits for the World's thread.
+/// Outputs that are waiting for the World's thread.
 #[derive(Debug, Default)]
 struct Inbox {
     outputs: Vec<Output>,
@@ -85,25 +87,25 @@ struct Inbox {
     is_full: bool,
 }
 
-/// What a turn of reading came to.
+/// The result of one read from a pipe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// There may be more.
+    /// More data may be available.
     More,
     /// The pipe is empty or closed, or the inbox is full.
     Dry,
 }
 
-/// What is lent for a turn.
+/// The buffers that a reader borrows for one read, and the current time.
 #[derive(Debug)]
 pub(super) struct Loan<'a> {
     pub(super) now: Instant,
     pub(super) buffer: &'a mut [u8],
-    /// Empty before and after each turn.
+    /// Scratch space for outputs; empty before and after each read.
     pub(super) outputs: &'a mut Vec<Output>,
 }
 
-/// The parts of a process that the poller waits for.
+/// The event sources of a process that the poller watches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     Stdin,
@@ -117,7 +119,7 @@ impl Part {
 }
 
 impl Process {
-    /// The life of a child that was just started with three pipes.
+    /// Wraps a child that has just been spawned with three pipes.
     pub(super) fn new(
         mut child: Child,
         speaker: Speaker,
@@ -155,7 +157,7 @@ impl Process {
         })
     }
 
-    /// Lets the poller wait for this process under four tokens from `first` on.
+    /// Registers the process with the poller, using four tokens starting at `first`.
     pub(super) fn register(&self, registry: &Registry, first: usize) -> io::Result<()> {
         let token = |part: Part| Token(first + part as usize);
         let (readable, writable) = (Interest::READABLE, Interest::WRITABLE);
@@ -177,27 +179,29 @@ impl Process {
         Ok(())
     }
 
-    /// Takes a line for the process, newline included.
+    /// Queues a line, including its newline, for the process's stdin.
     pub(super) fn say(&self, line: &[u8], is_init: bool) -> Written {
         lock(&self.stdin).say(line, is_init)
     }
 
-    /// Whether the process has not read all that was said to it.
+    /// Returns `true` if the process has not read all of its input.
     pub(super) fn has_unread_input(&self) -> bool {
         lock(&self.stdin).is_unread()
     }
 
-    /// Whether it has been told who it is: everything else is held back until then.
+    /// Returns `true` if the process has been sent `init`. All other messages are held back until
+    /// then.
     pub(super) fn is_initialised(&self) -> bool {
         lock(&self.stdin).is_initialised()
     }
 
-    /// Writes the lines that were taken.
+    /// Writes the queued lines.
     pub(super) fn flush(&self) {
         lock(&self.stdin).flush();
     }
 
-    /// Moves everything that was heard to `out`. Says whether reading was paused for that.
+    /// Moves all outputs from the inbox to `out`. Returns `true` if reading had been paused because
+    /// the inbox was full.
     pub(super) fn collect(&self, out: &mut Vec<Output>) -> bool {
         let mut inbox = lock(&self.inbox);
         out.append(&mut inbox.outputs);
@@ -244,8 +248,9 @@ impl Process {
         turn
     }
 
-    /// Waits until the process says something, at most for so long, and takes it. `false`: it has
-    /// closed its stdout. Only for a process in turns, whose pipes nobody else reads.
+    /// Waits up to `patience` for output from the process, and reads it. Returns `false` if the
+    /// process has closed its stdout. Only for a process that runs in turns, whose pipes the poller
+    /// does not read.
     pub(super) fn listen(&self, patience: Duration, loan: &mut Loan<'_>) -> bool {
         let mut stdout = lock(&self.stdout);
         let mut stderr = lock(&self.stderr);
@@ -253,7 +258,7 @@ impl Process {
         let mut fds = vec![PollFd::new(voice, PollFlags::IN)];
         fds.extend(stderr.0.pipe.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)));
         let patience = Timespec { tv_sec: 0, tv_nsec: i64::from(patience.subsec_nanos()) };
-        // What interrupts it is looked at by the caller, who comes back.
+        // Ignore interruptions: the caller checks its deadline and calls again.
         poll(&mut fds, Some(&patience)).ok();
         let [has_said, has_logged] =
             [0, 1].map(|at| fds.get(at).is_some_and(|fd| !fd.revents().is_empty()));
@@ -272,17 +277,17 @@ impl Process {
         stdout.mouth.pipe.is_some()
     }
 
-    /// The begin of the last line that it was told.
+    /// Returns the start of the last line sent to the process.
     pub(super) fn last_told(&self) -> String {
         lock(&self.stdin).last()
     }
 
-    /// Whether only the World looks after it.
+    /// Returns `true` if the process runs in turns, so that only the World's thread reads from it.
     pub(super) const fn is_in_turns(&self) -> bool {
         self.is_in_turns
     }
 
-    /// Looks after what no pipe tells: lines without newline, and pipes that were closed.
+    /// Runs the periodic checks that no pipe event triggers: unterminated lines and closed pipes.
     pub(super) fn look(&self, loan: &mut Loan<'_>) {
         let now = loan.now;
         let is_refused = lock(&self.stdin).is_refused(now, CLOSED);
@@ -292,15 +297,15 @@ impl Process {
         drop(stdout);
         let is_silent = lock(&self.stderr).0.is_closed_since(now);
         if is_mute {
-            let what =
-                "the process closed its stdout but is still running: it can send nothing more";
+            let what = "the process closed its stdout but is still running: it can no longer send \
+                 messages";
             let help = "keep stdout open; a library that redirects it may have closed it";
             loan.outputs.push(self.speaker.finding("SQ07", String::new(), what.to_owned(), help));
         }
         if is_refused {
-            let what =
-                "the process closed its stdin but is still running: it can receive nothing more";
-            let help = "read stdin in a loop until it ends";
+            let what = "the process closed its stdin but is still running: it can no longer \
+                 receive messages";
+            let help = "read stdin in a loop until end of file";
             loan.outputs.push(self.speaker.finding("SQ07", String::new(), what.to_owned(), help));
         }
         if is_silent {
@@ -310,7 +315,7 @@ impl Process {
         self.tell(loan.outputs, 0);
     }
 
-    /// Nobody holds the other end of a pipe any more.
+    /// Records that the other end of a pipe has been closed.
     pub(super) fn hang_up(&self, part: Part) {
         match part {
             Part::Stdout => lock(&self.stdout).mouth.is_hung_up = true,
@@ -328,7 +333,7 @@ impl Process {
 }
 
 impl Stdout {
-    /// Understands what was read.
+    /// Parses the bytes that were just read.
     pub(super) fn hear(&mut self, read: usize, loan: &mut Loan<'_>) {
         if read > 0 {
             self.quiet = None;
@@ -339,12 +344,12 @@ impl Stdout {
         });
     }
 
-    /// Takes a message whose newline does not come.
+    /// Accepts a pending message if its newline has not arrived in time.
     fn look(&mut self, loan: &mut Loan<'_>) {
         if self.lines.partial().is_empty() {
             return;
         }
-        // The rest of the line has come, and is still to be read.
+        // More of the line has arrived but has not been read yet.
         if self.mouth.pipe.as_ref().is_some_and(has_more) {
             self.quiet = None;
             return;
@@ -356,7 +361,7 @@ impl Stdout {
         }
     }
 
-    /// Takes what has come of the current line, if it is a message without its newline.
+    /// Accepts the current partial line if it is a complete message that lacks only its newline.
     pub(super) fn finish_line(&mut self, loan: &mut Loan<'_>) -> bool {
         let (line, no) = (self.lines.partial(), self.lines.partial_no());
         let is_message = self.speech.unfinished(line, no, loan.outputs);
@@ -372,12 +377,12 @@ impl Mouth {
         Self { pipe: Some(pipe), is_hung_up: false, closed: Closed::No }
     }
 
-    /// Reads once into the buffer of the loan.
+    /// Reads once into the loan's buffer.
     pub(super) fn read(&mut self, loan: &mut Loan<'_>) -> (usize, Turn) {
         let Some(pipe) = &mut self.pipe else { return (0, Turn::Dry) };
         match pipe.read(loan.buffer) {
             Ok(0) => {}
-            // A pipe that gives less than it could is empty, and what comes later is an event.
+            // A short read means that the pipe is empty; later data will raise a new event.
             Ok(n) if n < loan.buffer.len() && !self.is_hung_up => return (n, Turn::Dry),
             Ok(n) => return (n, Turn::More),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return (0, Turn::More),
@@ -389,13 +394,13 @@ impl Mouth {
         (0, Turn::Dry)
     }
 
-    /// Nothing is read any more, and there is nothing to tell about it.
+    /// Closes the pipe without reporting the closure.
     pub(super) fn close(&mut self) {
         self.pipe = None;
         self.closed = Closed::Told;
     }
 
-    /// Whether the process has closed the pipe for good. Says so once.
+    /// Returns `true`, once only, when the pipe has stayed closed for [`CLOSED`].
     fn is_closed_since(&mut self, now: Instant) -> bool {
         let is_closed =
             matches!(self.closed, Closed::Since(since) if now.duration_since(since) >= CLOSED);
@@ -406,12 +411,13 @@ impl Mouth {
     }
 }
 
-/// Whether there is something in a pipe.
+/// Returns `true` if the pipe has unread data.
 fn has_more(pipe: &Receiver) -> bool {
     ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0)
 }
 
-/// Nothing behind a lock is ever left half done, so a panic elsewhere spoils nothing.
+/// Locks a mutex, ignoring poisoning. This is safe because no guarded state is ever left half
+/// updated.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

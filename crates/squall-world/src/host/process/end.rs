@@ -1,4 +1,4 @@
-//! How the life of a process ends: by itself, or by us.
+//! Process termination, whether the process exits on its own or squall kills it.
 
 use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt;
@@ -11,26 +11,26 @@ use super::child::{Loan, Process, Stdout, Turn, lock};
 use super::linux;
 use crate::host::Output;
 
-/// So much is still read when a process has ended: more than a pipe holds.
+/// Maximum number of reads after a process has exited; enough for more than a pipe can hold.
 const LAST_READS_MAX: usize = 64;
-/// So long a killed process may take to die, where nothing can go on without its death.
+/// How long to wait for a killed process when nothing can proceed until it is dead.
 pub(super) const DEATH: Duration = Duration::from_secs(5);
-/// So long the World waits for a process that a fault kills; the poller sees to the rest. A process
-/// with much memory takes long.
+/// How long the World waits for a process that a fault kills. After that the poller reaps it, since
+/// a process with a lot of memory can be slow to die.
 pub(super) const FAULT: Duration = Duration::from_millis(2);
-/// Between two looks at a dying process: from here …
+/// Initial interval between checks on a dying process.
 const PAUSE_MIN: Duration = Duration::from_micros(50);
-/// … to here.
+/// Maximum interval between checks on a dying process.
 const PAUSE_MAX: Duration = Duration::from_millis(5);
-/// So many lines of stderr tell of its end.
+/// Number of trailing stderr lines shown when a process exits.
 const LAST_LINES: usize = 10;
 
-/// How far the end of a life is.
+/// The termination state of a process.
 #[derive(Debug)]
 pub(super) struct End {
     child: Child,
     group: Pid,
-    /// Readable once the process has ended; `None` where there is no such thing.
+    /// A handle that becomes readable when the process exits; `None` on platforms without one.
     pub(super) handle: Option<OwnedFd>,
     was_killed: bool,
     input_was_closed: bool,
@@ -50,7 +50,8 @@ impl End {
         }
     }
 
-    /// Whether the process has ended. It stays a zombie, so its number belongs to nobody else.
+    /// Returns `true` if the process has exited. It is left as a zombie, so that its pid cannot be
+    /// reused.
     fn has_ended(&self) -> bool {
         let look = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         // macOS also reports a child that is only stopped.
@@ -58,15 +59,15 @@ impl End {
         status.is_some_and(|status| status.exited() || status.killed() || status.dumped())
     }
 
-    /// Kills the whole group, unless it is gone.
+    /// Kills the whole process group, unless it is already gone.
     fn kill(&mut self) {
         if !self.is_over {
-            // That nobody is left to be killed is what is wanted.
+            // Ignore the error: it means that no process is left to kill.
             kill_process_group(self.group, Signal::KILL).ok();
         }
     }
 
-    /// Waits until the process is dead, but not for longer than this.
+    /// Waits up to `patience` for the process to die.
     fn reap(&mut self, patience: Duration) -> Option<ExitStatus> {
         let (mut waited, mut pause) = (Duration::ZERO, PAUSE_MIN);
         loop {
@@ -97,7 +98,7 @@ impl Process {
         lock(&self.end).group
     }
 
-    /// Stops the whole group in its tracks, or lets it go on.
+    /// Sends a signal to the whole process group, to stop or continue it.
     pub(super) fn signal(&self, signal: Signal) {
         let end = lock(&self.end);
         if !end.is_over {
@@ -105,13 +106,13 @@ impl Process {
         }
     }
 
-    /// Closes the input; if the process ends then, nothing is wrong with it.
+    /// Closes the process's stdin. A subsequent exit is not reported as a problem.
     pub(super) fn close_input(&self) {
         lock(&self.end).input_was_closed = true;
         lock(&self.stdin).close();
     }
 
-    /// Kills the group. A process that had ended before did so by itself.
+    /// Kills the process group. A process that has already exited is not counted as killed.
     pub(super) fn condemn(&self) {
         let mut end = lock(&self.end);
         if !end.is_over && !end.was_killed {
@@ -120,17 +121,18 @@ impl Process {
         }
     }
 
-    /// As [`Process::ended`], for the poller: that a process in turns has ended by itself is the
-    /// World's to notice.
+    /// The poller's variant of [`Process::ended`]. It ignores a process in turns that exited on its
+    /// own, because the World's thread must detect that.
     pub(super) fn has_died(&self, loan: &mut Loan<'_>) -> bool {
         let is_ours = !self.is_in_turns() || lock(&self.end).was_killed;
         is_ours && self.ended(loan)
     }
 
-    /// The process has ended by itself, which the poller noticed. Says whether its life is over.
+    /// Checks whether the process has exited, and reports an unprompted exit. Returns `true` if the
+    /// incarnation is over.
     pub(super) fn ended(&self, loan: &mut Loan<'_>) -> bool {
         let mut end = lock(&self.end);
-        // What was killed has nothing to say any more.
+        // A killed process has no more output, so it only needs to be reaped.
         if !end.is_over && end.was_killed {
             end.is_over = end.reap(Duration::ZERO).is_some();
         }
@@ -144,8 +146,8 @@ impl Process {
         true
     }
 
-    /// Kills the process and waits for its death. What it had printed before counts. Says whether
-    /// it is dead; it is cut off in any case.
+    /// Kills the process and waits for it to die, keeping the output that it printed earlier.
+    /// Returns `true` if it is dead. Its pipes are closed in either case.
     pub(super) fn finish(&self, patience: Duration, loan: &mut Loan<'_>) -> bool {
         self.condemn();
         let mut end = lock(&self.end);
@@ -158,7 +160,7 @@ impl Process {
 
     /// Reads what is left in the pipes, then closes everything.
     fn bury(&self, end: &mut End, patience: Duration, loan: &mut Loan<'_>) -> Option<ExitStatus> {
-        // Children of a process that has ended are not this node.
+        // Children that outlive the process must not keep acting as the node.
         end.kill();
         let status = end.reap(patience);
         end.is_over = status.is_some();
@@ -178,14 +180,14 @@ impl Process {
             }
         }
         if status.is_none() && patience == DEATH {
-            let text = "(the process could not be killed in 5 s)".to_owned();
+            let text = "(the process could not be killed within 5 s)".to_owned();
             loan.outputs.push(self.speaker.remark(text));
         }
         lock(&self.log).flush();
         status
     }
 
-    /// Hears what the pipes still hold.
+    /// Reads the output that remains in the pipes.
     fn last_words(&self, is_own_end: bool, loan: &mut Loan<'_>) {
         let mut stdout = lock(&self.stdout);
         for _ in 0..LAST_READS_MAX {
@@ -214,25 +216,25 @@ impl Process {
         mouth.close();
     }
 
-    /// What there is to say about an end that nobody asked for.
+    /// Logs an unexpected exit and returns the finding for it.
     fn death(&self, status: ExitStatus, last_told: &str) -> Output {
         let status = told(status);
         let stdout = lock(&self.stdout).speech.tail.all();
         let stderr = lock(&self.stderr).1.tail.last(LAST_LINES);
-        let note = format!("squall: the process ended by itself: {status}\n");
+        let note = format!("squall: the process exited unexpectedly: {status}\n");
         let last = format!("squall: the last lines of its stdout were:\n{stdout}\n");
         let mut log = lock(&self.log);
         log.write(note.as_bytes());
         log.write(last.as_bytes());
         drop(log);
         let when = if last_told.is_empty() {
-            "before it was sent anything".to_owned()
+            "it had not been sent any message yet".to_owned()
         } else {
-            format!("the last message to it was {last_told}")
+            format!("the last message sent to it was {last_told}")
         };
-        let what = format!("the process ended by itself: {status}; {when}");
+        let what = format!("the process exited unexpectedly: {status}; {when}");
         let help = if stderr.is_empty() {
-            "it printed nothing to stderr; start it by hand and type that line"
+            "it printed nothing to stderr; run it manually and type in that line"
         } else {
             "read the last lines of its stderr; the rest is in its log"
         };
@@ -240,7 +242,7 @@ impl Process {
     }
 }
 
-/// Signals by their names.
+/// Signal numbers and their names.
 const SIGNALS: [(i32, &str); 12] = [
     (1, "SIGHUP"),
     (2, "SIGINT"),
@@ -256,7 +258,7 @@ const SIGNALS: [(i32, &str); 12] = [
     (15, "SIGTERM"),
 ];
 
-/// How a process ended, in words.
+/// Describes an exit status.
 fn told(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit status {code}"),

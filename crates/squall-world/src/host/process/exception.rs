@@ -1,26 +1,27 @@
-//! Exceptions that a node prints to stderr and survives: its handler failed, and nobody would know.
+//! Detects exceptions that a node prints to stderr and survives. The failure of its handler would
+//! otherwise go unnoticed.
 //!
-//! Each runtime prints a stack trace in a form of its own. One sentence is taken out of it: what
-//! went wrong. The libraries of squall print that a message lacks a field, with the line that reads
-//! it, and no stack trace.
+//! Each runtime has its own stack trace format, from which the error message is extracted. squall's
+//! node libraries report a missing message field without a stack trace, but with the source line
+//! that reads it.
 
-/// So much of the sentence is kept.
+/// Maximum length of the extracted error message.
 const TEXT_BYTES_MAX: usize = 300;
 
-/// What was found.
+/// A detected exception.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Exception {
-    /// What went wrong.
+    /// The error message.
     pub(super) text: String,
-    /// The message that was handled, if the node has printed it.
+    /// The message that was being handled, if the node printed it.
     pub(super) message: String,
 }
 
-/// Looks for stack traces in lines as they come.
+/// A scanner that finds stack traces in a stream of lines.
 #[derive(Debug, Default)]
 pub(super) struct Exceptions {
     state: State,
-    /// The last line that was not indented: JavaScript and Java say first what went wrong.
+    /// The last unindented line. JavaScript and Java print the error message before the frames.
     last: Vec<u8>,
 }
 
@@ -28,16 +29,16 @@ pub(super) struct Exceptions {
 enum State {
     #[default]
     Text,
-    /// Python says what went wrong after the frames.
+    /// Inside a Python traceback, whose error message follows the frames.
     PythonFrames,
-    /// Rust says it in the line after the place.
+    /// After a Rust panic location, whose message is on the next line.
     RustMessage,
-    /// The frames of a trace that was told already.
+    /// Inside the frames of a stack trace that has already been reported.
     Frames,
 }
 
 impl Exceptions {
-    /// Takes a line. If it completes an exception, says what went wrong.
+    /// Scans one line, and returns the exception if the line completes one.
     pub(super) fn hear(&mut self, line: &[u8]) -> Option<Exception> {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
         let is_frame = is_indented && is_frame(line.trim_ascii());
@@ -64,14 +65,15 @@ impl Exceptions {
     }
 }
 
-/// `at push (/a.js:3:7)`, `at /a.js:9:1` or `at a.Node.write(Node.java:7)`
+/// Matches a stack frame such as `at push (/a.js:3:7)`, `at /a.js:9:1` or `at
+/// a.Node.write(Node.java:7)`.
 fn is_frame(line: &[u8]) -> bool {
     let place = line.strip_suffix(b")").unwrap_or(line);
     let digits = place.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     line.starts_with(b"at ") && digits > 0 && place[..place.len() - digits].ends_with(b":")
 }
 
-/// `thread 'main' (123) panicked at src/main.rs:3:5:`
+/// Matches a line such as `thread 'main' (123) panicked at src/main.rs:3:5:`.
 fn is_rust_panic(line: &[u8]) -> bool {
     const PANICKED: &[u8] = b" panicked at ";
     line.starts_with(b"thread '")
@@ -79,7 +81,8 @@ fn is_rust_panic(line: &[u8]) -> bool {
         && line.windows(PANICKED.len()).any(|part| part == PANICKED)
 }
 
-/// `missing field "value" (node.py, line 36): {"type":"gossip"}`, as the text and the message.
+/// Splits a line such as `missing field "value" (node.py, line 36): {"type":"gossip"}` into the
+/// error text and the message.
 fn missing_field(line: &[u8]) -> Option<(&[u8], &[u8])> {
     const END: &[u8] = b"): ";
     let rest = line.strip_prefix(b"missing field \"")?;

@@ -1,20 +1,19 @@
-//! No process outlives its run, nor what it kept for that run only, even if squall ends without a
-//! word.
+//! Ensures that no process or temporary file outlives its run, even if squall dies abruptly.
 //!
-//! The guard is a child of squall in a process group of its own, so that Ctrl-C does not reach
-//! it. Squall tells it on a pipe which groups there are:
+//! The guard is a child of squall in its own process group, so that Ctrl-C does not reach it.
+//! squall keeps it informed of the run's process groups over a pipe:
 //!
 //! ```text
-//! run 1a2b-00c0ffee00c0ffee     the name of this run, which all its processes have as a mark
-//! folder /tmp/squall-4710-17    squall made it for this run, and nothing else is in it
-//! +4711                         a group has begun
-//! -4711                         it is gone
-//! end                           all is well: there is nothing to do
+//! run 1a2b-00c0ffee00c0ffee     the name of the run, which marks all its processes
+//! folder /tmp/squall-4710-17    a directory that squall created only for this run
+//! +4711                         a process group has started
+//! -4711                         the process group has exited
+//! end                           normal shutdown: nothing to clean up
 //! ```
 //!
-//! The pipe ends without `end` if squall ended in any other way, `kill -9` included. The guard
-//! then kills what is left: the groups, and every process that has the mark. Then it removes the
-//! folder, unless something else has come to be called so.
+//! If squall terminates in any other way, including `kill -9`, the pipe closes without `end`. The
+//! guard then kills the remaining groups and every process that has the run's mark. Finally it
+//! removes the directory, unless that path now refers to something else.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -31,16 +30,17 @@ use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 use super::linux;
 use super::mark::{Mark, RUN_VARIABLE};
 
-/// A process may start others while it is looked for, so it is looked for again, but not for ever.
+/// Maximum number of sweeps. The search is repeated because a process may spawn others during a
+/// sweep.
 const SWEEPS_MAX: u32 = 500;
-/// Between two sweeps.
+/// The pause between two sweeps.
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
-/// So often it is tried to remove a folder.
+/// Maximum number of attempts to remove a directory.
 const REMOVALS_MAX: u32 = 500;
-/// So many pauses are waited for a guard that has nothing to do.
+/// Maximum number of pauses to wait for an idle guard to exit.
 const GUARD_PAUSES_MAX: u32 = 1_000;
 
-/// The guard, seen from squall.
+/// squall's handle to the guard process.
 #[derive(Debug)]
 pub struct Guard {
     child: Child,
@@ -48,12 +48,12 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Starts a guard. The command must end up in [`guard_main`] with its stdin.
+    /// Starts a guard. The command must call [`guard_main`] with its stdin.
     ///
     /// # Errors
-    /// If it cannot be started.
+    /// Fails if the process cannot be spawned.
     pub fn spawn(mut command: Command) -> io::Result<Self> {
-        // No mark of another run may be on it.
+        // The guard must not inherit another run's mark.
         let _alone = linux::start_alone();
         let mut child = command
             .current_dir("/")
@@ -67,12 +67,12 @@ impl Guard {
         Ok(Self { child, pipe })
     }
 
-    /// Lets it remove a folder, too. Call this with a folder that was made for this run and that
-    /// goes with it. If all ends well, it is the caller who removes it.
+    /// Makes the guard also remove a directory. Pass only a directory that was created for this run
+    /// and should not outlive it. If the run ends normally, the caller removes it.
     pub fn owns(&mut self, folder: &Path) {
         let Ok(folder) = std::path::absolute(folder) else { return };
         let path = folder.as_os_str().as_bytes();
-        // Lines end at newlines; a folder with such a name stays.
+        // The protocol is line-based, so a directory with a newline in its path is not removed.
         if !path.contains(&b'\n') {
             self.tell(&[b"folder ", path, b"\n"].concat());
         }
@@ -91,7 +91,7 @@ impl Guard {
     }
 
     fn tell(&mut self, line: &[u8]) {
-        // A guard that was killed guards nothing; the run is none the worse for it.
+        // If the guard was killed, the run continues without it.
         if let Some(pipe) = &mut self.pipe
             && pipe.write_all(line).is_err()
         {
@@ -99,7 +99,7 @@ impl Guard {
         }
     }
 
-    /// Everything is gone, and the guard may go.
+    /// Tells the guard to exit once everything has been cleaned up.
     pub(super) fn end(mut self) {
         self.tell(b"end\n");
         self.pipe = None;
@@ -112,10 +112,12 @@ impl Guard {
     }
 }
 
-/// What the guard does: waits until `stdin` ends, then ends and removes what is left of the run.
+/// The guard's entry point. Waits until `stdin` closes, then kills and removes whatever is left of
+/// the run.
 pub fn guard_main(stdin: impl BufRead) {
     linux::rename("storm-guard");
-    // A squall that is itself a node of a run guards its own nodes until that run has ended it.
+    // If squall is itself a node of an outer run, its guard must survive until that run has killed
+    // it.
     linux::unbind();
     let mut groups: Vec<Pid> = Vec::new();
     let (mut run, mut folder) = (None, None);
@@ -125,7 +127,7 @@ pub fn guard_main(stdin: impl BufRead) {
             folder = Folder::look(Path::new(OsStr::from_bytes(path)));
             continue;
         }
-        // The other lines are of ASCII.
+        // All other lines are ASCII.
         let Ok(line) = String::from_utf8(line) else { continue };
         let group = |digits: &str| digits.parse().ok().and_then(Pid::from_raw);
         match line.as_bytes().first() {
@@ -141,7 +143,7 @@ pub fn guard_main(stdin: impl BufRead) {
         }
     }
     for &group in &groups {
-        // What is gone already need not be killed.
+        // Ignore the error: the group may already be gone.
         kill_process_group(group, Signal::KILL).ok();
     }
     if let Some(run) = run {
@@ -152,7 +154,7 @@ pub fn guard_main(stdin: impl BufRead) {
     }
 }
 
-/// A folder, and which one of all that were ever called so.
+/// A directory's path, with the device and inode that distinguish it from a replacement.
 #[derive(Debug)]
 struct Folder {
     path: PathBuf,
@@ -160,7 +162,7 @@ struct Folder {
 }
 
 impl Folder {
-    /// The folder of this name, if it is one.
+    /// Returns the directory at `path`, or `None` if it is not a directory.
     fn look(path: &Path) -> Option<Self> {
         let identity = Self::identity(path)?;
         Some(Self { path: path.to_owned(), identity })
@@ -171,7 +173,7 @@ impl Folder {
         Some((found.dev(), found.ino()))
     }
 
-    /// Removes it. A process that dies late may still write, so this is tried again.
+    /// Removes the directory, retrying because a dying process may still be writing to it.
     fn remove(&self) {
         for _ in 0..REMOVALS_MAX {
             if Self::identity(&self.path) != Some(self.identity) {
@@ -185,8 +187,8 @@ impl Folder {
     }
 }
 
-/// Kills every process that has the mark of this run, and says how many of them were in none of
-/// its groups.
+/// Kills every process that has this run's mark, and returns how many of them were outside
+/// `groups`.
 pub(super) fn sweep(run: &str, groups: &[Pid]) -> usize {
     let mark = Mark::of(run);
     let mut strays: Vec<Pid> = Vec::new();
@@ -227,14 +229,14 @@ mod tests {
     fn a_folder_goes_unless_all_is_well() {
         let path = folder("of-a-run");
         guard_main(&told(&path, "end\n")[..]);
-        assert!(path.is_dir(), "who made it removes it");
+        assert!(path.is_dir(), "the creator removes the directory");
         guard_main(&told(&path, "")[..]);
         assert!(!path.exists());
     }
 
     #[test]
     fn what_is_not_the_folder_of_the_run_stays() {
-        // Something else has come to be called so.
+        // The path now refers to a different directory.
         let path = folder("replaced");
         let known = Folder::look(&path).expect("a folder");
         let aside = path.with_extension("aside");
@@ -242,12 +244,12 @@ mod tests {
         let other = folder("replaced");
         known.remove();
         assert!(other.join("data/n0/kept").is_file() && aside.is_dir());
-        // A link is no folder, and what it leads to is somebody's.
+        // A symlink is not a directory, and its target must be left alone.
         let link = path.with_extension("link");
         std::os::unix::fs::symlink(&aside, &link).expect("a link");
         guard_main(&told(&link, "")[..]);
         assert!(aside.join("data/n0/kept").is_file());
-        // What lies in a folder may be a link, too.
+        // Symlinks inside the directory must not be followed either.
         std::os::unix::fs::symlink(&aside, other.join("data/link")).expect("a link");
         guard_main(&told(&other, "")[..]);
         assert!(!other.exists() && aside.join("data/n0/kept").is_file());

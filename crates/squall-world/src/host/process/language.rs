@@ -1,11 +1,11 @@
-//! What to do about a mistake, in the language of the node.
+//! Language-specific hints for fixing mistakes in a node.
 
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// The language of a node, as far as its files tell.
+/// The language of a node, as guessed from its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Language {
     Python,
@@ -19,7 +19,7 @@ pub(super) enum Language {
     Unknown,
 }
 
-/// File extensions and names of interpreters.
+/// File extensions and interpreter names.
 const MARKS: &[(&str, Language)] = &[
     ("py", Language::Python),
     ("python", Language::Python),
@@ -44,7 +44,8 @@ const MARKS: &[(&str, Language)] = &[
 ];
 
 impl Language {
-    /// Guesses by the extensions of the program and its arguments, then by the first line.
+    /// Guesses the language from the extensions of the program and its arguments, then from the
+    /// shebang line.
     pub(super) fn guess(program: &Path, args: &[OsString]) -> Self {
         let files = std::iter::once(program).chain(args.iter().map(Path::new));
         let of_extension = |file: &Path| Self::of(file.extension()?.to_str()?);
@@ -66,7 +67,7 @@ impl Language {
         MARKS.iter().find(|(known, _)| *known == mark).map(|&(_, language)| language)
     }
 
-    /// How to print text that is no message.
+    /// Returns the idiom for printing to stderr.
     pub(super) const fn print_to_stderr(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(…, file=sys.stderr)"),
@@ -81,7 +82,7 @@ impl Language {
         }
     }
 
-    /// How to end a line and send it at once.
+    /// Returns the idiom for printing a line and flushing it.
     pub(super) const fn print_a_line(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(…, flush=True)"),
@@ -96,7 +97,7 @@ impl Language {
         }
     }
 
-    /// How to print a message as JSON, not in the language's own notation.
+    /// Returns the idiom for printing a message as JSON rather than in the language's own notation.
     pub(super) const fn print_json(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(json.dumps(message), flush=True)"),
@@ -111,7 +112,7 @@ impl Language {
         }
     }
 
-    /// The first line that makes a file of this language a program, unless it is to be compiled.
+    /// Returns the shebang line for this language, or `None` for compiled languages.
     pub(super) const fn interpreter_line(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("#!/usr/bin/env python3"),
@@ -123,8 +124,8 @@ impl Language {
     }
 }
 
-/// The first line of a file, if it is a short text. The carriage return of a file from Windows
-/// is left at its end.
+/// Returns the first line of a file, if it is short text. A trailing carriage return from a Windows
+/// line ending is kept.
 pub(super) fn first_line(file: &Path) -> Option<String> {
     let mut head = Vec::new();
     File::open(file).ok()?.take(256).read_to_end(&mut head).ok()?;

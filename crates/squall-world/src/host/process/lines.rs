@@ -1,49 +1,49 @@
-//! Bytes of a pipe into lines, with bounds.
+//! Splits the bytes from a pipe into lines, using bounded memory.
 
 use std::collections::VecDeque;
 
 use super::room::Share;
 
-/// A longer line of stdout is no message: it is reported, and read past up to its end.
+/// Maximum length of a stdout line. A longer line is reported and skipped.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
-/// So much of a line is shown.
+/// Maximum number of bytes of a line that are shown.
 pub(super) const SHOWN_BYTES_MAX: usize = 200;
-/// So many lines of each pipe are remembered for the case that the process ends.
+/// Number of trailing lines kept from each pipe, to be shown if the process exits.
 const TAIL_LINES: usize = 32;
 
-/// A line, or what is left of one that was too long.
+/// A line, or the start of one that was skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Piece<'a> {
     /// A whole line without its newline.
     Line(&'a [u8]),
-    /// The begin of a line that is too long. The rest of it is not kept.
+    /// The start of a line that is too long. The rest is discarded.
     TooLong(&'a [u8]),
-    /// The begin of a line for which there is no room beside those of other nodes, and how much
-    /// of it had come. The rest of it is not kept.
+    /// The start of a line that does not fit in the memory shared with other nodes, and the number
+    /// of bytes received so far. The rest is discarded.
     NoRoom(&'a [u8], usize),
 }
 
-/// Cuts what is read at newlines, and keeps what has no newline yet.
+/// A splitter that cuts input at newlines and buffers the incomplete last line.
 ///
-/// - `partial` is the begin of the line that is being read, unless the line is skipped.
-/// - What `partial` holds is taken from the room that all nodes share.
+/// - `partial` is the start of the current line, unless that line is being skipped.
+/// - The bytes in `partial` count against the memory budget that all nodes share.
 #[derive(Debug)]
 pub(super) struct Lines {
     share: Share,
     bytes_max: usize,
     partial: Vec<u8>,
     is_skipped: bool,
-    /// Lines that have begun, which is the number of the current one.
+    /// The number of lines started so far, which is the current line number.
     count: u64,
 }
 
 impl Lines {
-    /// Lines of which none is longer than this, if it does not come whole.
+    /// Creates a splitter. `bytes_max` limits only lines that span several reads.
     pub(super) const fn new(share: Share, bytes_max: usize) -> Self {
         Self { share, bytes_max, partial: Vec::new(), is_skipped: false, count: 0 }
     }
 
-    /// Takes what was read, and hands each line that ends in it to `each`, with its number.
+    /// Consumes a chunk, and calls `each` with every line that ends in it and the line's number.
     pub(super) fn feed(&mut self, mut chunk: &[u8], each: &mut dyn FnMut(Piece<'_>, u64)) {
         while let Some(end) = chunk.iter().position(|&byte| byte == b'\n') {
             let (line, rest) = (&chunk[..end], &chunk[end + 1..]);
@@ -69,7 +69,7 @@ impl Lines {
         }
     }
 
-    /// Keeps the begin of a line; says whether it still fits.
+    /// Buffers part of a line. Returns `false` if the line no longer fits.
     fn keep(&mut self, more: &[u8], each: &mut dyn FnMut(Piece<'_>, u64)) -> bool {
         let bytes = self.partial.len() + more.len();
         let is_short = bytes <= self.bytes_max;
@@ -87,17 +87,17 @@ impl Lines {
         false
     }
 
-    /// What has come of a line whose newline has not.
+    /// Returns the incomplete current line.
     pub(super) fn partial(&self) -> &[u8] {
         &self.partial
     }
 
-    /// The number of the line that [`Self::partial`] begins.
+    /// Returns the line number of [`Self::partial`].
     pub(super) const fn partial_no(&self) -> u64 {
         self.count + 1
     }
 
-    /// Drops what has come of the current line.
+    /// Discards the incomplete current line.
     pub(super) fn forget(&mut self) {
         self.share.give(self.partial.len());
         if self.partial.capacity() > SHOWN_BYTES_MAX << 10 {
@@ -107,7 +107,7 @@ impl Lines {
     }
 }
 
-/// The last lines of a pipe, shortened.
+/// The last lines from a pipe, truncated.
 #[derive(Debug, Default)]
 pub(super) struct Tail(VecDeque<Vec<u8>>);
 
@@ -126,28 +126,28 @@ impl Tail {
         self.0.push_back(kept);
     }
 
-    /// The last `count` lines, the newest last.
+    /// Returns the last `count` lines, oldest first.
     pub(super) fn last(&self, count: usize) -> String {
         let lines = self.0.iter().skip(self.0.len().saturating_sub(count));
         let lines: Vec<_> = lines.map(|line| String::from_utf8_lossy(line)).collect();
         lines.join("\n")
     }
 
-    /// Everything that is remembered.
+    /// Returns all retained lines.
     pub(super) fn all(&self) -> String {
         self.last(TAIL_LINES)
     }
 }
 
-/// Whether this is a frame inside of Node.js. There are more of them than lines that are kept, and
-/// what went wrong stands before them.
+/// Returns `true` for a stack frame inside Node.js. Such frames would otherwise push the error
+/// message that precedes them out of the retained lines.
 fn is_of_runtime(line: &[u8]) -> bool {
     const PLACE: &[u8] = b"(node:";
     line.trim_ascii_start().starts_with(b"at ")
         && line.windows(PLACE.len()).any(|part| part == PLACE)
 }
 
-/// The begin of a line as a text.
+/// Returns the start of a line as a string.
 pub(super) fn shown(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[..line.len().min(SHOWN_BYTES_MAX)]).into_owned()
 }
@@ -215,7 +215,11 @@ mod tests {
                 });
             }
         }
-        assert_eq!(skipped, [14, 14], "who comes last is told how much of the line there was");
+        assert_eq!(
+            skipped,
+            [14, 14],
+            "the last nodes are cut off, and report how much of the line was read"
+        );
         let (mut right, mut seen) = (new(), Vec::new());
         for read in [&b"{\"src\":\"n6\","[..], b"\"dest\":\"c1\"}\n"] {
             right.feed(read, &mut |piece, _| seen.push(matches!(piece, Piece::Line(_))));

@@ -1,5 +1,5 @@
-//! What only Linux can do. Elsewhere the end of a process is looked for now and then, and children
-//! that left their group are not found.
+//! Linux-only features. On other platforms, process exits are detected by polling, and children
+//! that leave their process group are not found.
 
 use std::os::fd::OwnedFd;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,16 +11,16 @@ use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
 use super::mark::Mark;
 
-/// What a look at all processes found.
+/// The result of scanning all processes.
 #[derive(Debug, Default)]
 pub(super) struct Found {
-    /// They have the mark.
+    /// The processes that have the mark.
     pub(super) marked: Vec<Pid>,
-    /// Some process is just becoming another program, and shows no mark meanwhile.
+    /// Whether some process is in the middle of an `exec`, during which its mark is not visible.
     pub(super) is_unsure: bool,
 }
 
-/// Something that becomes readable once the process has ended.
+/// Returns a file descriptor that becomes readable when the process exits.
 #[cfg(target_os = "linux")]
 pub(super) fn handle(pid: Pid) -> Option<OwnedFd> {
     rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty()).ok()
@@ -31,39 +31,39 @@ pub(super) fn handle(_: Pid) -> Option<OwnedFd> {
     None
 }
 
-/// Gives this process a name of its own, so that `killall squall` does not mean it.
+/// Renames this process, so that `killall squall` does not match it.
 #[cfg(target_os = "linux")]
 pub(super) fn rename(name: &str) {
-    // Under its old name it does its work as well.
+    // Ignore the error: the process works just as well under its old name.
     std::fs::write("/proc/self/comm", name).ok();
 }
 
 #[cfg(not(target_os = "linux"))]
 pub(super) fn rename(_: &str) {}
 
-/// Gives a process, and what it will start, a bound on its time as a process in real time.
+/// Sets the `RLIMIT_RTTIME` soft limit of a process, which its future children inherit.
 #[cfg(target_os = "linux")]
 pub(super) fn bound(pid: Pid, micros: u64) {
     let maximum = getrlimit(Resource::Rttime).maximum;
     let bound = Rlimit { current: Some(micros), maximum };
-    // Where it cannot be had, the mark in the environment is left.
+    // If this fails, the environment variable still marks the process.
     prlimit(Some(pid), Resource::Rttime, bound).ok();
 }
 
 #[cfg(not(target_os = "linux"))]
 pub(super) fn bound(_: Pid, _: u64) {}
 
-/// Starts something while this process itself has a bound, so that what is started has it from its
-/// first moment. Whatever else is started meanwhile has it too, and keeps it.
+/// Runs `start` with the limit temporarily set on this process, so that the child inherits it from
+/// the outset. Any other process spawned in the meantime inherits the limit too, and keeps it.
 #[cfg(target_os = "linux")]
 pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
-    /// Gives this process its own bounds again.
+    /// Restores this process's original limit when dropped.
     struct Own(Rlimit);
 
     impl Drop for Own {
         fn drop(&mut self) {
             let Rlimit { current, maximum } = self.0;
-            // A bound may always be lifted up to the hard one.
+            // A soft limit can always be raised up to the hard limit.
             setrlimit(Resource::Rttime, Rlimit { current, maximum }).ok();
         }
     }
@@ -71,7 +71,7 @@ pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
     let _alone = start_alone();
     let own = Own(getrlimit(Resource::Rttime));
     let lent = Rlimit { current: Some(micros), maximum: own.0.maximum };
-    // Where it cannot be had, the mark in the environment is left.
+    // If this fails, the environment variable still marks the process.
     setrlimit(Resource::Rttime, lent).ok();
     start()
 }
@@ -81,14 +81,14 @@ pub(super) fn start_bound<T>(_: u64, start: impl FnOnce() -> T) -> T {
     start()
 }
 
-/// Until the answer is dropped, this process has no bound but its own.
+/// Returns a lock guard. While it is held, no run's limit is temporarily set on this process.
 pub(super) fn start_alone() -> MutexGuard<'static, ()> {
     static ONE: Mutex<()> = Mutex::new(());
     ONE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How long the threads of a process have computed, and waited for a processor. `None` if the
-/// kernel does not keep these statistics.
+/// Returns how long the threads of a process have run, and how long they have waited for a CPU.
+/// Returns `None` if the kernel does not keep these statistics.
 #[cfg(target_os = "linux")]
 pub(super) fn busy_time(pid: Pid) -> Option<[Duration; 2]> {
     let tasks = std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).ok()?.flatten();
@@ -96,7 +96,7 @@ pub(super) fn busy_time(pid: Pid) -> Option<[Duration; 2]> {
     times.reduce(|[computed, queued], [more, longer]| [computed + more, queued + longer])
 }
 
-/// How long this thread has waited for a processor.
+/// Returns how long this thread has waited for a CPU.
 #[cfg(target_os = "linux")]
 pub(super) fn own_queue_time() -> Duration {
     schedule(std::path::Path::new("/proc/thread-self/schedstat")).unwrap_or_default()[1]
@@ -119,13 +119,13 @@ pub(super) fn own_queue_time() -> Duration {
     Duration::ZERO
 }
 
-/// Takes the mark of another run from this process, if it has one.
+/// Removes another run's mark from this process, if it has one.
 #[cfg(target_os = "linux")]
 pub(super) fn unbind() {
     let bounds = getrlimit(Resource::Rttime);
     if bounds.current.is_some_and(Mark::is_bound) {
         let freed = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
-        // A bound may always be lifted up to the hard one.
+        // A soft limit can always be raised up to the hard limit.
         setrlimit(Resource::Rttime, freed).ok();
     }
 }
@@ -133,7 +133,7 @@ pub(super) fn unbind() {
 #[cfg(not(target_os = "linux"))]
 pub(super) fn unbind() {}
 
-/// Looks for all processes but this one that have the mark, and began after it.
+/// Finds all other processes that have the mark and started after this one.
 #[cfg(target_os = "linux")]
 pub(super) fn look(mark: &Mark) -> Found {
     let mut found = Found::default();
@@ -149,12 +149,12 @@ pub(super) fn look(mark: &Mark) -> Found {
         if !stat(pid).is_some_and(is_new) {
             continue;
         }
-        // What has ended in the meantime, or belongs to somebody else, is not ours.
+        // Skip processes that have exited in the meantime or belong to another user.
         let Ok(environment) = std::fs::read(folder.path().join("environ")) else { continue };
         if mark.is_in(&environment) || is_bound(pid, mark.bound) {
             found.marked.push(pid);
         } else if environment.is_empty() {
-            // A bound shows also while a process becomes another program.
+            // Unlike the environment, the limit stays visible during an `exec`.
             found.is_unsure |= !can_be_bound;
         }
     }
@@ -166,7 +166,8 @@ pub(super) fn look(_: &Mark) -> Found {
     Found::default()
 }
 
-/// `/proc/PID/limits`: a line for each bound, the soft one first.
+/// Checks the limit in `/proc/PID/limits`, which has one line per resource with the soft limit
+/// first.
 #[cfg(target_os = "linux")]
 fn is_bound(pid: Pid, micros: u64) -> bool {
     let file = format!("/proc/{}/limits", pid.as_raw_nonzero());
@@ -176,22 +177,22 @@ fn is_bound(pid: Pid, micros: u64) -> bool {
     soft.is_some_and(|soft| soft.parse() == Ok(micros))
 }
 
-/// What is known of a process beside its marks.
+/// Information about a process other than its marks.
 #[cfg(target_os = "linux")]
 struct Stat {
-    /// Neither a thread of the kernel nor dead.
+    /// Whether the process is alive and not a kernel thread.
     is_program: bool,
-    /// When it began, in ticks.
+    /// The start time in clock ticks.
     started: u64,
 }
 
-/// `/proc/PID/stat`, see proc_pid_stat(5).
+/// Parses `/proc/PID/stat`; see proc_pid_stat(5).
 #[cfg(target_os = "linux")]
 fn stat(pid: Pid) -> Option<Stat> {
     const KERNEL_THREAD: u64 = 0x0020_0000;
     let text = std::fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
     let text = String::from_utf8_lossy(&text);
-    // The name, second of the fields, may hold anything, parentheses too.
+    // The second field is the name, which may contain any character, including parentheses.
     let mut fields = text.rsplit_once(") ")?.1.split(' ');
     let state = fields.next()?;
     let flags: u64 = fields.nth(5)?.parse().ok()?;

@@ -1,4 +1,4 @@
-//! The log of a node: what it prints to stderr, bounded.
+//! A node's log: its stderr output, up to a size limit.
 
 use std::fmt;
 use std::io::Write;
@@ -10,21 +10,21 @@ use super::room::Share;
 use super::speech::Speaker;
 use crate::host::Output;
 
-/// A node's log takes so many bytes, then a last line that says so.
+/// Maximum size of a node's log. A final line notes the truncation.
 pub const LOG_BYTES_MAX: u64 = 64 << 20;
-/// So many lines of stderr of a node go into the trace.
+/// Maximum number of stderr lines per node in the trace.
 const TRACED_LINES_MAX: u32 = 2_000;
-/// So many of them in each [`WINDOW`].
+/// Maximum number of stderr lines traced in each [`WINDOW`].
 const TRACED_LINES_WINDOW: u32 = 50;
 const WINDOW: Duration = Duration::from_millis(100);
-/// So much of a line goes into the trace.
+/// Maximum number of bytes of a line in the trace.
 const TRACED_BYTES_MAX: usize = 500;
-/// So many exceptions of a node are reported.
+/// Maximum number of exceptions reported per node.
 const EXCEPTIONS_MAX: u32 = 1_000;
-/// Of a line of stderr that does not come at once, no more is kept: it is in the log.
+/// Maximum buffered length of a stderr line that spans several reads. The full line is in the log.
 const STDERR_LINE_BYTES_MAX: usize = 4 << 10;
 
-/// Where the stderr of all lives of a node goes.
+/// The destination for the stderr of all incarnations of a node.
 pub(super) struct Log {
     sink: Option<Box<dyn Write + Send>>,
     bytes: u64,
@@ -34,7 +34,7 @@ pub(super) struct Log {
     exceptions: u32,
 }
 
-/// The stderr of one life.
+/// The stderr of one incarnation.
 #[derive(Debug)]
 pub(super) struct Stderr {
     lines: Lines,
@@ -48,14 +48,14 @@ impl Log {
         Self { sink: Some(sink), bytes, traced, window: None, has_left_out: false, exceptions }
     }
 
-    /// Writes bytes as they came. A log that cannot be written, or is full, ends.
+    /// Writes bytes verbatim. The log is closed once it is full or a write fails.
     pub(super) fn write(&mut self, bytes: &[u8]) {
         let Some(sink) = &mut self.sink else { return };
         self.bytes += bytes.len() as u64;
         let is_full = self.bytes > LOG_BYTES_MAX;
         let result = if is_full {
             sink.write_all(
-                format!("\nsquall: this log ends at {} MiB\n", LOG_BYTES_MAX >> 20).as_bytes(),
+                format!("\nsquall: log truncated at {} MiB\n", LOG_BYTES_MAX >> 20).as_bytes(),
             )
         } else {
             sink.write_all(bytes)
@@ -74,13 +74,13 @@ impl Log {
         }
     }
 
-    /// Whether one more exception may be told by itself.
+    /// Counts an exception, and returns whether it is within the reporting limit.
     fn may_tell_exception(&mut self) -> bool {
         self.exceptions += 1;
         self.exceptions <= EXCEPTIONS_MAX
     }
 
-    /// Whether one more line may go into the trace.
+    /// Counts a line, and returns whether it may be written to the trace.
     fn may_trace(&mut self, now: Instant) -> bool {
         let (since, lines) = self.window.get_or_insert((now, 0));
         if now.duration_since(*since) >= WINDOW {
@@ -99,7 +99,7 @@ impl Stderr {
         Self { lines, exceptions: Exceptions::default(), tail: Tail::default() }
     }
 
-    /// Takes what was read.
+    /// Processes a chunk that was read from stderr.
     pub(super) fn feed(
         &mut self,
         chunk: &[u8],
@@ -117,8 +117,8 @@ impl Stderr {
             {
                 let what = format!("the node printed an exception: {text}");
                 let (raw, help) = if message.is_empty() {
-                    let help = "correct the handler that failed: the node's log, in the folder \
-                                node-logs, names its line";
+                    let help = "fix the handler that failed: the node's log in the node-logs \
+                         directory gives the line";
                     (String::new(), help)
                 } else {
                     let help = "compare the fields that this line reads with the message";
@@ -130,13 +130,13 @@ impl Stderr {
                 let line = &line[..line.len().min(TRACED_BYTES_MAX)];
                 out.push(speaker.remark(String::from_utf8_lossy(line).into_owned()));
             } else if !std::mem::replace(&mut log.has_left_out, true) {
-                let text = "(more of its stderr than this is only in its log)".to_owned();
+                let text = "(further stderr output appears only in its log)".to_owned();
                 out.push(speaker.remark(text));
             }
         });
     }
 
-    /// Nothing more will come: what has no newline is the last line.
+    /// Handles end of file, treating any unterminated text as the last line.
     pub(super) fn end(&mut self) {
         if !self.lines.partial().is_empty() {
             self.tail.push(self.lines.partial());

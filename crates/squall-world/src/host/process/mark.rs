@@ -1,15 +1,15 @@
-//! How the processes of a run are known, whatever group they are in, and whoever their parent is.
+//! Identifies the processes of a run, regardless of their process group or parent.
 //!
 //! Children inherit two marks:
 //!
-//! - `SQUALL_RUN=…` in the environment, which a program may clear when it starts another;
-//! - a bound on resources, which no change of program and no new session takes away. It is the
-//!   soft bound on time spent as a process in real time, RLIMIT_RTTIME, of some hundred thousand
-//!   years: nothing ever reaches it, and its number is that of the run. Linux only.
+//! - `SQUALL_RUN=…` in the environment, which a program may clear when it spawns another;
+//! - a resource limit, which survives both `exec` and `setsid`. It is the soft limit on real-time
+//!   CPU time, RLIMIT_RTTIME, set to over a hundred thousand years: it is never reached, and its
+//!   exact value identifies the run. Linux only.
 //!
-//! What takes off both is not found: a process that clears its environment and then lifts this
-//! very bound. Nor is one that was begun by somebody else on behalf of a node, as by `systemd-run`.
-//! A node has the second mark from its first moment if this program starts nothing else meanwhile:
+//! A process that removes both marks, by clearing its environment and raising this limit, is not
+//! found. Neither is one that another program starts on a node's behalf, as `systemd-run` does. A
+//! node has the second mark from the outset if this program spawns nothing else at the same time;
 //! see [`Births`].
 
 use std::hash::{BuildHasher, Hasher};
@@ -18,32 +18,32 @@ use rustix::process::Pid;
 
 use super::linux;
 
-/// The variable that marks every process of a run.
+/// The environment variable that marks every process of a run.
 pub(super) const RUN_VARIABLE: &str = "SQUALL_RUN";
-/// Bounds of this size are marks: 2^62 µs are 146,000 years.
+/// Limits with this as their highest bit are marks: 2^62 µs is 146,000 years.
 const BOUND_BITS: u32 = 62;
 
-/// What else this program may start while it starts a node. It decides when the node gets its
-/// second mark.
+/// Whether this program may spawn other processes while it starts a node. This determines when the
+/// node gets its second mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Births {
-    /// Nothing. The node has both marks from its first moment: while it is started this program
-    /// has them itself.
+    /// Nothing else is spawned. This program briefly takes on the limit itself, so the node has
+    /// both marks from the outset.
     Alone,
-    /// Something, perhaps: it must not get a mark, for it would be killed at the end of the run.
-    /// The node has its second mark a moment after its start, and what leaves it before with a
-    /// cleared environment is not found.
+    /// Other processes may be spawned. They must not inherit a mark, or they would be killed at the
+    /// end of the run. The node therefore gets its second mark just after it starts; a child that
+    /// it spawns earlier with a cleared environment is not found.
     AmongOthers,
 }
 
-/// A name that no other run has.
+/// Returns a unique name for a run.
 pub(super) fn new_run() -> String {
-    // A random state is the only source of chance in the standard library.
+    // `RandomState` is the only source of randomness in the standard library.
     let chance = std::hash::RandomState::new().build_hasher().finish();
     format!("{:x}-{chance:016x}", std::process::id())
 }
 
-/// What the processes of a run have, and nobody else.
+/// The markers that only the processes of one run have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Mark {
     entry: Vec<u8>,
@@ -51,7 +51,8 @@ pub(super) struct Mark {
 }
 
 impl Mark {
-    /// The mark of a run, whose name ends with a random number: `1a2b-00c0ffee00c0ffee`.
+    /// Returns the mark of a run. The run's name ends with a random number, as in
+    /// `1a2b-00c0ffee00c0ffee`.
     pub(super) fn of(run: &str) -> Self {
         let digits = run.rsplit('-').next().unwrap_or_default();
         let number = u64::from_str_radix(digits, 16).unwrap_or_default();
@@ -59,18 +60,18 @@ impl Mark {
         Self { entry: format!("{RUN_VARIABLE}={run}").into_bytes(), bound }
     }
 
-    /// Whether a bound of this size is the mark of some run.
+    /// Returns `true` if a limit with this value is the mark of some run.
     pub(super) const fn is_bound(micros: u64) -> bool {
         micros >> BOUND_BITS == 1
     }
 
-    /// Starts something that has the bound from its first moment.
+    /// Spawns a process that has the limit from the outset.
     pub(super) fn start<T>(&self, start: impl FnOnce() -> T) -> T {
         linux::start_bound(self.bound, start)
     }
 
-    /// Marks a process that was just started with the variable in its environment. What it may
-    /// have started since then has the variable only.
+    /// Sets the limit on a process that has just been spawned with the environment variable. Any
+    /// children that it has already spawned have only the variable.
     pub(super) fn put_on(&self, pid: Pid) {
         linux::bound(pid, self.bound);
     }

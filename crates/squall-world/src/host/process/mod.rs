@@ -1,5 +1,6 @@
-//! A node that is a process of its own, in any language, and speaks Maelstrom's JSON lines on its
-//! stdin and stdout. In virtual time it has to say when it is done with a line ([`turns`]).
+//! The host for a node that is a child process, written in any language, that speaks Maelstrom's
+//! JSON lines on stdin and stdout. In virtual time, the process must report when it has finished
+//! handling each line ([`turns`]).
 //!
 //! ```text
 //! World's thread                                    the poller's thread
@@ -9,17 +10,18 @@
 //!        └──── doorbell ◀────┘                    end ◀── exit
 //! ```
 //!
-//! Nothing that a node prints or does loses the run, blocks another node, or leaves a process:
+//! Nothing that a node prints or does can break the run, block another node or leak a process:
 //!
-//! - Every buffer is bounded, and what happens at its bound is told as a finding.
-//! - Of the memory that nodes share, a part is each one's own.
-//! - Every process leads a group of its own, which is killed as a whole.
-//! - What leaves its group lives until the run ends, and is found by a mark that children inherit.
-//! - A [`Guard`] does both if squall itself disappears.
+//! - Every buffer is bounded, and reaching the bound is reported as a finding.
+//! - Each node has a guaranteed share of the common memory budget.
+//! - Every process leads its own process group, which is killed as a whole.
+//! - A process that leaves its group lives until the run ends, and is then found by an inherited
+//!   mark.
+//! - A [`Guard`] does the same cleanup if squall itself dies.
 //!
 //! # What this does not do
 //!
-//! - It judges no message: names, receivers and bodies are the World's and the workload's matter.
+//! - It does not validate messages: the World and the workload check names, recipients and bodies.
 //! - It cannot be cloned.
 
 mod child;
@@ -79,9 +81,10 @@ pub use self::start::{ProcessSpec, Unstartable};
 pub use self::stdin::WRITE_QUEUE_BYTES_MAX;
 pub use self::turns::OWN_TIME;
 
-/// All processes of one run: the thread that reads from them, and the guard over them.
+/// All processes of one run, with the thread that reads from them and the guard that cleans them
+/// up.
 ///
-/// Dropping it kills every process that is left.
+/// Dropping this value kills all remaining processes.
 #[derive(Debug)]
 pub struct Processes {
     poller: Poller,
@@ -90,20 +93,20 @@ pub struct Processes {
     is_over: bool,
 }
 
-/// Where a host lives in its World.
+/// A host's identity in its World.
 #[derive(Clone, Debug)]
 pub struct Place {
-    /// The actor that lives there.
+    /// The actor that the host runs.
     pub actor: ActorId,
-    /// Its name.
+    /// The actor's name.
     pub name: Arc<str>,
-    /// The bell of the World.
+    /// The World's doorbell.
     pub doorbell: Doorbell,
-    /// What to ring with: the place that the World gave.
+    /// The host index that the World assigned, to be passed when ringing the doorbell.
     pub place: usize,
 }
 
-/// One node that is a process.
+/// A host for one node that runs as a child process.
 pub struct ProcessHost {
     shared: Arc<Shared>,
     run: Arc<str>,
@@ -113,24 +116,25 @@ pub struct ProcessHost {
     speaker: Speaker,
     log: Arc<Mutex<Log>>,
     life: Option<(usize, Arc<Process>)>,
-    /// A life that was ended by a fault, and takes its time to die.
+    /// An incarnation that was killed by a fault but has not died yet.
     dying: Option<(usize, Arc<Process>)>,
     watch: Watch,
-    /// In virtual time: how far it is with what it was told.
+    /// The state of the turn protocol, in virtual time only.
     turns: Option<Turns>,
     /// The node's files before a step whose write is to be torn.
     files: Option<tear::Snapshot>,
     line: Vec<u8>,
     body: Vec<u8>,
-    /// What has to live as long as this host.
+    /// A value that must live as long as this host.
     _kept: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Processes {
-    /// Starts the thread. Without a guard, processes are left behind if this one is killed.
+    /// Starts the poller thread. Without a guard, child processes are leaked if this process is
+    /// killed.
     ///
     /// # Errors
-    /// If the system gives no thread or nothing to wait for pipes with.
+    /// Fails if the thread or the poller cannot be created.
     pub fn new(mut guard: Option<Guard>, births: Births) -> io::Result<Self> {
         raise_files_max();
         let run = mark::new_run();
@@ -140,7 +144,7 @@ impl Processes {
         Ok(Self { poller: Poller::start(guard)?, run: run.into(), births, is_over: false })
     }
 
-    /// A node of these. It is started when its World says so. `log` takes what it prints to
+    /// Creates the host for one node, which the World starts later. `log` receives the node's
     /// stderr, up to [`LOG_BYTES_MAX`].
     #[must_use]
     pub fn host(&self, spec: ProcessSpec, place: Place, log: Box<dyn Write + Send>) -> ProcessHost {
@@ -166,13 +170,13 @@ impl Processes {
         }
     }
 
-    /// The value of `SQUALL_RUN` in the environment of every process of this run.
+    /// Returns the value of `SQUALL_RUN` in the environment of every process of this run.
     #[must_use]
     pub fn run_mark(&self) -> &str {
         &self.run
     }
 
-    /// Kills everything that is left, and says how many processes had left their groups.
+    /// Kills all remaining processes, and returns how many had left their process groups.
     pub fn end(mut self) -> usize {
         self.kill_all()
     }
@@ -202,42 +206,42 @@ impl Drop for Processes {
     }
 }
 
-/// So many files are wanted to be open: four for each of a thousand nodes, and some.
+/// The desired limit on open files: four for each of a thousand nodes, plus headroom.
 const FILES_WANTED: u64 = 8_192;
 
-/// Lifts the soft bound on open files, as far as the hard one allows.
+/// Raises the soft limit on open files, as far as the hard limit allows.
 fn raise_files_max() {
     let bounds = getrlimit(Resource::Nofile);
     let Some(current) = bounds.current.filter(|&current| current < FILES_WANTED) else { return };
     let wanted = bounds.maximum.map_or(FILES_WANTED, |maximum| maximum.min(FILES_WANTED));
     let lifted = Rlimit { current: Some(wanted.max(current)), maximum: bounds.maximum };
-    // Where it cannot be lifted, a node that finds no room is told as not started.
+    // If this fails, any node that runs into the limit is reported as not started.
     setrlimit(Resource::Nofile, lifted).ok();
 }
 
-/// All processes die at the same time, so that waiting for each of them takes no time.
+/// Kills all processes at once, so that the waits for them overlap.
 fn condemn_all(shared: &Shared) {
     for (_, process) in shared.all() {
         process.condemn();
     }
 }
 
-/// Lends what reading the last of a process needs.
+/// Calls `with` with temporary buffers for reading a process's remaining output.
 fn with_loan<T>(with: impl FnOnce(&mut Loan<'_>) -> T) -> T {
     let (mut buffer, mut outputs) = (vec![0; READ_BYTES], Vec::new());
     with(&mut Loan { now: poller::now(), buffer: &mut buffer, outputs: &mut outputs })
 }
 
 impl ProcessHost {
-    /// Lets it live in virtual time: after each line the World waits until the process is done with
-    /// it, which the process has to say. `is_strict`: one that keeps time by itself ends the run.
+    /// Runs the process in virtual time: after each line, the World waits until the process reports
+    /// that it has finished. If `is_strict` is set, a process that uses its own clock ends the run.
     #[must_use]
     pub fn in_turns(mut self, is_strict: bool) -> Self {
         self.turns = Some(Turns::new(is_strict));
         self
     }
 
-    /// Keeps something as long as the host lives.
+    /// Keeps `what` alive for as long as the host.
     #[must_use]
     pub fn keeping(mut self, what: Arc<dyn Any + Send + Sync>) -> Self {
         self._kept = Some(what);
@@ -251,7 +255,7 @@ impl ProcessHost {
             && let Err(error) = self.spec.empty_data()
         {
             let shown = self.spec.data.display();
-            let what = format!("the node's directory {shown} cannot be created: {error}");
+            let what = format!("cannot create the node's directory {shown}: {error}");
             self.not_started(&Unstartable { what, help: format!("mkdir -p {shown}") }, out);
             return;
         }
@@ -282,8 +286,8 @@ impl ProcessHost {
         match added {
             Ok(life) => self.life = Some(life),
             Err(error) => {
-                let what = format!("the node's pipes cannot be polled: {error}");
-                let help = "raise the limit of open files: ulimit -n 8192".to_owned();
+                let what = format!("cannot poll the node's pipes: {error}");
+                let help = "raise the limit on open files: ulimit -n 8192".to_owned();
                 self.not_started(&Unstartable { what, help }, out);
             }
         }
@@ -294,8 +298,8 @@ impl ProcessHost {
         out.push(Output::Exit { actor: self.place.actor, status: "not started".to_owned() });
     }
 
-    /// Ends the current life, if there is one, and waits so long for the end of it and of the one
-    /// before. What was said before counts.
+    /// Kills the current incarnation, if any, and waits up to `patience` for it and the previous
+    /// one to die. Output that they printed earlier is kept.
     fn finish(&mut self, patience: Duration, out: &mut Vec<Output>) {
         let lives = [self.dying.take(), self.life.take()];
         for (number, process) in lives.into_iter().flatten() {
@@ -334,12 +338,12 @@ impl ProcessHost {
             let (waiting, size) = (Size(waiting), Size(self.line.len()));
             let what = match full {
                 Full::Queue => format!(
-                    "the process does not read its stdin: {waiting} are queued, and new messages \
-                     are dropped"
+                    "the process is not reading its stdin: {waiting} of input is queued, and new \
+                     messages are dropped"
                 ),
                 Full::Room => format!(
-                    "a message of {size} was dropped: {waiting} are queued for this process, and \
-                     the queues of all nodes together are full"
+                    "a message of {size} was dropped: {waiting} of input is queued for this \
+                     process, and the memory for all nodes' queues is full"
                 ),
             };
             let help = "keep reading stdin while requests are being handled";
@@ -349,11 +353,11 @@ impl ProcessHost {
         self.hear_turn(out);
     }
 
-    /// In virtual time: takes what the process says to the line that it was just told.
+    /// In virtual time, collects the process's output for the line that it was just sent.
     fn hear_turn(&mut self, out: &mut Outputs) {
         let (Some(turns), Some((number, process))) = (&mut self.turns, &self.life) else { return };
         turns.tell();
-        // What comes before `init` is held back, so there is nothing to wait for yet.
+        // Messages before `init` are held back, so there is nothing to wait for yet.
         if !process.is_initialised() {
             return;
         }
@@ -365,7 +369,7 @@ impl ProcessHost {
         self.translate(&mut out.list[first..]);
     }
 
-    /// Puts into the World's time what the process asks of the service in its own.
+    /// Converts the process's requests to the `timer` service from its own clock to the World's.
     fn translate(&mut self, outputs: &mut [Output]) {
         for output in outputs {
             if let Output::Spoken(spoken) = output {
@@ -435,10 +439,10 @@ impl Host for ProcessHost {
             (Life::Start { incarnation, key: _ }, _) => self.start(at, incarnation, &mut out.list),
             (Life::Kill { power: _ }, _) => {
                 self.finish(FAULT, &mut out.list);
-                // Whoever is killed does not end by itself, even if it was about to.
+                // A killed process is not reported as exiting on its own, even if it was about to.
                 out.list.retain(|output| !matches!(output, Output::Exit { .. }));
             }
-            // It does nothing unless it is told something, and the World tells it nothing.
+            // A process in turns acts only on input, and the World sends it none during a pause.
             (Life::Pause | Life::Resume, _) if self.turns.is_some() => {}
             (Life::Pause, Some((_, process))) => process.signal(Signal::STOP),
             (Life::Resume, Some((_, process))) => process.signal(Signal::CONT),
@@ -452,7 +456,7 @@ impl Host for ProcessHost {
             (Life::End, _) => {
                 condemn_all(&self.shared);
                 self.finish(DEATH, &mut out.list);
-                // Nobody hears messages any more; what was wrong still counts.
+                // Messages can no longer be delivered, but findings still count.
                 out.list.retain(|output| matches!(output, Output::Line(_)));
             }
         }

@@ -1,7 +1,8 @@
-//! One thread that waits for all pipes of all process nodes.
+//! One thread that polls the pipes of all process nodes.
 //!
-//! It is the only thread of this crate. It decides nothing: it reads, cuts lines and parses them,
-//! and rings the World, whose loop takes what was heard in its own time.
+//! It is the only thread that this crate spawns, and it makes no decisions. It reads output, splits
+//! and parses the lines, and rings the World's doorbell; the event loop collects the results when
+//! it is ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,21 +20,21 @@ use super::room::Rooms;
 use crate::host::Output;
 use rustix::process::Pid;
 
-/// So much is read at a time: what a pipe holds.
+/// The size of one read, equal to the capacity of a pipe.
 pub(super) const READ_BYTES: usize = 1 << 16;
-/// So often it is looked after what no pipe tells.
+/// The interval of the periodic checks that no pipe event triggers.
 const LOOK: Duration = Duration::from_millis(50);
 const WAKE: Token = Token(usize::MAX);
 
-/// What the World's thread and the poller's thread share.
+/// State shared between the World's thread and the poller's thread.
 #[derive(Debug)]
 pub(super) struct Shared {
     registry: Registry,
     waker: Waker,
     processes: Mutex<BTreeMap<usize, Arc<Process>>>,
-    /// All groups there ever were.
+    /// All process groups of the run, past and present.
     groups: Mutex<Vec<Pid>>,
-    /// Processes whose inbox was full and has been taken.
+    /// Processes whose inbox was full and has since been drained.
     resumed: Mutex<Vec<usize>>,
     next: AtomicUsize,
     is_over: AtomicBool,
@@ -41,7 +42,7 @@ pub(super) struct Shared {
     pub(super) rooms: Rooms,
 }
 
-/// The thread.
+/// A handle to the poller thread.
 #[derive(Debug)]
 pub(super) struct Poller {
     pub(super) shared: Arc<Shared>,
@@ -69,20 +70,20 @@ impl Poller {
         Ok(Self { shared, thread: Some(thread) })
     }
 
-    /// Ends the thread.
+    /// Stops the thread and waits for it.
     pub(super) fn stop(&mut self) {
         self.shared.is_over.store(true, Ordering::Release);
-        // The thread looks at the flag from time to time even if it is not woken.
+        // The thread checks the flag periodically even if this wake-up fails.
         self.shared.waker.wake().ok();
         if let Some(thread) = self.thread.take() {
-            // A panic of the thread was printed where it happened.
+            // If the thread panicked, the message has already been printed.
             thread.join().ok();
         }
     }
 }
 
 impl Shared {
-    /// Takes a process in; the number is its name here.
+    /// Registers a process and returns the number that identifies it here.
     pub(super) fn add(&self, process: &Arc<Process>) -> io::Result<usize> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let group = process.group();
@@ -98,7 +99,7 @@ impl Shared {
         registered.map(|()| number)
     }
 
-    /// A process is dead.
+    /// Unregisters a dead process.
     pub(super) fn remove(&self, number: usize) {
         let removed = lock(&self.processes).remove(&number);
         if let (Some(process), Some(guard)) = (removed, &mut *lock(&self.guard)) {
@@ -106,7 +107,7 @@ impl Shared {
         }
     }
 
-    /// Kills what has left its group, and says how many processes there were.
+    /// Kills the processes that have left their groups, and returns how many there were.
     pub(super) fn sweep(&self, run: &str) -> usize {
         sweep(run, &lock(&self.groups))
     }
@@ -116,13 +117,13 @@ impl Shared {
         lock(&self.guard).take()
     }
 
-    /// The inbox of this process was full, and is not any more.
+    /// Resumes reading from a process whose full inbox has been drained.
     pub(super) fn resume(&self, number: usize) {
         lock(&self.resumed).push(number);
         self.waker.wake().ok();
     }
 
-    /// All processes that live.
+    /// Returns all live processes.
     pub(super) fn all(&self) -> Vec<(usize, Arc<Process>)> {
         let processes = lock(&self.processes);
         processes.iter().map(|(&number, process)| (number, Arc::clone(process))).collect()
@@ -133,12 +134,12 @@ impl Shared {
     }
 }
 
-/// What the thread has of its own.
+/// The poller thread's private state.
 struct Loop {
     shared: Arc<Shared>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
-    /// What may have more to read, without a new event.
+    /// Pipes that may have more data to read without raising a new event.
     ready: BTreeSet<(usize, Part)>,
 }
 
@@ -156,7 +157,7 @@ impl Loop {
             if let Err(error) = poll.poll(&mut events, Some(wait))
                 && error.kind() != io::ErrorKind::Interrupted
             {
-                // No cause for this is known. Reading everything now and then still goes on.
+                // This has no known cause. Fall back to reading all pipes periodically.
                 std::thread::sleep(LOOK);
                 self.ready.extend(self.everything());
             }
@@ -192,7 +193,7 @@ impl Loop {
         }
     }
 
-    /// One turn of one pipe, so that none waits for another for long.
+    /// Services one pipe once, so that no pipe can starve the others.
     fn turn(&mut self, number: usize, part: Part, now: Instant) -> Turn {
         let Some(process) = self.shared.get(number) else { return Turn::Dry };
         let mut loan = self.loan(now);
@@ -217,7 +218,7 @@ impl Loop {
             if !process.is_in_turns() {
                 process.look(&mut self.loan(now));
             }
-            // Where the end of a process is no event, it is looked for.
+            // Poll for the exit, for platforms where it raises no event.
             if process.has_died(&mut self.loan(now)) {
                 self.shared.remove(number);
             }
@@ -234,8 +235,9 @@ impl Loop {
     }
 }
 
-/// Wall time, for pauses and rates at pipes. What the World calls time never comes from here.
-#[allow(clippy::disallowed_methods, reason = "how long a pipe has been quiet is wall time")]
+/// Returns the wall time, for timeouts and rate limits on pipes. The World's time never comes from
+/// here.
+#[allow(clippy::disallowed_methods, reason = "pipe idle times are measured in wall time")]
 pub(super) fn now() -> Instant {
     Instant::now()
 }

@@ -1,4 +1,4 @@
-//! Whether a program can have virtual time: it is started once, and asked.
+//! Detects whether a program supports virtual time, by starting it once and sending it `init`.
 
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -15,18 +15,18 @@ use super::poller::now;
 use super::start::ProcessSpec;
 use super::turns::is_end_of_turn;
 
-/// What every node answers, in its own way.
+/// An `init` message, which every node responds to.
 const INIT: &[u8] = b"{\"src\":\"c0\",\"dest\":\"n0\",\"body\":{\"type\":\"init\",\"msg_id\":1,\
                       \"node_id\":\"n0\",\"node_ids\":[\"n0\"]}}\n";
-/// How long a program may take to say its first line: some languages are slow to start.
+/// Timeout for a program's first line of output. Some languages are slow to start.
 const FIRST_LINE_MAX: Duration = Duration::from_secs(15);
-/// Between two looks.
+/// The polling interval.
 const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 impl ProcessSpec {
-    /// Whether the program says when it is done with what it was told, as it has to in virtual
-    /// time: then that is the first thing that it says. Starts it, and ends it again with all
-    /// that it has started.
+    /// Returns `true` if the program reports the end of each turn, as virtual time requires. Such a
+    /// report is then its first output. Starts the program, and afterwards kills it and all its
+    /// descendants.
     #[must_use]
     pub fn speaks_in_turns(&self) -> bool {
         let further = self.variables_of_turns(0, 0);
@@ -44,13 +44,14 @@ impl ProcessSpec {
     }
 }
 
-/// What a program says first, at least a line of it. Nothing, if that does not come in time.
+/// Returns a program's first output, up to at least one full line, or nothing if none arrives in
+/// time.
 fn first_line(child: &mut Child) -> Vec<u8> {
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (Some(mut stdin), Some(mut stdout), Some(mut stderr)) = (stdin, stdout, stderr) else {
         return Vec::new();
     };
-    // Who does not read it will not answer either.
+    // Ignore the error: a program that does not read `init` will not reply either.
     stdin.write_all(INIT).ok();
     let (begun, mut said, mut buffer) = (now(), Vec::new(), [0; 4_096]);
     while !said.contains(&b'\n') && now().duration_since(begun) < FIRST_LINE_MAX {
@@ -64,7 +65,7 @@ fn first_line(child: &mut Child) -> Vec<u8> {
                 Ok(read) => said.extend_from_slice(&buffer[..read]),
             }
         }
-        // What nobody reads would keep it waiting.
+        // Drain stderr, or the program could block on a full pipe.
         if has_logged && !has_said {
             let _: Option<usize> = stderr.read(&mut buffer).ok();
         }

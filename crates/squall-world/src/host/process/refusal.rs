@@ -1,4 +1,5 @@
-//! Why the system refuses to start a file that looked startable, and what helps.
+//! Explains why the operating system failed to start a file that looked executable, and suggests a
+//! fix.
 
 use std::env::consts::ARCH;
 use std::fs::File;
@@ -10,10 +11,10 @@ use rustix::io::Errno;
 use super::language::Language;
 use super::start::Unstartable;
 
-/// So much of a file is looked at.
+/// Maximum number of bytes read to identify a file.
 const HEAD_BYTES_MAX: u64 = 4_096;
 
-/// What is said of `program`, which is at `file`.
+/// Describes the failure to start `program`, which resolves to `file`.
 pub(super) fn refused(
     (program, file): (&Path, &Path),
     (language, args): (Language, &str),
@@ -23,18 +24,18 @@ pub(super) fn refused(
     let reason = error.raw_os_error().map(Errno::from_raw_os_error);
     let (why, help) = match reason {
         Some(Errno::NOEXEC) => of_format(&shown.to_string(), &head(file), language),
-        // The file is there, so it is what loads it that is not.
+        // The file exists, so its loader must be missing.
         Some(Errno::NOENT) => (
             "its loader or interpreter does not exist".to_owned(),
             "build it on this machine, or link it statically".to_owned(),
         ),
         Some(Errno::MFILE | Errno::NFILE) => (
             error.to_string(),
-            "raise the limit of open files (ulimit -n 8192), or take fewer nodes".to_owned(),
+            "raise the limit on open files (ulimit -n 8192), or use fewer nodes".to_owned(),
         ),
         Some(Errno::AGAIN | Errno::NOMEM) => (
             error.to_string(),
-            "take fewer nodes, or raise the limit of processes (ulimit -u)".to_owned(),
+            "use fewer nodes, or raise the limit on processes (ulimit -u)".to_owned(),
         ),
         Some(Errno::ACCESS | Errno::PERM) => {
             (error.to_string(), format!("findmnt -T {shown} (it may be mounted noexec)"))
@@ -50,24 +51,25 @@ pub(super) fn refused(
 fn head(file: &Path) -> Vec<u8> {
     let mut head = Vec::new();
     if let Ok(file) = File::open(file) {
-        // What cannot be read is told as what is not known.
+        // An unreadable file is treated as having an unknown format.
         file.take(HEAD_BYTES_MAX).read_to_end(&mut head).ok();
     }
     head
 }
 
-/// What a file is that the system does not know how to start, and what to do.
+/// Identifies a file whose format the system cannot execute. Returns a description and a suggested
+/// fix.
 fn of_format(shown: &str, head: &[u8], language: Language) -> (String, String) {
-    let build = format!("build it for {ARCH} and this system");
+    let build = format!("build it for {ARCH} and this operating system");
     let (what, help) = match head {
         [0x7f, b'E', b'L', b'F', ..] => {
             return (elf(head), build);
         }
-        [b'M', b'Z', ..] => ("it is a program for Windows", build),
-        [0xcf | 0xce, 0xfa, 0xed, 0xfe, ..] => ("it is a program for macOS", build),
+        [b'M', b'Z', ..] => ("it is a Windows executable", build),
+        [0xcf | 0xce, 0xfa, 0xed, 0xfe, ..] => ("it is a macOS executable", build),
         [0xca, 0xfe, 0xba, 0xbe, ..] => (
-            "it is a Java class or a program for macOS",
-            "--bin java -- -cp FOLDER CLASS".to_owned(),
+            "it is a Java class file or a macOS executable",
+            "--bin java -- -cp DIR CLASS".to_owned(),
         ),
         [b'P', b'K', 3, 4, ..] if language == Language::Java => {
             ("it is a Java archive", format!("--bin java -- -jar {shown}"))
@@ -75,23 +77,26 @@ fn of_format(shown: &str, head: &[u8], language: Language) -> (String, String) {
         _ if head.contains(&0)
             || std::str::from_utf8(head).is_err_and(|e| e.error_len().is_some()) =>
         {
-            ("it is neither a script nor a program that this system knows", format!("file {shown}"))
+            (
+                "it is neither a script nor an executable that this system recognizes",
+                format!("file {shown}"),
+            )
         }
         _ => match language.interpreter_line() {
             Some(line) => (
-                "it is a text file, and its first line names no interpreter",
+                "it is a text file whose first line does not name an interpreter",
                 format!("sed -i '1i {line}' {shown}"),
             ),
             None => (
-                "it is source code of a compiled language",
-                "compile it, and pass the program to --bin".to_owned(),
+                "it is source code in a compiled language",
+                "compile it, and pass the executable to --bin".to_owned(),
             ),
         },
     };
     (what.to_owned(), help)
 }
 
-/// Machines by their numbers in ELF.
+/// ELF machine numbers and their architecture names.
 const MACHINES: [(u16, &str); 10] = [
     (3, "x86"),
     (8, "mips"),
@@ -104,7 +109,7 @@ const MACHINES: [(u16, &str); 10] = [
     (243, "riscv64"),
     (258, "loongarch64"),
 ];
-/// Kinds of ELF files that are programs: with fixed places, and without.
+/// The ELF file types that are executables: fixed-address and position-independent.
 const PROGRAMS: [u16; 2] = [2, 3];
 
 fn elf(head: &[u8]) -> String {
@@ -114,16 +119,20 @@ fn elf(head: &[u8]) -> String {
         Some(if is_big { u16::from_be_bytes(bytes) } else { u16::from_le_bytes(bytes) })
     };
     let (Some(kind), Some(machine)) = (number(16), number(18)) else {
-        return "it is a truncated program".to_owned();
+        return "it is a truncated executable".to_owned();
     };
     let known = MACHINES.iter().find(|(code, _)| *code == machine).map(|(_, name)| *name);
     match known {
         Some(name) if name != ARCH => {
-            format!("it is a program for {name}, and this machine is {ARCH}")
+            format!("it was built for {name}, but this machine is {ARCH}")
         }
-        None => format!("it is a program for ELF machine {machine}, and this machine is {ARCH}"),
-        Some(_) if !PROGRAMS.contains(&kind) => "it is an object file, not a program".to_owned(),
-        Some(_) => "it is a damaged program, or one for another system".to_owned(),
+        None => format!("it was built for ELF machine type {machine}, but this machine is {ARCH}"),
+        Some(_) if !PROGRAMS.contains(&kind) => {
+            "it is an object file, not an executable".to_owned()
+        }
+        Some(_) => {
+            "it is a damaged executable, or was built for another operating system".to_owned()
+        }
     }
 }
 
@@ -146,15 +155,15 @@ mod tests {
         };
         let (own, other) = if ARCH == "aarch64" { (183, 62) } else { (62, 183) };
         for (head, language, what) in [
-            (elf(other, 2), Language::Unknown, "it is a program for "),
+            (elf(other, 2), Language::Unknown, "it was built for "),
             (elf(own, 1), Language::Unknown, "object file"),
             (elf(own, 3), Language::Unknown, "damaged"),
             (
                 b"\x7fELF\x02\x01\x01\0".to_vec(),
                 Language::Unknown,
-                "truncated program; build it for",
+                "truncated executable; build it for",
             ),
-            (b"MZ\x90\0".to_vec(), Language::Unknown, "for Windows; build it for"),
+            (b"MZ\x90\0".to_vec(), Language::Unknown, "Windows executable; build it for"),
             (b"PK\x03\x04\0".to_vec(), Language::Java, "--bin java -- -jar ./f"),
             (b"\x9a\x03\xff\0\x01".to_vec(), Language::Unknown, "neither a script nor"),
             (b"\x9a\x03\xff\x01".to_vec(), Language::Python, "; file ./f"),
@@ -163,7 +172,11 @@ mod tests {
         ] {
             let told = told(&head, language);
             assert!(told.contains(what), "{what:?} is missing: {told}");
-            assert_eq!(told.contains("sed"), what.contains("sed"), "it would spoil it: {told}");
+            assert_eq!(
+                told.contains("sed"),
+                what.contains("sed"),
+                "sed would corrupt the file: {told}"
+            );
         }
     }
 

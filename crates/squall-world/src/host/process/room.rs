@@ -1,25 +1,25 @@
-//! Memory for what nodes leave unfinished: bounded for all of them together, and a part of it safe
-//! for each.
+//! Memory budgets for the nodes' pipe buffers: bounded in total, with a guaranteed share for each
+//! node.
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Lines that have begun, of all nodes together: so much is divided among them …
+/// The budget for incomplete lines that is divided evenly among all nodes.
 const LINES_DIVIDED_BYTES: usize = 64 << 20;
-/// … and so much is lent.
+/// The additional budget for incomplete lines that any node can borrow from.
 const LINES_LENT_BYTES_MAX: usize = 32 << 20;
-/// What waits to be written to all nodes together: so much is divided among them …
+/// The budget for queued input that is divided evenly among all nodes.
 const WRITES_DIVIDED_BYTES: usize = 128 << 20;
-/// … and so much is lent.
+/// The additional budget for queued input that any node can borrow from.
 const WRITES_LENT_BYTES_MAX: usize = 64 << 20;
 
-/// Room that many nodes share.
+/// A memory budget shared by many nodes.
 ///
-/// - A part is divided evenly among the nodes. What is one's own, no other can take away: whatever
-///   others do, short lines and short queues fit.
-/// - The rest is lent to whoever needs more, as long as there is some.
-/// - So all of them together never have more than both parts.
+/// - One part is divided evenly among the nodes. No node can take another's share, so short lines
+///   and short queues always fit.
+/// - The rest is lent to nodes that need more, until it runs out.
+/// - Total usage therefore never exceeds the sum of the two parts.
 #[derive(Debug)]
 pub(super) struct Room {
     divided: usize,
@@ -28,18 +28,18 @@ pub(super) struct Room {
     lent: AtomicUsize,
 }
 
-/// The rooms of a run.
+/// The memory budgets of a run.
 #[derive(Debug)]
 pub(super) struct Rooms {
-    /// Lines that have begun and not ended.
+    /// The budget for incomplete lines.
     pub(super) lines: Arc<Room>,
-    /// What pipes have not taken yet.
+    /// The budget for input that has not been written to a pipe yet.
     pub(super) writes: Arc<Room>,
 }
 
-/// What one pipe has of a room. It goes back with its owner.
+/// One pipe's usage of a budget, which is released on drop.
 ///
-/// - `borrowed <= taken`, and it is at most what is taken beyond the own part.
+/// - `borrowed <= taken`, and `borrowed` is at most the amount taken beyond the node's own share.
 #[derive(Debug)]
 pub(super) struct Share {
     room: Arc<Room>,
@@ -55,7 +55,7 @@ impl Rooms {
         }
     }
 
-    /// There is one more node to divide among.
+    /// Adds a node to those that share the budgets.
     pub(super) fn admit(&self) {
         self.lines.admit();
         self.writes.admit();
@@ -75,7 +75,7 @@ impl Room {
         Share { room: Arc::clone(self), taken: 0, borrowed: 0 }
     }
 
-    /// What belongs to each node.
+    /// Returns each node's guaranteed share.
     fn own(&self) -> usize {
         self.divided / self.nodes.load(Ordering::Relaxed).max(1)
     }
@@ -96,7 +96,7 @@ impl Room {
 }
 
 impl Share {
-    /// Takes `bytes`; says whether there was room.
+    /// Reserves `bytes`. Returns `false` if the budget is exhausted.
     pub(super) fn take(&mut self, bytes: usize) -> bool {
         let beyond = (self.taken + bytes).saturating_sub(self.room.own());
         let more = beyond.saturating_sub(self.borrowed);
@@ -108,9 +108,9 @@ impl Share {
         true
     }
 
-    /// Gives back some of what was taken.
+    /// Releases `bytes` that were reserved earlier.
     pub(super) fn give(&mut self, bytes: usize) {
-        assert!(bytes <= self.taken, "only what was taken can be given back");
+        assert!(bytes <= self.taken, "cannot release more than was reserved");
         self.taken -= bytes;
         let still = self.borrowed.min(self.taken.saturating_sub(self.room.own()));
         self.room.lent.fetch_sub(self.borrowed - still, Ordering::Relaxed);
@@ -124,7 +124,7 @@ impl Drop for Share {
     }
 }
 
-/// A number of bytes, for people.
+/// A byte count that is displayed in human-readable units.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Size(pub(super) usize);
 
@@ -156,7 +156,7 @@ mod tests {
             while share.take(1) {}
         }
         let taken: Vec<_> = greedy.iter().map(|share| share.taken).collect();
-        assert_eq!((taken, room.lent()), (vec![75, 25, 25], 50), "first come, first lent");
+        assert_eq!((taken, room.lent()), (vec![75, 25, 25], 50), "first come, first served");
         let mut modest = room.share();
         assert!(modest.take(20) && modest.take(5) && !modest.take(1));
         greedy[0].give(10);
@@ -172,7 +172,7 @@ mod tests {
         share.give(50);
         assert_eq!((share.taken, room.lent()), (40, 0));
         assert!(share.take(60));
-        // A node that comes later makes every part smaller; the accounts are right all the same.
+        // Adding a node shrinks every share, but the accounting stays correct.
         room.admit();
         share.give(1);
         assert_eq!(room.lent(), 50);

@@ -1,7 +1,7 @@
-//! Python behind a version manager such as pyenv or asdf.
+//! Bypasses the Python shim of a version manager such as pyenv or asdf.
 //!
-//! Its shim is a script that takes several times as long as Python needs to start, and a sweep
-//! starts thousands of processes. So the shim is asked once which interpreter it stands for.
+//! The shim is a script that takes several times as long to start as Python itself, and a sweep
+//! starts thousands of processes. So the shim is run only once, to find the interpreter behind it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,16 +15,17 @@ use super::language::first_line;
 use super::poller::now;
 use super::start::in_path;
 
-/// A shim that takes longer to answer starts each node itself.
+/// Timeout for querying a shim. If it expires, every node is started through the shim.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(2);
 
-/// A shim, and the working directory, by which version managers choose.
+/// A shim and the working directory, which version managers use to select a version.
 type Question = (PathBuf, PathBuf);
 
 static ANSWERS: Mutex<BTreeMap<Question, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
 
-/// The interpreter that `script` would reach through a shim in `directory`, if it begins with one.
+/// Returns the interpreter that `script` would run in `directory`, if its shebang line resolves to
+/// a shim.
 pub(super) fn interpreter_past_shim(script: &Path, directory: &Path) -> Option<PathBuf> {
     let line = first_line(script)?;
     let name = line.strip_prefix("#!/usr/bin/env ")?.trim();

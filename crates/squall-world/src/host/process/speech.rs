@@ -1,4 +1,4 @@
-//! What a process says on its stdout, as outputs of its host.
+//! Parses a process's stdout into host outputs.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use super::room::Size;
 use super::turns::is_end_of_turn;
 use crate::host::{Finding, Line, Output, Spoken};
 
-/// So many bad lines of a life are reported one by one; the others are counted.
+/// Maximum number of bad lines reported individually per incarnation. The rest are only counted.
 const BAD_LINES_MAX: u64 = 100;
 
-/// Who speaks, for messages and findings.
+/// The identity of a process, for its messages and findings.
 #[derive(Clone, Debug)]
 pub(super) struct Speaker {
     pub(super) actor: ActorId,
@@ -24,7 +24,7 @@ pub(super) struct Speaker {
 }
 
 impl Speaker {
-    /// A finding about this node as a whole.
+    /// Returns a finding about the node as a whole, rather than about one line.
     pub(super) fn finding(
         &self,
         code: &'static str,
@@ -39,22 +39,22 @@ impl Speaker {
         Output::Line(Line { actor: self.actor, text, finding: Some(finding) })
     }
 
-    /// A line of text that is no finding.
+    /// Returns a line of text that is not a finding.
     pub(super) const fn remark(&self, text: String) -> Output {
         Output::Line(Line { actor: self.actor, text, finding: None })
     }
 }
 
-/// The lines of one life, understood.
+/// The stdout parser for one incarnation.
 #[derive(Debug)]
 pub(super) struct Speech {
     pub(super) speaker: Speaker,
     pub(super) tail: Tail,
     bad_lines: u64,
     said_without_newline: bool,
-    /// Lines that only said that a turn is over. Nobody looks for them, so they have no number.
+    /// The number of end-of-turn lines. Users never look for these, so line numbers skip them.
     turns: u64,
-    /// How many braces and brackets of JSON that is printed over several lines are open.
+    /// The number of open braces and brackets in a JSON value that spans several lines.
     open: usize,
 }
 
@@ -70,23 +70,24 @@ impl Speech {
         }
     }
 
-    /// A line has come whole, or was too long.
+    /// Handles a complete line, or the start of one that was too long.
     pub(super) fn hear(&mut self, piece: Piece<'_>, no: u64, out: &mut Vec<Output>) {
         match piece {
-            // The newline of a message that was taken without it.
+            // This is the late newline of a message that was already accepted without it.
             Piece::Line(line)
                 if self.said_without_newline && line.trim_ascii_start().is_empty() => {}
             Piece::Line(line) => self.line(line, no, out),
             Piece::TooLong(head) => {
                 self.tail.push(head);
-                let what = format!("a line of more than {} MiB is skipped", LINE_BYTES_MAX >> 20);
+                let what = format!("skipped a line of more than {} MiB", LINE_BYTES_MAX >> 20);
                 let help = "end each message with a newline, and split larger messages";
                 self.report(("SQ01", what, help.to_owned()), (head, no, None), out);
             }
             Piece::NoRoom(head, bytes) => {
                 self.tail.push(head);
                 let what = format!(
-                    "a line is skipped after {}: unfinished lines of other nodes fill the memory",
+                    "skipped a line after {}: the buffer is full of unfinished lines from other \
+                     nodes",
                     Size(bytes)
                 );
                 let help = "end each message with a newline, and split larger messages";
@@ -129,8 +130,8 @@ impl Speech {
         }
     }
 
-    /// Whether a line goes on with JSON that was begun on a line before it. That was told there,
-    /// once; what is no such line is looked at for itself.
+    /// Returns `true` if the line continues a JSON value from an earlier line, where the error was
+    /// already reported. Any other line is parsed on its own.
     fn is_within(&mut self, line: &[u8]) -> bool {
         const STARTS: &[u8] = b"\"{}[]-0123456789tfn";
         let line = line.trim_ascii();
@@ -140,8 +141,8 @@ impl Speech {
         is_within
     }
 
-    /// The begin of a line to which nothing has been added for a while, or that will never get
-    /// its newline. Says whether it is a message; then it counts.
+    /// Handles a partial line that has stopped growing or will never get its newline. If it is a
+    /// complete message, accepts it and returns `true`.
     pub(super) fn unfinished(&mut self, line: &[u8], no: u64, out: &mut Vec<Output>) -> bool {
         let is_whole = line.trim_ascii_end().last() == Some(&b'}')
             && parse_line(line).is_ok_and(|message| message.rest.is_empty());
@@ -153,20 +154,20 @@ impl Speech {
         is_whole
     }
 
-    /// The process ended before the end of this line, which is no message.
+    /// Reports that the process exited partway through a line that is not a complete message.
     pub(super) fn cut_off(&mut self, line: &[u8], no: u64, out: &mut Vec<Output>) {
         self.tail.push(line);
-        let what = "the process ended in the middle of a line".to_owned();
-        let help = "another finding says why it ended; all earlier lines were read".to_owned();
+        let what = "the process exited in the middle of a line".to_owned();
+        let help = "another finding explains why it exited; all earlier lines were read".to_owned();
         self.report(("SQ01", what, help), (line, no, Some(line.len())), out);
     }
 
-    /// How many lines were not reported one by one.
+    /// Reports the number of bad lines that were not reported individually.
     pub(super) fn summary(&mut self, out: &mut Vec<Output>) {
         let more = std::mem::take(&mut self.bad_lines).saturating_sub(BAD_LINES_MAX);
         if more > 0 {
-            let what = format!("{more} more lines of its stdout were not messages");
-            let help = "the first ones are reported one by one";
+            let what = format!("{more} more lines on its stdout were not messages");
+            let help = "only the first ones are reported individually";
             out.push(self.speaker.finding("SQ01", String::new(), what, help));
         }
     }
@@ -184,7 +185,8 @@ impl Speech {
             match decode_binary(body) {
                 Ok((name, bytes)) => (name.into_owned(), Form::Binary, Bytes::from(&bytes[..])),
                 Err(error) => {
-                    let help = "a body of type squall is {\"type\":\"squall\",\"name\":…,\"b\":…}";
+                    let help = "a body of type squall has the form \
+                         {\"type\":\"squall\",\"name\":…,\"b\":…}";
                     let found = ("SQ04", error.to_string(), help.to_owned());
                     self.report(found, (line, line_no, None), out);
                     return;
@@ -219,7 +221,7 @@ impl Speech {
         if matches!(error.fault, LineFault::NotJson(_)) && is_message_in_other_notation(line) {
             return match self.speaker.language.print_json() {
                 Some(fix) => format!("print the message as JSON: {fix}"),
-                None => "print the message as JSON, with double quotes around names".to_owned(),
+                None => "print the message as JSON, with double quotes around keys".to_owned(),
             };
         }
         let is_text = matches!(
@@ -227,7 +229,7 @@ impl Speech {
             LineFault::Empty | LineFault::NotUtf8 | LineFault::NotJson(_) | LineFault::NotObject(_)
         );
         match self.speaker.language.print_to_stderr() {
-            Some(fix) if is_text => format!("stdout is the wire; print to stderr: {fix}"),
+            Some(fix) if is_text => format!("stdout is only for messages; print to stderr: {fix}"),
             Some(_) | None => error.hint(),
         }
     }
@@ -256,8 +258,9 @@ impl Speech {
     }
 }
 
-/// Whether a line that is no JSON has the keys of a message: it was printed as the language of its
-/// node shows an object, such as a dict of Python with single quotes, `None` and `True`.
+/// Returns `true` if a line that is not JSON has the keys of a message. It was then probably
+/// printed in the language's own notation, such as a Python dict with single quotes, `None` and
+/// `True`.
 fn is_message_in_other_notation(line: &[u8]) -> bool {
     if !line.starts_with(b"{") && !line.starts_with(b"map[") {
         return false;
@@ -266,8 +269,8 @@ fn is_message_in_other_notation(line: &[u8]) -> bool {
     has(b"src") && has(b"dest") && has(b"body")
 }
 
-/// How many braces and brackets are open after a line that began with `open` of them. Strings do
-/// not go over the ends of lines.
+/// Returns the number of open braces and brackets after `line`, given that `open` were open before
+/// it. Strings are assumed not to span lines.
 fn still_open(line: &[u8], mut open: usize) -> usize {
     let (mut in_string, mut is_escaped) = (false, false);
     for &byte in line {

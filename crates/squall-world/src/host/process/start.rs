@@ -1,4 +1,4 @@
-//! How a process is started, and why one is not.
+//! Starts a node process, and diagnoses failures to start.
 
 use std::ffi::OsString;
 use std::fs;
@@ -17,45 +17,45 @@ use super::mark::{Births, Mark, RUN_VARIABLE};
 use super::refusal::refused;
 use super::shim::interpreter_past_shim;
 
-/// A node that is a program of its own.
+/// The specification of a node that runs as an external program.
 #[derive(Clone, Debug)]
 pub struct ProcessSpec {
-    /// The program. A relative path counts from the directory of this process.
+    /// The program. A relative path is resolved against this process's working directory.
     pub program: PathBuf,
-    /// Its arguments.
+    /// The program's arguments.
     pub args: Vec<OsString>,
-    /// Where it runs; the system's directory for temporary files if there is none.
+    /// The working directory. If `None`, the node runs in its data directory.
     pub directory: Option<PathBuf>,
-    /// Its own directory, told to it as `SQUALL_DATA`. It is emptied when the run begins, and kept
-    /// when the node starts again.
+    /// The node's data directory, passed as `SQUALL_DATA`. It is emptied at the start of the run
+    /// and preserved across restarts.
     pub data: PathBuf,
-    /// The seed of the run, told to it as `SQUALL_SEED`.
+    /// The run's seed, passed as `SQUALL_SEED`.
     pub seed: u64,
-    /// Further variables of its environment, which otherwise is the one of this process.
+    /// Environment variables to add to those inherited from this process.
     pub env: Vec<(OsString, OsString)>,
 }
 
-/// Why a program cannot be started, and the command that mends it.
+/// The reason that a program cannot be started, with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unstartable {
-    /// What is wrong.
+    /// A description of the problem.
     pub what: String,
-    /// What to do: a command, where there is one.
+    /// The suggested fix, as a command where possible.
     pub help: String,
 }
 
-/// Asks a process to say when its turns are over.
+/// The environment variable that asks a process to report the end of each turn.
 const TURNS_VARIABLE: &str = "SQUALL_TURNS";
-/// A program that was replaced or is being written is tried so many times.
+/// Maximum number of attempts to start a program that is being written or replaced.
 const BUSY_TRIES: u32 = 20;
 const BUSY_PAUSE: Duration = Duration::from_millis(10);
 
 impl ProcessSpec {
-    /// Looks whether the program can be started, without starting it.
+    /// Checks whether the program can be started, without starting it.
     ///
     /// # Errors
-    /// If it does not exist, is empty or not executable, or if its interpreter or its directory
-    /// does not exist.
+    /// Fails if the program is missing, empty or not executable, or if its interpreter or working
+    /// directory is missing.
     pub fn check(&self) -> Result<(), Unstartable> {
         if let Some(directory) = &self.directory {
             check_directory(directory)?;
@@ -78,7 +78,7 @@ impl ProcessSpec {
         }
         if found.len() == 0 {
             return Err(Unstartable {
-                what: format!("{shown} is empty: there is no program in it"),
+                what: format!("{shown} is empty: it contains no program"),
                 help: format!("write or build the program, then check it: ls -l {shown}"),
             });
         }
@@ -94,15 +94,16 @@ impl ProcessSpec {
         }
     }
 
-    /// How to end a line and send it at once in the language of the node, if that can be guessed:
-    /// `print(…, flush=True)`.
+    /// Returns the idiom for printing and flushing a line, such as `print(…, flush=True)`, if the
+    /// node's language can be guessed.
     #[must_use]
     pub fn how_to_flush(&self) -> Option<&'static str> {
         Language::guess(&self.program, &self.args).print_a_line()
     }
 
-    /// What a process in turns is told beside the rest: that it has to say when a turn is over, and
-    /// what time and chance begin with in this life, so that two runs are the same.
+    /// Returns the extra environment variables for a process that runs in turns. They ask it to
+    /// report the end of each turn, and fix its initial time and random seeds so that runs are
+    /// reproducible.
     pub(super) fn variables_of_turns(
         &self,
         incarnation: u32,
@@ -116,12 +117,12 @@ impl ProcessSpec {
             ("SQUALL_NODE", name),
             ("SQUALL_NOW", now_ms.to_string()),
             ("PYTHONHASHSEED", hash_seed.to_string()),
-            // Lets a program in Go choose the seed of its usual source of chance.
+            // Allows a Go program to seed its default random number generator.
             ("GODEBUG", "randseednop=0".to_owned()),
         ]
     }
 
-    /// Empties the directory of the node.
+    /// Empties the node's data directory.
     pub(super) fn empty_data(&self) -> io::Result<()> {
         match fs::remove_dir_all(&self.data) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -130,7 +131,7 @@ impl ProcessSpec {
         fs::create_dir_all(&self.data)
     }
 
-    /// Starts it as the leader of a process group of its own.
+    /// Spawns the program as the leader of a new process group.
     pub(super) fn spawn(
         &self,
         (run, births): (&str, Births),
@@ -178,7 +179,7 @@ impl ProcessSpec {
         }
     }
 
-    /// The system refused what looked startable.
+    /// Explains why the operating system failed to start a program that passed the checks.
     fn refused(&self, error: &io::Error) -> Unstartable {
         let language = Language::guess(&self.program, &self.args);
         let args: Vec<_> = self.args.iter().map(|arg| arg.to_string_lossy()).collect();
@@ -190,12 +191,13 @@ impl ProcessSpec {
     }
 }
 
-/// The process runs in another directory, where a relative path means something else.
+/// Makes a path absolute, because the child runs in a different working directory.
 fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// What a program runs in must be there before it: the system says the same of both.
+/// Checks the working directory up front, because the OS reports the same error for a missing
+/// directory and a missing program.
 fn check_directory(directory: &Path) -> Result<(), Unstartable> {
     let shown = directory.display();
     let (what, help) = match fs::metadata(directory) {
@@ -206,15 +208,17 @@ fn check_directory(directory: &Path) -> Result<(), Unstartable> {
         }
         Err(error) => (format!("cannot be read: {error}"), format!("ls -ld {shown}")),
     };
-    Err(Unstartable { what: format!("the working directory of the nodes, {shown}, {what}"), help })
+    Err(Unstartable { what: format!("the nodes' working directory {shown} {what}"), help })
 }
 
-/// The interpreter that the first line of a script names must exist.
+/// Checks that the interpreter named in a script's shebang line exists.
 fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
     let shown = program.display();
     if line.ends_with('\r') {
         return Err(Unstartable {
-            what: format!("the first line of {shown} ends with a carriage return, as on Windows"),
+            what: format!(
+                "the first line of {shown} ends with a carriage return (a Windows line ending)"
+            ),
             help: format!("sed -i 's/\\r$//' {shown}"),
         });
     }
@@ -233,13 +237,15 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
     let wanted = wanted.unwrap_or(interpreter);
     let name = wanted.rsplit('/').next().unwrap_or(wanted);
     let what = format!("{shown} needs the interpreter {wanted}, which does not exist");
-    // Another version of it may do: python3.12 → python3.
+    // Another version of the interpreter may work: python3.12 → python3.
     let plain = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     let newest = format!("{plain}3");
     let near = [name, &newest, plain].into_iter().find(|name| in_path(name).is_some());
     let help = match near {
         Some(near) => format!("sed -i '1c #!/usr/bin/env {near}' {shown}"),
-        None => format!("install {name}, or name another interpreter in the first line of {shown}"),
+        None => {
+            format!("install {name}, or specify another interpreter in the first line of {shown}")
+        }
     };
     Err(Unstartable { what, help })
 }
@@ -252,7 +258,7 @@ pub(super) fn in_path(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
-/// A file that does not exist, and the one that was probably meant.
+/// Reports a missing program, and suggests the file that was probably meant.
 fn missing(program: &Path, error: &io::Error) -> Unstartable {
     let shown = program.display();
     let what = match error.kind() {
@@ -272,9 +278,9 @@ fn missing(program: &Path, error: &io::Error) -> Unstartable {
     let near = names.filter(is_near).min();
     let help = match near {
         Some(near) => format!("--bin {}", folder.join(near).display()),
-        // A bare name was looked for elsewhere, too.
+        // A bare name was also searched for in `PATH`.
         None if folder == Path::new(".") && !program.starts_with(".") => {
-            format!("write the file with its folder, such as --bin ./{shown}, or install {shown}")
+            format!("include the file's directory, as in --bin ./{shown}, or install {shown}")
         }
         None => {
             let there = folder.ancestors().find(|folder| folder.is_dir());
@@ -284,7 +290,7 @@ fn missing(program: &Path, error: &io::Error) -> Unstartable {
     Unstartable { what, help }
 }
 
-/// The only executable file in a directory that not just anybody may write to.
+/// Returns the only executable file in a directory, unless the directory is world-writable.
 fn the_program_in(folder: &Path) -> Option<String> {
     if fs::metadata(folder).ok()?.permissions().mode() & 0o002 != 0 {
         return None;

@@ -1,5 +1,5 @@
-//! What is written to a process: what is due at one moment in one go, and what the pipe does not
-//! take once it does.
+//! Buffered writes to a process's stdin. Lines that are due at the same time are written in one
+//! batch, and the remainder is written once the pipe has space.
 
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
@@ -10,15 +10,15 @@ use rustix::io::ioctl_fionread;
 use super::lines::{SHOWN_BYTES_MAX, shown};
 use super::room::Share;
 
-/// So many bytes wait for a node that does not read. What would go beyond is dropped, and told
-/// once.
+/// Maximum number of bytes queued for a node that is not reading. Further messages are dropped,
+/// which is reported once.
 pub const WRITE_QUEUE_BYTES_MAX: usize = 64 << 20;
 
-/// What waits is written once it is so much, even if more is being put together.
+/// The queue is flushed once it reaches this size, even if the batch is not complete.
 const BATCH_BYTES: usize = 1 << 14;
 
-/// Maximum capacity that a buffer of one process keeps between messages. `init` names every node,
-/// so keeping room for it would cost memory in the square of their number.
+/// Maximum capacity that a per-process buffer keeps between messages. `init` lists every node, so
+/// keeping space for it would take memory quadratic in the number of nodes.
 const IDLE_BYTES_MAX: usize = 2 << 10;
 
 /// Empties a buffer, and frees it if it has grown large.
@@ -29,10 +29,10 @@ pub(super) fn release(buffer: &mut Vec<u8>) {
     }
 }
 
-/// The input of one life.
+/// The stdin of one incarnation.
 ///
-/// - Nothing but `init` is written before `init` was; what comes earlier is held back.
-/// - What is queued is written before anything new, so that lines keep their order.
+/// - `init` is always written first; earlier messages are held back.
+/// - Queued data is written before anything new, so that lines stay in order.
 #[derive(Debug)]
 pub(super) struct Stdin {
     pipe: Option<Sender>,
@@ -40,33 +40,34 @@ pub(super) struct Stdin {
     is_initialised: bool,
     held: Vec<u8>,
     queue: Vec<u8>,
-    /// So much of the queue is written already.
+    /// The number of bytes of the queue that have already been written.
     written: usize,
-    /// Whether the pipe was full the last time; the poller tells when it takes more.
+    /// Whether the last write found the pipe full. The poller signals when it has space again.
     is_blocked: bool,
     closes_when_written: bool,
     has_dropped: bool,
-    /// Since when the process has closed its end, and whether that was told.
+    /// The time at which the process closed its end, and whether that has been reported.
     refused: Option<(Instant, bool)>,
-    /// The begin of the last line, which the node may be handling.
+    /// The start of the last line, which the node may be handling.
     last: Vec<u8>,
 }
 
-/// What became of a line.
+/// The result of queueing a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Written {
-    /// It waits, is in the pipe, or nobody will ever read it.
+    /// The line was queued, written, or silently discarded.
     Taken,
-    /// It was dropped, for the first time in this life, with so many bytes waiting before it.
+    /// The line was the first to be dropped in this incarnation. Holds the reason and the number of
+    /// queued bytes.
     FirstDropped(Full, usize),
 }
 
 /// Why a line was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Full {
-    /// The node does not read.
+    /// The node is not reading, and its queue is full.
     Queue,
-    /// The node has more to read than is its own, and others leave no room beside it.
+    /// The node's queue exceeds its own share, and other nodes have used up the shared budget.
     Room,
 }
 
@@ -91,12 +92,13 @@ impl Stdin {
         self.pipe.as_mut()
     }
 
-    /// Whether what was said can be read: `init` was written.
+    /// Returns `true` once `init` has been queued, after which messages are no longer held back.
     pub(super) const fn is_initialised(&self) -> bool {
         self.is_initialised
     }
 
-    /// Takes a line, its newline included. It is written by [`Self::flush`] at the latest.
+    /// Queues a line, including its newline. It is written by the next [`Self::flush`] at the
+    /// latest.
     pub(super) fn say(&mut self, line: &[u8], is_init: bool) -> Written {
         if self.pipe.is_none() || self.closes_when_written {
             return Written::Taken;
@@ -128,14 +130,14 @@ impl Stdin {
         Written::Taken
     }
 
-    /// Writes what waits, unless the pipe is known to be full.
+    /// Writes the queued data, unless the pipe is known to be full.
     pub(super) fn flush(&mut self) {
         if !self.is_blocked {
             self.drain();
         }
     }
 
-    /// Writes what waits, as far as the pipe takes it.
+    /// Writes as much queued data as the pipe accepts.
     pub(super) fn drain(&mut self) {
         let queue = std::mem::take(&mut self.queue);
         self.written += self.write(&queue[self.written..]);
@@ -159,7 +161,7 @@ impl Stdin {
         release(&mut self.queue);
     }
 
-    /// How many bytes the pipe took. A pipe that nobody reads any more is closed.
+    /// Returns the number of bytes that the pipe accepted. Closes the pipe if its reader is gone.
     fn write(&mut self, bytes: &[u8]) -> usize {
         let mut taken = 0;
         self.is_blocked = false;
@@ -179,24 +181,25 @@ impl Stdin {
         taken
     }
 
-    /// Whether the process has not read all that was said to it.
+    /// Returns `true` if the process has not read all of its input.
     pub(super) fn is_unread(&self) -> bool {
         let is_in_pipe = |pipe: &Sender| ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0);
         self.written < self.queue.len() || self.pipe.as_ref().is_some_and(is_in_pipe)
     }
 
-    /// The process has closed its end.
+    /// Records that the process has closed its end of the pipe.
     pub(super) fn refuse(&mut self) {
         self.pipe = None;
     }
 
-    /// Closes the pipe once everything that waits is written.
+    /// Closes the pipe once all queued data has been written.
     pub(super) fn close(&mut self) {
         self.closes_when_written = true;
         self.drain();
     }
 
-    /// Whether the process closed its end so long ago, while ours was open. Says so once.
+    /// Returns `true`, once only, if the process closed its end at least `since` ago while ours was
+    /// still open.
     pub(super) fn is_refused(&mut self, now: Instant, since: Duration) -> bool {
         if self.pipe.is_some() || self.closes_when_written {
             return false;
@@ -206,12 +209,12 @@ impl Stdin {
         is_long && !std::mem::replace(was_told, is_long)
     }
 
-    /// The begin of the last line that was written.
+    /// Returns the start of the last line that was written.
     pub(super) fn last(&self) -> String {
         shown(self.last.trim_ascii_end())
     }
 
-    /// Nothing more will be written.
+    /// Closes the pipe and discards all unwritten data.
     pub(super) fn end(&mut self) {
         self.share.give(self.held.len());
         self.held = Vec::new();
@@ -228,7 +231,7 @@ mod tests {
     use super::super::room::Rooms;
     use super::*;
 
-    /// A pipe that nobody reads, and what was said into it until there was no more room.
+    /// Writes to a pipe that is never read, until the first line is dropped.
     fn deaf(rooms: &Rooms) -> (Stdin, Receiver, Full, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
         let mut stdin = Stdin::new(sender, rooms.writes.share());
@@ -253,7 +256,7 @@ mod tests {
         assert_eq!(right.say(b"{\"init\":1}\n", true), Written::Taken);
         let line = vec![b'y'; 1 << 20];
         for _ in 0..31 {
-            assert_eq!(right.say(&line, false), Written::Taken, "it has room of its own");
+            assert_eq!(right.say(&line, false), Written::Taken, "the node has its own share");
         }
     }
 }

@@ -15,11 +15,11 @@ use squall_node::{mix, scale};
 /// Size and entry count of a directory above which its writes are not torn.
 const BYTES_MAX: u64 = 16 << 20;
 const ENTRIES_MAX: usize = 4_096;
-/// Modification time that every entry has during the step. File system clocks are too coarse to
-/// tell two quick writes apart otherwise.
+/// The modification time that every entry is given before the step. File system clocks are
+/// otherwise too coarse to distinguish two writes in quick succession.
 const UNTOUCHED: SystemTime = SystemTime::UNIX_EPOCH;
 
-/// A data directory before a step.
+/// A snapshot of a data directory before a step.
 #[derive(Debug)]
 pub(super) struct Snapshot(Vec<Entry>);
 
@@ -74,7 +74,8 @@ impl Snapshot {
     }
 }
 
-/// A file whose change from `old` to `new` stopped part of the way; `None` if nothing was written.
+/// Returns the contents of a file whose change from `old` to `new` was interrupted, or `None` if
+/// nothing was written.
 fn half_written(old: &[u8], mut new: Vec<u8>, key: u64) -> Option<Vec<u8>> {
     let changed: Vec<usize> = (0..new.len()).filter(|&at| old.get(at) != new.get(at)).collect();
     // At least one changed byte is missing, and at least one is present if there are two.

@@ -1,8 +1,8 @@
-//! The clock of a node that is a program.
+//! The clock of a node that runs as an external program.
 //!
-//! Its machine's clock is not ours to change. But one that has said `hello` to the service `timer`
-//! waits nowhere else and asks nobody else for the time, so that what passes between the two is all
-//! that it knows of time.
+//! squall cannot change the system clock. However, a program that has sent `hello` to the `timer`
+//! service uses it for all sleeps and clock readings, so rewriting the messages between the two
+//! controls the program's view of time.
 
 use serde_json::Value;
 use squall_node::{Bytes, Duration, Instant, Moment};
@@ -13,21 +13,21 @@ use crate::host::Spoken;
 
 const SERVICE: &str = "timer";
 
-/// What a program knows of time.
+/// A program's view of time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Watch {
     clock: LocalClock,
-    /// Whether this life of the program has said `hello` to the service.
+    /// Whether this incarnation has sent `hello` to the service.
     is_ours: bool,
 }
 
 impl Watch {
-    /// Another life begins. It is on the same machine, and has said nothing yet.
+    /// Starts a new incarnation, which keeps the machine's clock but has not sent `hello` yet.
     pub(super) const fn begin(&mut self) {
         self.is_ours = false;
     }
 
-    /// Whether the program goes by this clock: then every line tells it the time.
+    /// Returns `true` if the program uses this clock. Every line sent to it then carries the time.
     pub(super) const fn is_ours(&self) -> bool {
         self.is_ours
     }
@@ -36,12 +36,13 @@ impl Watch {
         self.clock.add(now, skew);
     }
 
-    /// What it takes for the time since the start of the run, ms.
+    /// Returns the time since the start of the run on the program's clock, in ms.
     pub(super) fn now_ms(&self, at: Moment) -> u64 {
         self.clock.read(at).now.since(Instant::ZERO).as_millis()
     }
 
-    /// The answer of the service as the program gets it, if that is another one.
+    /// Rewrites a reply from the service to the program's skewed clock. Returns `None` if the body
+    /// needs no change.
     pub(super) fn hear(
         &mut self,
         at: Moment,
@@ -65,14 +66,14 @@ impl Watch {
         serde_json::to_vec(&body).ok()
     }
 
-    /// Puts into the World's time what the program asks of the service in its own.
+    /// Converts a `sleep` request from the program's clock to the World's.
     pub(super) fn ask(&self, spoken: &mut Spoken) {
         if self.clock.is_right() || (&*spoken.dest, &*spoken.name) != (SERVICE, "sleep") {
             return;
         }
         let Ok(mut body) = serde_json::from_slice::<Value>(&spoken.body) else { return };
         let Some(local) = body["ms"].as_u64() else { return };
-        // Never too short.
+        // Round up, so that the sleep is never too short.
         let lasting = self.clock.lasting(Duration::from_millis(local)).0.div_ceil(1_000_000);
         body["ms"] = lasting.into();
         spoken.body = Bytes::from(&body.to_string().into_bytes()[..]);

@@ -1,5 +1,5 @@
-//! One processor for a World and its processes in turns: only one of them has something to do at a
-//! time, and waking somebody elsewhere takes ten times as long.
+//! Pins a World and its turn-based processes to one CPU. Only one of them runs at a time, and
+//! waking a process on another CPU takes ten times as long.
 
 #[cfg(target_os = "linux")]
 mod linux {
@@ -10,11 +10,11 @@ mod linux {
     use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
     thread_local! {
-        /// Where this thread may run otherwise, and the processor that it has now.
+        /// This thread's original CPU affinity, and the CPU that it is now pinned to.
         static PLACE: RefCell<Option<(CpuSet, CpuSet)>> = const { RefCell::new(None) };
     }
 
-    /// Lets a process run where this thread does, and nowhere else.
+    /// Pins a process to the same CPU as this thread.
     pub(in super::super) fn join(pid: Pid) {
         let Some(one) = PLACE.with_borrow_mut(|place| match place {
             Some((_, one)) => Some(*one),
@@ -30,19 +30,20 @@ mod linux {
         let folder = format!("/proc/{}/task", pid.as_raw_nonzero());
         for task in std::fs::read_dir(folder).into_iter().flatten().flatten() {
             let task = task.file_name().to_str().and_then(|task| task.parse().ok());
-            // One that has ended meanwhile needs no place.
+            // Ignore errors: the thread may have exited in the meantime.
             task.and_then(Pid::from_raw).map(|task| sched_setaffinity(Some(task), &one).ok());
         }
     }
 
-    /// Lets this thread run anywhere again.
+    /// Restores this thread's original CPU affinity.
     pub(in super::super) fn part() {
         if let Some((usual, _)) = PLACE.take() {
             sched_setaffinity(None, &usual).ok();
         }
     }
 
-    /// The processors that this thread may have, and one of them: each thread gets the next one.
+    /// Returns this thread's allowed CPUs and one of them, assigned to threads in round-robin
+    /// order.
     fn choose() -> Option<(CpuSet, CpuSet)> {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         let usual = sched_getaffinity(None).ok()?;

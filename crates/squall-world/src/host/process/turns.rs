@@ -1,13 +1,15 @@
-//! Turns: a process that says when it is done with what it was told, so that time can jump.
+//! The turn protocol: a process reports when it has handled its input, so that virtual time can
+//! advance.
 //!
 //! ```text
 //! World      one line ──▶ process    {"src":"c1","dest":"n0","body":{…}}
 //!            ◀── its lines, then     {"src":"n0","dest":"timer","body":{"type":"turn","read":17}}
 //! ```
 //!
-//! The World hands over one line and waits until the process has read all lines that it was ever
-//! told. What it says meanwhile is said at the moment of that line. A process that keeps time in
-//! another way, by threads or by sleeping, would be cheated of its time: it is told as a finding.
+//! The World writes one line and waits until the process reports that it has read every line sent
+//! so far. Output in the meantime is timestamped with the time of that line. A process that keeps
+//! its own time, with threads or sleeps, would not work correctly in virtual time and is reported
+//! with a finding.
 
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
@@ -21,46 +23,47 @@ use super::speech::Speaker;
 use super::together;
 use crate::host::Output;
 
-/// Who hears that a turn is over; see `docs/timer.md`.
+/// The service that receives end-of-turn messages; see `docs/timer.md`.
 const SERVICE: &str = "timer";
 const TURN: &str = "turn";
-/// A process that computes for so long at a time is given up.
+/// Timeout for one turn. A process that computes for longer is killed.
 const TURN_MAX: Duration = Duration::from_secs(5);
-/// Where it has to wait for a processor, it gets that time in addition, up to this in all.
+/// Maximum timeout for one turn, including extensions for time spent waiting for a CPU.
 const BUSY_MACHINE_MAX: Duration = Duration::from_secs(30);
-/// Between two looks at a process that says nothing.
+/// The interval between checks on a silent process.
 const LOOK: Duration = Duration::from_millis(100);
-/// How long a process that has closed its stdout may take to end.
+/// How long a process that has closed its stdout may take to exit.
 const END_MAX: Duration = Duration::from_millis(500);
-/// A turn that took longer is looked at: the process may have slept.
+/// After a turn longer than this, check whether the process slept.
 const SLOW: Duration = Duration::from_millis(10);
-/// What a process may wait in all, for its files and the like. It counts as sleeping only if that
-/// is also more than half of its time: a busy machine makes everybody wait.
+/// The total time that a process may spend blocked, for example on file I/O. More counts as
+/// sleeping only if it also exceeds half of the process's time, since a busy machine makes every
+/// process wait.
 const SLEPT_MAX: Duration = Duration::from_millis(60);
 
-/// How far a life of a process is.
+/// The state of the turn protocol for one incarnation.
 #[derive(Debug)]
 pub(super) struct Turns {
-    /// Whether a process that keeps time by itself ends the run.
+    /// Whether a process that uses its own clock ends the run.
     is_strict: bool,
-    /// Lines that it was told.
+    /// The number of lines sent to the process.
     told: u64,
-    /// Nothing more is to be expected of it.
+    /// Whether the process has exited or timed out.
     is_lost: bool,
-    /// Whether it was told that the process keeps time by itself.
+    /// Whether the finding that the process uses its own clock has been reported.
     has_own_time: bool,
-    /// How long the World has waited for it since its first turn, and how much of that cannot be
-    /// sleep: what it and the World had used by then.
+    /// The total time that the World has waited for the process since its first turn, and the
+    /// [`awake_time`] at the end of that turn as a baseline.
     waited: Option<(Duration, Duration)>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
 }
 
-/// What a process says at the end of a turn.
+/// The body of an end-of-turn message.
 #[derive(Deserialize)]
 struct Turn<'a> {
     read: u64,
-    /// What keeps time for it beside the service, if something does.
+    /// The process's own source of time besides the service, if it has one.
     #[serde(borrow)]
     own: Option<Cow<'a, str>>,
 }
@@ -78,17 +81,18 @@ impl Turns {
         }
     }
 
-    /// Another life begins.
+    /// Resets the state for a new incarnation.
     pub(super) fn begin(&mut self) {
         (self.told, self.is_lost, self.waited) = (0, false, None);
     }
 
-    /// The process was told another line.
+    /// Counts a line that was sent to the process.
     pub(super) fn tell(&mut self) {
         self.told += 1;
     }
 
-    /// Takes what the process says until it has read every line. Says whether it still lives.
+    /// Collects the process's output until it has read every line. Returns `true` if it is still
+    /// alive.
     pub(super) fn hear(
         &mut self,
         process: &Process,
@@ -121,7 +125,7 @@ impl Turns {
         }
     }
 
-    /// Hands on what was said. Says whether the turn is over.
+    /// Forwards the collected output. Returns `true` if the turn is over.
     fn is_over(&mut self, speaker: &Speaker, out: &mut Vec<Output>) -> bool {
         let mut is_over = false;
         for output in std::mem::take(&mut self.outputs) {
@@ -140,7 +144,7 @@ impl Turns {
         is_over
     }
 
-    /// Looks whether a process that took its time has used it.
+    /// Checks whether a slow turn was spent sleeping rather than computing.
     fn look_for_sleep(
         &mut self,
         process: &Process,
@@ -150,7 +154,7 @@ impl Turns {
     ) {
         let took = poller::now().duration_since(begun);
         let Some((waited, used)) = &mut self.waited else {
-            // Until now it was starting, which several do at once.
+            // Pin the process only now, so that several can start up in parallel.
             together::join(process.group());
             self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
             return;
@@ -159,11 +163,11 @@ impl Turns {
         if took < SLOW {
             return;
         }
-        // Without scheduler statistics, sleeping cannot be told from computing.
+        // Without scheduler statistics, sleeping cannot be distinguished from computing.
         let Some(awake) = awake_time(process) else { return };
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > SLEPT_MAX && slept > *waited / 2 {
-            let own = format!("it waited for {} ms while it handled messages", slept.as_millis());
+            let own = format!("it waited for {} ms while handling messages", slept.as_millis());
             self.keeps_time(speaker, &own, out);
         }
     }
@@ -172,15 +176,15 @@ impl Turns {
         if std::mem::replace(&mut self.has_own_time, true) {
             return;
         }
-        let what = format!("the node keeps time by itself: {own}");
-        let help = "wait by the timers of the library, or let time be real: --clock wall";
+        let what = format!("the node keeps its own time: {own}");
+        let help = "use the library's timers to wait, or run in real time: --clock wall";
         out.push(speaker.finding(OWN_TIME, String::new(), what, help));
         if self.is_strict {
             out.push(Output::Done);
         }
     }
 
-    /// The process has closed its stdout: its end is near.
+    /// Waits briefly for a process that has closed its stdout to exit.
     pub(super) fn bury(&mut self, process: &Process, out: &mut Vec<Output>) {
         let begun = poller::now();
         let pause = Duration::from_micros(200);
@@ -206,34 +210,36 @@ impl Turns {
             return self.keeps_time(speaker, &own, out);
         }
         let what = format!(
-            "the node was given up: after {} s it was still busy with a message",
+            "the node was killed: it was still busy with a message after {} s",
             TURN_MAX.as_secs()
         );
         let help = match self.waited {
-            Some(_) => "look for a handler that never ends, or computes for too long",
-            None => "it never said that it is done, as squall's libraries do: try --clock wall",
+            Some(_) => "look for a handler that never returns or takes too long",
+            None => {
+                "it never reported the end of a turn, as squall's libraries do: try --clock wall"
+            }
         };
         out.push(speaker.finding("SQ07", process.last_told(), what, help));
     }
 }
 
-/// How long a process has computed, or waited for a processor; and how long this thread has waited
-/// for one, while the process may have been done already.
+/// Returns the time that a process has spent running or waiting for a CPU. Includes the time that
+/// this thread has waited for a CPU, during which the process may already have finished.
 fn awake_time(process: &Process) -> Option<Duration> {
     let [computed, queued] = busy_time(process.group())?;
     Some(computed + queued + own_queue_time())
 }
 
-/// How long a process may take for one turn.
+/// Returns the timeout for one turn of a process.
 fn patience(process: &Process) -> Duration {
     let [_, queued] = busy_time(process.group()).unwrap_or([BUSY_MACHINE_MAX; 2]);
     (TURN_MAX + queued).min(BUSY_MACHINE_MAX)
 }
 
-/// The code of findings about a process that keeps time by itself.
+/// The code for findings about a process that uses its own clock.
 pub const OWN_TIME: &str = "SQ15";
 
-/// Whether a message says that a turn is over.
+/// Returns `true` for an end-of-turn message.
 pub(super) fn is_end_of_turn(name: &str, dest: &str) -> bool {
     name == TURN && dest == SERVICE
 }
