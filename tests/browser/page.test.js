@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { close, doors, open, scratch, serve, skip, squall, typed } from './squall.js';
 
-const STALE_READ = 'Client 0 read 1 in key 0, but the value was 4.';
+const STALE_READ = 'Client 0 read 1 from key 0, but the value was 4.';
 const shots = skip ? '' : mkdtempSync(join(tmpdir(), 'squall-shots-'));
 
 before(() => {
@@ -62,7 +62,7 @@ test('a kept run opens where it contradicts itself', { skip }, async (t) => {
   assert.equal(await page.locator('#verdict li:not(.fault)').count(), 3);
   assert.equal(await page.locator('.asked.accused').count(), 3);
   assert.equal(await page.textContent('#events .now span'), 'Client 0 read key 0 = 1 at n1.');
-  assert.match(await page.textContent('#values .old'), /1 old/);
+  assert.match(await page.textContent('#values .old'), /1 stale/);
   assert.deepEqual(page.troubles, []);
   await shot(page, 'light');
 });
@@ -310,7 +310,7 @@ test('a partition by hand breaks a cache', { skip }, async (t) => {
     document.querySelector('[data-do=forth]').click();
     return document.querySelector('#verdict.broken');
   });
-  assert.match(await page.textContent('#values'), /1 old/);
+  assert.match(await page.textContent('#values'), /1 stale/);
   assert.deepEqual(page.troubles, []);
   await shot(page, 'play');
 });
@@ -364,14 +364,14 @@ test('words move the page through time', { skip }, async (t) => {
   assert.ok(Math.abs((await now()) - begun - 0.5) < 0.02, `${begun} → ${await now()}`);
   await page.fill('#words', 'return');
   await page.press('#words', 'Enter');
-  await page.waitForSelector('#answer.wrong >> text=no other future');
+  await page.waitForSelector('#answer.wrong >> text=no other timeline');
   await say(page, 'kill n3');
   assert.deepEqual([await isKilled('n2'), await isKilled('n3')], [0, 1]);
   await say(page, 'return');
   assert.deepEqual([await isKilled('n2'), await isKilled('n3')], [1, 0]);
   await page.fill('#words', 'kill n1');
   await page.press('#words', 'Enter');
-  await page.waitForSelector('#answer.wrong >> text=This future is over');
+  await page.waitForSelector('#answer.wrong >> text=This timeline is read-only');
   await page.click('[data-do=return]');
   assert.equal(await page.textContent('#answer'), '');
   assert.deepEqual([await isKilled('n2'), await isKilled('n3')], [0, 1]);
@@ -391,10 +391,10 @@ test('time goes on after a wait, and who asks while it stands is told', { skip }
   await page.click('[data-do=play]');
   await button('Play');
   await say(page, 'read x at n1');
-  await page.waitForSelector('#answer >> text=Time stands still: press play.');
+  await page.waitForSelector('#answer >> text=Paused: press play.');
   await page.click('#ask button[value=read]');
   await button('Pause');
-  assert.equal(await page.textContent('#answer'), 'n1 is asked: read x.');
+  assert.equal(await page.textContent('#answer'), 'Sent to n1: read x.');
   assert.deepEqual(page.troubles, []);
 });
 
@@ -437,7 +437,7 @@ test('a node that fails is named', { skip }, async (t) => {
     await page.waitForSelector('#verdict.unknown');
     assert.match(
       await page.textContent('#verdict strong'),
-      /^n0: the process ended by itself: exit status 3\.$/,
+      /^n0: the process exited unexpectedly: exit status 3\.$/,
     );
     assert.equal(await page.textContent('.needed b'), 'A node failed');
     assert.deepEqual(page.troubles, []);
@@ -565,10 +565,10 @@ test('a member that joins a store gets its share of the keys', { skip }, async (
         [...document.querySelectorAll('#groups li')].map((it) => it.textContent).join() === texts,
       texts.join(),
     );
-  await shares(...[1, 2, 3].map((n) => `n${n}keeps 12, leads 4`), 'n4down');
+  await shares(...[1, 2, 3].map((n) => `n${n}stores 12, leads 4`), 'n4down');
   await say(page, 'start n4');
-  await shares(...[1, 2, 3, 4].map((n) => `n${n}keeps 9, leads 3`));
-  assert.equal(await page.textContent('#system h2'), '12 groups of keys; a dot is a key');
+  await shares(...[1, 2, 3, 4].map((n) => `n${n}stores 9, leads 3`));
+  assert.equal(await page.textContent('#system h2'), '12 key groups; each dot is one key');
   // The load has 16 keys, and each is at three members.
   await page.waitForFunction(
     () => document.querySelectorAll('#groups i:not(.none) u').length === 48,
@@ -584,14 +584,14 @@ test('a member that is cut off refuses, or answers with an old value', { skip },
     await page.click(`#verbs [value=${verb}]`);
     await page.locator('#ask output', { hasText: told }).waitFor();
   };
-  await page.locator('#groups li', { hasText: 'n3keeps 12, leads 4' }).waitFor();
+  await page.locator('#groups li', { hasText: 'n3stores 12, leads 4' }).waitFor();
   await page.selectOption('#ask [name=anyway]', 'answer anyway');
   await ask('set', 'n3', 'wrote x = 7');
   await say(page, 'isolate n3');
   await page.fill('#ask [name=value]', '8');
   await ask('set', 'n1', 'wrote x = 8');
   await ask('get', 'n3', 'saw x = 7');
-  await page.locator('#values td.old', { hasText: '7 old' }).waitFor();
+  await page.locator('#values td.old', { hasText: '7 stale' }).waitFor();
   await shot(page, 'anyway');
   await page.selectOption('#ask [name=anyway]', 'refuse');
   await ask('get', 'n3', /refused|could not/);
@@ -610,7 +610,7 @@ test('tasks of a worker that was killed get done by others', { skip }, async (t)
   await page.click(`#menu [data-act="kill ${leader}"]`);
   const end = page.locator('#events li', { hasText: '100 tasks are done' });
   await end.waitFor({ timeout: 60_000 });
-  assert.match(await end.textContent(), /100 tasks are done.* none is lost/);
+  assert.match(await end.textContent(), /100 tasks are done.* none were lost/);
   assert.equal(await page.locator('#tasks .done dd').textContent(), '100');
   assert.equal(await page.locator('#load .broken ~ dd, #load dd').last().textContent(), '0');
   assert.deepEqual(page.troubles, []);
@@ -750,7 +750,7 @@ test('guests of a chat whisper, and leave a server that reaches nobody', { skip 
   await ada.click('#people button');
   await says(ada, 'a secret');
   await hears(ben, 'a secret');
-  await hears(ada, /to user_\w+ alone$/);
+  await hears(ada, /privately to user_\w+$/);
   await does('isolate n2');
   await says(ben, 'can you hear me?');
   await hears(ada, 'can you hear me?');
@@ -816,7 +816,7 @@ test('what was written in a chat is there once, also after a reload', { skip }, 
   await page.locator('#state.lost').waitFor();
   await page.fill('#say input[name=content]', '/nothing');
   await page.keyboard.press('Enter');
-  await page.locator('#problem', { hasText: '/nothing is no command' }).waitFor();
+  await page.locator('#problem', { hasText: '/nothing is not a command' }).waitFor();
   await page.fill('#say input[name=content]', 'for later');
   await page.keyboard.press('Enter');
   await page.locator('#messages .own', { hasText: 'for later' }).waitFor();
@@ -852,11 +852,11 @@ test('a name with a space is one name at all members of a chat', { skip }, async
   const ben = await open(t, addresses[1], {}, '#people li');
   await ben.fill('#who input', 'Eve Holt');
   await ben.click('#who button');
-  await ben.locator('#problem', { hasText: 'belongs to somebody else' }).waitFor();
+  await ben.locator('#problem', { hasText: 'is taken' }).waitFor();
   await use(ben, 'Eve');
   await ben.locator('#problem:empty').waitFor({ state: 'hidden' });
   await says(ben, '/to Eve Holt the key is under the mat');
-  assert.equal(await ben.innerText('#to span'), 'to Eve Holt alone');
+  assert.equal(await ben.innerText('#to span'), 'privately to Eve Holt');
   assert.equal(await ben.inputValue('#say input[name=content]'), 'the key is under the mat');
   await ben.keyboard.press('Enter');
   for (const page of [eve, again]) await hears(page, 'the key is under the mat');
@@ -865,14 +865,14 @@ test('a name with a space is one name at all members of a chat', { skip }, async
   await hears(eve, 'the key is under the mat');
   await says(ben, '/to Nobody');
   await says(ben, 'psst');
-  await hears(ben, 'nobody has this name');
+  await hears(ben, 'no such user');
   await ben.keyboard.press('Escape');
   assert.ok(await ben.isHidden('#to'));
   // What was said to somebody alone is there when the page is loaded anew.
   await eve.reload();
   await hears(eve, 'the key is under the mat');
   await ben.reload();
-  await hears(ben, 'to Eve Holt alone');
+  await hears(ben, 'privately to Eve Holt');
 });
 
 /** Says so many messages in the room of a page, by another client. */
@@ -920,7 +920,7 @@ test('a chat whose servers have lost their data begins anew', { skip }, async (t
   await page.reload();
   await page.locator('#messages [data-sequence="3"]').waitFor();
   await ways[0].close();
-  await page.locator('#problem', { hasText: 'a new history of #fresh' }).waitFor();
+  await page.locator('#problem', { hasText: 'history of #fresh was reset' }).waitFor();
   await page.locator('#messages [data-sequence="3"]').waitFor();
   assert.equal(await page.locator('#messages li').count(), 3);
 });

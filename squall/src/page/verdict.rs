@@ -12,7 +12,7 @@ const PROOF_OPS_MAX: usize = 7;
 /// Builds the page's verdict from a run's `results.json`:
 ///
 /// ```json
-/// {"word":"broken","text":"client 0 read 1 in key 0, but the value was 4",
+/// {"word":"broken","text":"client 0 read 1 from key 0, but the value was 4",
 ///  "class":"not-linearizable","meaning":"No order …","advice":"look at …",
 ///  "promise":"every key …","ops":[19,21,23],"minimal":true,
 ///  "promises":[{"name":"every key …","verdict":"broken"}]}

@@ -13,7 +13,7 @@ fn every_combination_has_a_line_with_its_figures() {
     let ended = shell.run(BENCH);
     ended
         .assert_code(0)
-        .assert_says("virtual time: latencies of messages and disks, without computing");
+        .assert_says("virtual time: latencies include messages and disks, but not CPU time");
     let lines: Vec<Vec<_>> =
         ended.out.lines().map(|line| line.split_whitespace().collect()).collect();
     let of = |values: [&str; 2]| lines.iter().find(|it| it.starts_with(&values)).unwrap();
@@ -64,7 +64,7 @@ fn what_is_broken_has_its_line_and_decides_the_exit_code() {
     let shell = Shell::new();
     let ended = shell.run("bench echo --vary assert=ok-count<1,ok-count>1 --time-limit 2");
     ended.assert_code(1).assert_says("ok-count<1  broken").assert_says("ok-count>1  held");
-    ended.assert_says("assert ok-count<1 is false").assert_says("squall replay store/echo/");
+    ended.assert_says("assertion ok-count<1 failed").assert_says("squall replay store/echo/");
 }
 
 /// A list among the values is written with `+`, none at all with nothing.

@@ -38,10 +38,10 @@ fn a_file_is_recognised_judged_and_explained() {
     let shell = shell();
     let ended = shell.run("check good.jsonl");
     ended.assert_code(0).assert_says("✓ held  good.jsonl  each key is a linearizable register");
-    ended.assert_says("squall's own history, JSON lines, judged as register: 2 operations of 2");
+    ended.assert_says("squall's own history, JSON lines, checked as register: 2 operations from 2");
     let ended = shell.run("check bad.jsonl");
     ended.assert_code(1).assert_says("✗ broken  bad.jsonl");
-    ended.assert_says("thin-air-read: client 1 read 3, but nobody wrote it");
+    ended.assert_says("thin-air-read: client 1 read 3, but no client wrote it");
     // The worst of several decides, and they are told in their order.
     let ended = shell.run("check bad.jsonl good.jsonl --jobs 2");
     ended.assert_code(1);
@@ -56,7 +56,7 @@ fn a_process_may_go_on_if_the_user_says_so() {
     shell.run("check reused.jsonl").assert_code(2).assert_says("E07");
     let again = "squall check reused.jsonl --reuse-processes";
     shell.run("check reused.jsonl").assert_says(again);
-    shell.run("check reused.jsonl --reuse-processes").assert_code(0).assert_says("of 2 clients");
+    shell.run("check reused.jsonl --reuse-processes").assert_code(0).assert_says("from 2 clients");
     let wrong = fs::read_to_string(shell.path("reused.jsonl")).unwrap();
     let wrong = wrong.replace("\"f\":\"read\",\"value\":3", "\"f\":\"read\",\"value\":7");
     fs::write(shell.path("wrong.jsonl"), wrong).unwrap();
@@ -64,7 +64,7 @@ fn a_process_may_go_on_if_the_user_says_so() {
     ended.assert_code(1).assert_says("client \"0/2\" read 7");
 }
 
-/// A core is judged as the whole was, though nothing of it says so any more.
+/// A core is checked as the whole was, though nothing of it says so any more.
 #[test]
 fn a_part_of_a_history_says_how_it_is_judged() {
     let shell = Shell::new();
@@ -121,7 +121,7 @@ fn a_key_may_have_a_field_of_its_own() {
     let written = lines(0, "write", "x", 1) + &lines(0, "write", "y", 2);
     fs::write(shell.path("right.jsonl"), written.clone() + &lines(1, "read", "x", 1)).unwrap();
     fs::write(shell.path("wrong.jsonl"), written + &lines(1, "read", "x", 2)).unwrap();
-    shell.run("check right.jsonl").assert_code(0).assert_says("each key by itself");
+    shell.run("check right.jsonl").assert_code(0).assert_says("each key separately");
     shell.run("check wrong.jsonl").assert_code(1).assert_says("thin-air-read");
 }
 
@@ -138,14 +138,12 @@ fn the_next_commands_ask_for_the_same() {
     shell.run("check nil.jsonl --nil-read initial").assert_code(1);
     // A rule that was typed gives way, and nobody is told to read nil where nothing was read.
     let ended = shell.run("check nil.jsonl --nil-read any --model register");
-    ended.assert_says(
-        "squall check nil.jsonl --model register --nil-read initial  if a read of nil",
-    );
+    ended.assert_says("squall check nil.jsonl --model register --nil-read initial  if a nil read");
     let writes: String = GOOD.split_inclusive('\n').take(2).collect();
     fs::write(shell.path("writes.jsonl"), writes).unwrap();
     for flags in ["", " --nil-read initial"] {
         let ended = shell.run(&format!("check writes.jsonl{flags}"));
-        ended.assert_code(2).assert_says("1 operation of 1 client ");
+        ended.assert_code(2).assert_says("1 operation from 1 client ");
         assert!(!ended.out.contains("squall check"), "{ended:#?}");
         assert!(!ended.out.contains("nil"), "{ended:#?}");
     }
@@ -160,13 +158,13 @@ fn the_next_commands_ask_for_the_same() {
 fn what_a_flag_is_not_for_is_told() {
     let shell = shell();
     let ended = shell.run("check good.jsonl --thin-air initial");
-    assert!(ended.assert_code(64).err.contains("are for rw-register"), "{ended:#?}");
+    assert!(ended.assert_code(64).err.contains("apply only to rw-register"), "{ended:#?}");
     let lock = GOOD.replace("write", "acquire").replace("read", "acquire");
     fs::write(shell.path("lock.jsonl"), lock).unwrap();
     let ended = shell.run("check lock.jsonl --reuse-processes");
-    assert!(ended.assert_code(64).err.contains("matters which client"), "{ended:#?}");
+    assert!(ended.assert_code(64).err.contains("depends on client identities"), "{ended:#?}");
     let ended = shell.run("check lock.jsonl --initial 1");
-    assert!(ended.assert_code(64).err.contains("--initial is for register"), "{ended:#?}");
+    assert!(ended.assert_code(64).err.contains("--initial applies only to register"), "{ended:#?}");
     let ended = shell.run("check --help");
     ended.assert_code(0).assert_says("read -> VALUE, write VALUE, cas [EXPECTED NEW]");
 }
@@ -208,12 +206,12 @@ fn logs_and_locks_are_recognised() {
         + &op(1, "poll", "[[:poll]]", "[[:poll {:x [[4 2]]}]]");
     fs::write(shell.path("log.edn"), log).unwrap();
     let ended = shell.run("check log.edn");
-    ended.assert_code(1).assert_says("judged as kafka");
+    ended.assert_code(1).assert_says("checked as kafka");
     ended.assert_says("lost-write: client 0 sent 1 to key :x, offset 0, but no client polled it");
     let lock = op(0, "acquire", "nil", "1") + &op(1, "acquire", "nil", "2");
     fs::write(shell.path("lock.edn"), lock).unwrap();
     let ended = shell.run("check lock.edn");
-    ended.assert_code(1).assert_says("judged as fenced");
+    ended.assert_code(1).assert_says("checked as fenced");
     ended.assert_says("mutual-exclusion: client 1 acquired the lock while client 0 held it");
 }
 
@@ -241,17 +239,20 @@ fn what_cannot_be_judged_is_told_with_its_place() {
         ("check empty.edn", 65, &["empty.edn is empty", "jsonl"]),
         ("check page.html", 65, &["page.html is not a history", "etcd-log"]),
         ("check cut.jsonl", 65, &["cut.jsonl", "JSON lines", "E01 at line 1", "column"]),
-        ("check dance.jsonl", 65, &["no model has the function dance", "squall check --help"]),
+        ("check dance.jsonl", 65, &["no model supports the function dance", "squall check --help"]),
         ("check good.jsonl --format edn", 65, &["good.jsonl, read as a history in EDN", "line 1"]),
         (
             "check good.jsonl --format edn",
             65,
-            &["it looks like squall's own history, JSON lines: --format jsonl"],
+            &["it looks like squall's own history, JSON lines, so try --format jsonl"],
         ),
         (
             "check reads.jsonl",
             65,
-            &["several models have the functions read", "--model: register, store, store-fresh,"],
+            &[
+                "several models support the functions read",
+                "--model: register, store, store-fresh,",
+            ],
         ),
         ("check nothing.json", 65, &["nothing.json has no client operations"]),
         (
@@ -303,21 +304,25 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
     let ended = shell.run("check good.plume --model register");
     ended.assert_code(65);
     assert!(
-        ended.err.contains("has the functions txn, but the model register has: read"),
+        ended.err.contains("uses the functions txn, but the register model supports: read"),
         "{ended:#?}"
     );
     let held = "transactions on registers satisfy their consistency model: ";
     for (line, code, words) in [
         // Without real time the strongest promise is about sessions.
-        ("good.plume", 0, &[held, "strong-session-serializable", "judged as rw-register"][..]),
+        ("good.plume", 0, &[held, "strong-session-serializable", "checked as rw-register"][..]),
         (
             "good.plume --consistency-models strict-serializable",
             2,
-            &["? not exercised", "strict-serializable needs real time", "strong-session"],
+            &["? not exercised", "strict-serializable requires real-time order", "strong-session"],
         ),
-        ("aborted.plume", 1, &["G1a: T2 read 7 in key 1, which T1 wrote, but T1 failed"]),
+        ("aborted.plume", 1, &["G1a: T2 read 7 from key 1, which T1 wrote, but T1 failed"]),
         ("retried.plume", 0, &[held]),
-        ("ends.jsonl --model register", 2, &["linearizability is about real time", "list-append"]),
+        (
+            "ends.jsonl --model register",
+            2,
+            &["linearizability depends on real-time order", "list-append"],
+        ),
         (
             "fractured.plume --consistency PL-3,read-committed",
             1,
@@ -325,13 +330,13 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
                 "serializable, read-committed",
                 "G-single-item: T2 did not see T1's write of 7 to key 2",
                 "violates consistent-view, repeatable-read and every stronger model",
-                "no violation found of parallel-snapshot-isolation",
+                "no violation of parallel-snapshot-isolation",
             ],
         ),
         ("fractured.plume --consistency read-committed", 0, &["held", ": read-committed"]),
         ("fractured.plume --consistency causal", 2, &["the stronger models", "to get a verdict"]),
         ("good.plume --assume-sequential-keys --initial :k=3", 0, &["held"]),
-        ("good.plume --version-order order.json", 1, &["cyclic-versions", "order that was given"]),
+        ("good.plume --version-order order.json", 1, &["cyclic-versions", "given version order"]),
     ] {
         let ended = shell.run(&format!("check {line}"));
         ended.assert_code(code);
@@ -344,7 +349,7 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
     assert_eq!(ended.json()[0]["ruled_out"].as_array().map(Vec::len), Some(2));
     for (line, words) in [
         ("good.plume --consistency serial", &["consistency model", "serial", "serializable"][..]),
-        ("good.jsonl --consistency serializable", &["is for transactions", "as register"]),
+        ("good.jsonl --consistency serializable", &["applies only to transactions", "as register"]),
         ("good.plume --assume-linearizable-keys", &["needs real time", "Plume"]),
         ("good.plume --initial =", &["--initial", "KEY=VALUE"]),
         ("good.plume --thin-air maybe", &["--thin-air", "broken or initial"]),
@@ -492,7 +497,7 @@ fn real_histories_get_their_verdicts() {
     assert_eq!(paper["edges"].as_array().map(Vec::len), Some(3));
     let air = &lines[72]["anomalies"][0];
     assert_eq!((&air["class"], &air["count"]), (&"thin-air-read".into(), &1.into()));
-    assert_eq!(air["title"], "T1 read 3 in key :x, which nobody wrote");
+    assert_eq!(air["title"], "T1 read 3 from key :x, but no transaction wrote that value");
 }
 
 /// Events as `process type function value`, with the key of each in a field, if there is one.
@@ -556,12 +561,12 @@ fn what_a_file_does_not_say_is_asked() {
     let lines = lines.map(|(line, var)| line.replace("\"f\"", &format!("\"var\":\"{var}\",\"f\"")));
     fs::write(shell.path("vars.jsonl"), lines.collect::<Vec<_>>().join("\n")).unwrap();
     let asked = shell.run("check vars.jsonl");
-    assert!(asked.assert_code(65).err.contains("call the field `key`"), "{asked:#?}");
+    assert!(asked.assert_code(65).err.contains("rename the field to `key`"), "{asked:#?}");
     shell.run("check vars.jsonl --no-independent").assert_code(1);
     // A field for the key says it all, and so does the header of one of our own runs.
     let field = ["0 invoke write 6", "0 ok write 6", "0 invoke cas [6,7]", "0 ok cas [6,7]"];
     fs::write(shell.path("field.jsonl"), events(&field, Some(6))).unwrap();
-    shell.run("check field.jsonl").assert_code(0).assert_says("each key by itself");
+    shell.run("check field.jsonl").assert_code(0).assert_says("each key separately");
     let falls = [
         "0 invoke add 2",
         "0 ok add 2",

@@ -39,7 +39,7 @@ fn a_topic_is_printed_and_no_file_is_ever_replaced() {
     std::fs::remove_file(shell.path("pages/workloads.md")).unwrap();
     let ended = shell.run("doc pages");
     ended.assert_code(73);
-    assert!(ended.err.contains("pages/protocol.md is there already"), "{ended:#?}");
+    assert!(ended.err.contains("pages/protocol.md already exists"), "{ended:#?}");
     assert!(ended.err.contains("nothing was written"), "{ended:#?}");
     assert_eq!(shell.read("pages/protocol.md"), "my own");
     assert!(!shell.path("pages/workloads.md").exists());

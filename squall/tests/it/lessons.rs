@@ -36,7 +36,7 @@ fn what_a_lesson_hides_is_shown_by_its_number() {
     ended.assert_code(0).assert_says("▸ Answer: squall learn 7 --open 1");
     assert!(!ended.out.contains(hidden), "{}", ended.out);
     shell.run("learn partitions --open 1").assert_says(hidden);
-    assert!(shell.run("learn 7 --open 99").assert_code(64).err.contains("parts 1 to"));
+    assert!(shell.run("learn 7 --open 99").assert_code(64).err.contains("sections 1 to"));
 }
 
 #[test]
@@ -46,10 +46,10 @@ fn a_lesson_begins_in_a_folder_of_its_own() {
     assert!(shell.read("07-partitions/README.md").contains("squall learn check"));
     assert!(shell.path("07-partitions/squall.js").is_file());
     // The next lesson goes on in the same language.
-    shell.run("learn start 8").assert_code(0).assert_says("This is typescript");
+    shell.run("learn start 8").assert_code(0).assert_says("The language is typescript");
     let own = shell.read("07-partitions/node.ts");
     let again = shell.run("learn start 7 --lang typescript");
-    assert!(again.assert_code(73).err.contains("is there already"), "{again:?}");
+    assert!(again.assert_code(73).err.contains("already exists"), "{again:?}");
     assert_eq!(shell.read("07-partitions/node.ts"), own);
 }
 

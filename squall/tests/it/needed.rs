@@ -21,7 +21,7 @@ fn a_broken_run_tells_what_was_needed() {
     ended.assert_code(1).assert_closing(BROKEN);
     ended
         .assert_says("  needed     1 of 3 faults and 3 of 67 operations\n             partition n");
-    ended.assert_says("  run these  squall replay store/lin-kv/");
+    ended.assert_says("  reproduce  squall replay store/lin-kv/");
     let small = shell.run("replay store/latest/needed.json");
     small.assert_code(1).assert_says("  operations 3: 3 ok, 0 failed, 0 unknown");
     small.assert_says("✓ the plan expects broken: every key behaves as one register");
@@ -45,7 +45,7 @@ fn the_advice_is_about_needed_faults() {
 fn a_sweep_keeps_what_its_first_broken_seed_needed() {
     let shell = Shell::new();
     let ended = shell.run(&stale("--seeds 0..6"));
-    ended.assert_code(1).assert_says("  needed           1 of ").assert_says("run these");
+    ended.assert_code(1).assert_says("  needed           1 of ").assert_says("reproduce");
     let json = shell.run(&stale("--seeds 0..6 --json"));
     let lines = json.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let found: Vec<_> = lines.filter(|line| line["type"] == "counterexample").collect();
@@ -65,7 +65,7 @@ fn a_kept_run_is_made_smaller_if_somebody_asks() {
     let first = shell.read("store/latest/needed.json");
     fs::remove_file(shell.path("store/latest/needed.json")).unwrap();
     let ended = shell.run("replay latest --shrink");
-    ended.assert_code(1).assert_says("✓ the same run").assert_says("3 of 67 operations");
+    ended.assert_code(1).assert_says("✓ identical run").assert_says("3 of 67 operations");
     assert_eq!(shell.read("store/latest/needed.json"), first, "the same run, the same plan");
     let json = shell.run("replay latest --shrink --json").verdict();
     assert_eq!(json["needed"]["operations"]["needed"], 3);
@@ -73,10 +73,10 @@ fn a_kept_run_is_made_smaller_if_somebody_asks() {
     shell.run("test echo --time-limit 2 --seed 1").assert_code(0);
     let held = shell.run("replay latest --shrink");
     held.assert_code(0);
-    assert!(held.err.contains("--shrink: no promise is broken"), "{held:#?}");
+    assert!(held.err.contains("--shrink: no guarantee was violated"), "{held:#?}");
     let plan = shell.read("store/latest/plan.json").replace("\"virtual\"", "\"wall\"");
     fs::write(shell.path("plan.json"), plan).unwrap();
     let program = shell.run("replay plan.json --shrink");
     program.assert_code(64);
-    assert!(program.err.contains("a node is a program"), "{program:#?}");
+    assert!(program.err.contains("a node is an external program"), "{program:#?}");
 }

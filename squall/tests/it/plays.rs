@@ -44,7 +44,7 @@ fn words_are_answered_and_the_run_can_be_repeated() {
         }
         let golden = fs::read_to_string(&script).unwrap();
         assert_eq!(said, golden, "{}: UPDATE_GOLDENFILES=1 writes it anew", script.display());
-        shell.run("replay latest").assert_says("✓ the same run");
+        shell.run("replay latest").assert_says("✓ identical run");
         count += 1;
     }
     assert!(count >= 5, "only {count} scripts");
@@ -68,8 +68,8 @@ fn what_was_done_is_kept_if_nobody_says_finish() {
     assert!(!shell.path("store").exists(), "nobody has done anything");
     let ended = play(&shell, "$ squall play echo --seed 1\n> kill n1\n> wait 1s\n");
     // The only request was answered by nobody.
-    ended.assert_code(2).assert_says("kept in");
-    shell.run("replay latest").assert_says("✓ the same run");
+    ended.assert_code(2).assert_says("saved in");
+    shell.run("replay latest").assert_says("✓ identical run");
 }
 
 #[test]

@@ -17,17 +17,17 @@ fn a_run_is_repeated_however_it_is_named() {
         ("store/latest/", "broadcast"),
     ] {
         let ended = shell.run(&format!("replay {name}"));
-        ended.assert_code(0).assert_says(workload).assert_says("✓ the same run: hash ");
+        ended.assert_code(0).assert_says(workload).assert_says("✓ identical run: hash ");
     }
     let ended = shell.run("replay latest --json");
     assert_eq!(ended.verdict()["same"], true);
-    shell.run("replay store/latest/plan.json").assert_code(0).assert_says("✓ the same run");
+    shell.run("replay store/latest/plan.json").assert_code(0).assert_says("✓ identical run");
     fs::copy(shell.path("store/latest/plan.json"), shell.path("plan.json")).unwrap();
     let ended = shell.run("replay plan.json");
     ended.assert_code(0).assert_says("? there is no earlier run of this plan to compare with");
     // It is a run of its own, kept like any other.
-    ended.assert_says("  kept in    store/broadcast/");
-    shell.run("replay -1").assert_code(0).assert_says("✓ the same run");
+    ended.assert_says("  saved in   store/broadcast/");
+    shell.run("replay -1").assert_code(0).assert_says("✓ identical run");
     let json = shell.run("replay plan.json --json --store elsewhere").verdict();
     assert_eq!(json["same"], serde_json::Value::Null);
     assert!(shell.path("elsewhere/latest/trace.jsonl").is_file(), "{json}");
@@ -66,9 +66,10 @@ fn a_fault_waits_for_its_trigger_and_what_never_comes_is_told() {
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
     let ended = shell.run("replay plan.json");
     ended.assert_code(0).assert_says("kill 1");
-    ended
-        .assert_says("? event 2 waited in vain for {\"sent\":\"wriet_ok\",\"nth\":3}: seen 0 of 3");
-    ended.assert_says("? edit 1 found no message: {\"drop\":{");
+    ended.assert_says(
+        "? event 2 was never triggered by {\"sent\":\"wriet_ok\",\"nth\":3}: saw 0 of 3 matches",
+    );
+    ended.assert_says("? edit 1 matched no message: {\"drop\":{");
     let results: serde_json::Value =
         serde_json::from_str(&shell.read("store/latest/results.json")).expect("results are JSON");
     assert_eq!(results["unmet"].as_array().map(Vec::len), Some(2));
@@ -88,8 +89,13 @@ fn a_run_that_is_not_the_same_is_told() {
     edit("results.json", &hash, "0123456789abcdef");
     edit("trace.jsonl", "\"name\":\"echo\"", "\"name\":\"ohce\"");
     let ended = shell.run("replay latest");
-    ended.assert_code(65).assert_says("✗ not the same run");
-    for part in ["squall: the plan is the same", "run 1", "send ohce", "differs in   name"] {
+    ended.assert_code(65).assert_says("✗ different run");
+    for part in [
+        "squall: the same plan produced a different run",
+        "run 1",
+        "send ohce",
+        "differs in   name",
+    ] {
         assert!(ended.err.contains(part), "{part}: {ended:#?}");
     }
     let json = shell.run("replay latest --json");
@@ -104,7 +110,7 @@ fn a_plan_that_was_changed_is_a_run_of_its_own() {
     let plan = shell.read("store/latest/plan.json");
     fs::write(shell.path("store/latest/plan.json"), plan.replace("\"0x1\"", "\"0x2\"")).unwrap();
     let ended = shell.run("replay latest");
-    ended.assert_code(0).assert_says("? the plan has been changed since its run");
+    ended.assert_code(0).assert_says("? the plan has changed since it was run");
     // What the plan expects is compared with what happens.
     let expects = |verdict: &str| {
         let with = format!("{{\n  \"expect\": {{\"verdict\": \"{verdict}\"}},");
@@ -128,8 +134,8 @@ fn a_damaged_plan_is_told_by_its_field() {
         ("\"grid\"", "\"gird\"", "topology is \"gird\", expected one of: grid"),
         ("\"topology\"", "\"topologie\"", "unknown field `topologie`"),
         ("\"initial\"", "\"sometimes\"", "unknown variant `sometimes`"),
-        ("\"concurrency\": 5", "\"concurrency\": 0", "concurrency must be from 1"),
-        ("\"concurrency\": 5", "\"concurrency\": 4000000000", "concurrency must be from 1"),
+        ("\"concurrency\": 5", "\"concurrency\": 0", "concurrency must be between 1"),
+        ("\"concurrency\": 5", "\"concurrency\": 4000000000", "concurrency must be between 1"),
         ("\"concurrency\": 5", "\"concurrency\": \"x\"", "invalid type"),
         ("\"n2\"", "\"n1\"", "n1 twice"),
         ("\"n2\"", "\"lin-kv\"", "cannot be called lin-kv"),

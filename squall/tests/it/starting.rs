@@ -22,7 +22,7 @@ fn nothing_is_written_over_what_is_there() {
     fs::write(shell.path("mine/README.md"), "my own").unwrap();
     let ended = shell.run("new go echo --dir mine");
     ended.assert_code(73);
-    assert!(ended.err.contains("mine/README.md is there already"), "{ended:?}");
+    assert!(ended.err.contains("mine/README.md already exists"), "{ended:?}");
     assert_eq!(fs::read_dir(shell.path("mine")).unwrap().count(), 1);
     assert_eq!(shell.read("mine/README.md"), "my own");
 }

@@ -34,7 +34,7 @@ fn a_sweep_tells_its_counts() {
     ended.assert_says("true 20, false 0").assert_says("partition ").assert_says("kill ");
     let ended = shell.run(&format!("{SWEEP} --assert msgs-per-op<0.01"));
     ended.assert_code(1).assert_closing(BROKEN).assert_says("true 0, false 20");
-    ended.assert_says("20 seeds: broken 20").assert_says("is false: ");
+    ended.assert_says("20 seeds: broken 20").assert_says("failed: the value is ");
     ended.assert_says("again            squall replay store/broadcast/");
     shell.run("replay latest").assert_code(1).assert_says("✗ assert msgs-per-op<0.01");
     let ended = shell.run(&format!("{SWEEP} --double"));

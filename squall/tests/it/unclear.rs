@@ -46,7 +46,7 @@ fn a_field_of_any_name_may_tell_objects_apart() {
         of("b", "read", "u2", 2),
     ];
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-    assert_asks(&judged(&lines, ""), "whether `userId` says which object");
+    assert_asks(&judged(&lines, ""), "whether `userId` identifies the object");
     judged(&lines, "--no-independent").assert_code(1);
     let keys: Vec<String> = lines.iter().map(|line| line.replace("userId", "key")).collect();
     judged(&keys.iter().map(String::as_str).collect::<Vec<_>>(), "").assert_code(0);
@@ -64,7 +64,7 @@ fn an_item_beside_a_value_may_be_an_object() {
         of("a", "get", "pears", 1),
         of("b", "get", "apples", 2),
     ];
-    let asked = "whether `item` says which object";
+    let asked = "whether `item` identifies the object";
     assert_asks(&judged(&right.each_ref().map(String::as_str), ""), asked);
     let keys = right.each_ref().map(|line| line.replace("item", "key"));
     judged(&keys.each_ref().map(String::as_str), "").assert_code(0);
@@ -78,7 +78,7 @@ fn an_item_beside_a_value_may_be_an_object() {
     judged(&stale, "").assert_code(1).assert_says("read 1, but the value was 2");
     // Broken in either way, but not by the same operations.
     let both = judged(&[&stale[..], &[&right[1], &right[3]]].concat(), "");
-    both.assert_code(1).assert_says("call it `key`: the history is broken then as well");
+    both.assert_code(1).assert_says("rename it to `key`; the history is then still broken");
     let jobs = ["enqueue", "dequeue"].map(|f| format!("'client':'a','op':'{f}','item':7"));
     judged(&jobs.each_ref().map(String::as_str), "").assert_code(0).assert_says("queue");
 }
@@ -101,7 +101,8 @@ fn joined_logs_are_judged_in_the_order_of_their_times_if_the_user_says_so() {
     let late = operation(9, "b", "read", "1") + &writes;
     fs::write(shell.path("early.jsonl"), early).unwrap();
     fs::write(shell.path("late.jsonl"), late).unwrap();
-    let note = "in the order of the times it is right; if these are joined logs, add --order time";
+    let note = "in timestamp order, the history has no violation; if these are concatenated logs, \
+         add --order time";
     shell.run("check early.jsonl").assert_code(1).assert_says(note);
     shell.run("check early.jsonl --order time").assert_code(0);
     shell.run("check late.jsonl --order time").assert_code(1).assert_says("but the value was 2");
@@ -115,14 +116,14 @@ fn what_a_program_means_by_its_words_is_asked_for_if_it_matters() {
     };
     let locks = [lease("a", 1), lease("b", 2)];
     let locks = locks.each_ref().map(String::as_str);
-    assert_asks(&judged(&locks, ""), "when a lock was free again");
+    assert_asks(&judged(&locks, ""), "when a lock expired");
     let of = |f: &str, item: u32| format!("'client':'a','queue':'jobs','op':'{f}','item':{item}");
     let jobs = [of("put", 1), of("put", 2), of("get", 1), of("get", 2)];
     let jobs = jobs.each_ref().map(String::as_str);
-    assert_asks(&judged(&jobs, ""), "may be those of a store or of a queue");
+    assert_asks(&judged(&jobs, ""), "operate on a store or a queue");
     let of = |f: &str, value: u32| format!("'client':'a','key':'x','op':'{f}','value':{value}");
     let pairs = [of("get", 0), of("put", 4)];
-    assert_asks(&judged(&pairs.each_ref().map(String::as_str), ""), "whether 0 says that a key");
+    assert_asks(&judged(&pairs.each_ref().map(String::as_str), ""), "whether 0 means that a key");
 }
 
 #[test]
@@ -141,7 +142,7 @@ fn answers_that_were_not_judged_are_noted() {
         format!("'client':'{client}','op':'add','value':{value},'result':{total}")
     };
     let read = "'client':'a','op':'read','result':8,'final':true".to_owned();
-    let note = "the totals that `add` returned were not judged";
+    let note = "the totals that `add` returned were not checked";
     let sums = [add("a", 5, 5), add("b", 3, 9), read.clone()];
     judged(&sums.each_ref().map(String::as_str), "").assert_code(0).assert_says(note);
     let right = [add("a", 5, 5), add("b", 3, 8), read];

@@ -11,7 +11,7 @@ fn flags_without_effect_are_taken_and_hopes_are_answered() {
     assert_eq!(ended.assert_code(0).err, "");
     let ended = shell.run(&format!("{line} --logging-json --leave-db-running"));
     let lines: Vec<_> = ended.assert_code(0).err.lines().collect();
-    assert!(lines[0].contains("--logging-json is ignored: trace.jsonl"), "{lines:?}");
+    assert!(lines[0].contains("--logging-json is ignored: the run is always saved"), "{lines:?}");
     assert!(lines[1].contains("--leave-db-running is ignored"), "{lines:?}");
 }
 

@@ -15,14 +15,14 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     (
         "test -w echo --compat-latency",
         64,
-        &["flag --compat-latency: messages are delayed one by one"],
+        &["flag --compat-latency: each message is delayed independently"],
     ),
     ("test -w echo --rate", 64, &["--rate"]),
     ("test -w echo --seed 1 --seeds 1..2", 64, &["--seed", "--seeds"]),
     ("test -w echo --double", 64, &["--seeds"]),
     ("test -w broadcast --topology tre", 64, &["topology \"tre\"", "did you mean tree?"]),
     ("test -w lin-kv --impl adb", 64, &["\"adb\"", "abd", "lin-kv"]),
-    ("test -w echo --impl abd", 64, &["embedded node of echo", "known: echo"]),
+    ("test -w echo --impl abd", 64, &["built-in echo node", "expected one of: echo"]),
     ("test -w echo --nemesis partitoin", 64, &["fault \"partitoin\"", "did you mean partition?"]),
     ("test -w echo --faults kil", 64, &["fault \"kil\"", "did you mean kill?"]),
     ("test -w echo --latency-dist exponentail", 64, &["did you mean exponential?", "uniform"]),
@@ -54,12 +54,12 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     ("test -w echo -n seq-kv", 64, &["seq-kv", "service"]),
     ("test -w echo --availability all", 64, &["--availability all", "total"]),
     ("test -w echo --rate 1e300", 64, &["--rate 1e300", "decimal"]),
-    ("test -w echo --assert stable-p50<400ms", 64, &["run of echo", "msgs-per-op"]),
+    ("test -w echo --assert stable-p50<400ms", 64, &["echo has no metric", "msgs-per-op"]),
     ("node echo extra", 64, &["--without RULE (own-answer,", "got \"extra\""]),
     ("test -w echo --seeds 0..2 --jobs 0", 64, &["--jobs 0"]),
     ("test -w echo --seed x", 64, &["--seed x"]),
-    ("test -w echo --assert msgs-per-oop<3", 64, &["figure \"msgs-per-oop\"", "msgs-per-op"]),
-    ("test -w echo --assert msgs-per-op", 64, &["compares nothing", "msgs-per-op<30"]),
+    ("test -w echo --assert msgs-per-oop<3", 64, &["metric \"msgs-per-oop\"", "msgs-per-op"]),
+    ("test -w echo --assert msgs-per-op", 64, &["is not a comparison", "msgs-per-op<30"]),
     ("test -w broadcast --assert stable-p50<3%", 64, &["stable-p50", "%"]),
     ("test -w echo --nodes a,a", 64, &["two nodes are named a"]),
     ("test -w echo --bin n9=/bin/sh", 64, &["node \"n9\"", "n5"]),
@@ -70,7 +70,7 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     ("test plain.py", 64, &["is a file, not a workload", "-w echo --bin ./plain.py"]),
     ("test --bin python3 plain.py", 64, &["-w echo --bin python3 -- plain.py"]),
     ("doc erors", 64, &["topic \"erors\"", "did you mean errors?", "squall doc ./erors"]),
-    ("node ecoh", 64, &["embedded node \"ecoh\"", "did you mean echo?"]),
+    ("node ecoh", 64, &["built-in node \"ecoh\"", "did you mean echo?"]),
     ("test -w echo --bin ./none.py", 69, &["SQ09", "./none.py does not exist", "try: "]),
     ("test -w echo --bin none-of-these", 69, &["SQ09", "here or in PATH", "try: "]),
     ("test -w echo --bin ./plain.py", 69, &["SQ09", "chmod +x ./plain.py"]),
@@ -91,8 +91,8 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     ("test -w echo --bin /tmp", 69, &["SQ09", "is a directory", "try: --bin /tmp/PROGRAM"]),
     ("test -w echo --bin ./empty", 69, &["SQ09", "./empty is empty", "try: write or build"]),
     ("test -w echo --store plain.py/store", 73, &["cannot create", "--store"]),
-    ("bench echo --vary rats=1", 64, &["flag to vary \"rats\"", "did you mean rate?", "nemesis"]),
-    ("bench echo --vary json=1", 64, &["flag to vary \"json\""]),
+    ("bench echo --vary rats=1", 64, &["--vary flag \"rats\"", "did you mean rate?", "nemesis"]),
+    ("bench echo --vary json=1", 64, &["--vary flag \"json\""]),
     ("bench echo --vary rate", 64, &["--vary rate", "FLAG=A,B", "rate=10,100"]),
     ("bench echo --vary rate=1,x", 64, &["--rate x", "decimal"]),
     ("bench echo --vary rate=1,2 --rate 3", 64, &["--rate", "multiple"]),
@@ -188,7 +188,7 @@ fn help_opens_with_examples() {
     let help = shell.run("test --help");
     help.assert_code(0);
     assert!(help.out.starts_with("Examples:\n  squall test broadcast --nemesis"), "{help:#?}");
-    help.assert_says("Exit codes:\n  0    held: every promise was kept\n");
+    help.assert_says("Exit codes:\n  0    held: no guarantee was violated\n");
     shell.run("replay --help").assert_code(0).assert_says("Examples:\n  squall replay latest");
     shell
         .run("help test")

@@ -7,7 +7,7 @@ fn what_held_ends_with_0() {
     let shell = Shell::new();
     let ended = shell.run("test -w broadcast --time-limit 10 --nemesis partition --seed 1");
     ended.assert_code(0).assert_closing(HELD);
-    ended.assert_says("✓ held  broadcast  5 nodes, embedded, virtual time  seed 0x1\n");
+    ended.assert_says("✓ held  broadcast  5 nodes, built-in, virtual time  seed 0x1\n");
     ended.assert_says("  again      squall replay store/broadcast/");
     assert_eq!(ended.err, "", "nothing moves where nobody looks");
     assert!(!ended.out.contains('\x1b'), "no colour where nobody looks: {ended:#?}");
@@ -25,7 +25,7 @@ fn what_is_broken_ends_with_1_and_says_what_the_clients_saw() {
     let ended = shell.run(&format!("{BROKEN_LAW} --seed {seed}"));
     ended.assert_code(1).assert_closing(BROKEN).assert_says("✗ broken");
     ended.assert_says("\n   1  ").assert_says(&format!("seed {seed}\n"));
-    shell.run("replay latest").assert_code(1).assert_says("broken").assert_says("the same run");
+    shell.run("replay latest").assert_code(1).assert_says("broken").assert_says("identical run");
 }
 
 /// A node whose acknowledgements leave before its disk has what they promise.
@@ -40,7 +40,7 @@ fn where_nothing_happened_nothing_is_claimed() {
         ended.assert_code(2).assert_closing(UNKNOWN).assert_says("? not exercised");
         ended.assert_says("to get a verdict: ").assert_says("--rate");
         let next = line.replace("--rate 0", "--rate 10");
-        ended.assert_says(&format!("let clients send requests:\n             squall {next}\n"));
+        ended.assert_says(&format!("make clients send requests:\n             squall {next}\n"));
     }
     let json = shell.run("test -w echo --rate 0 --json");
     json.assert_code(2);

@@ -27,14 +27,14 @@ const CASES: &[Case] = &[
         "SQ01",
         &["print the message as JSON: print(json.dumps(message), flush=True)"],
     ),
-    ("not-swapped", ECHO, 76, "SQ03", &["they are not swapped", "dest is the src of the request"]),
-    ("to-itself", ECHO, 76, "SQ03", &["n0 answers itself", "dest of a reply is the src"]),
+    ("not-swapped", ECHO, 76, "SQ03", &["they were not swapped", "dest is the src of the request"]),
+    ("to-itself", ECHO, 76, "SQ03", &["n0 replied to itself", "dest of a reply is the src"]),
     (
         "one-name",
         "-w echo --node-count 3 --rate 20 --time-limit 1",
         76,
         "SQ03",
-        &["speaks in the name of n0", "a node speaks for itself only"],
+        &["sent a message as n0", "a node must send messages under its own id"],
     ),
     ("raises", ECHO, 1, "SQ11", &["every echo was refused: KeyError('ehco')"]),
     (
@@ -42,7 +42,7 @@ const CASES: &[Case] = &[
         "-w broadcast --node-count 3 --rate 10 --time-limit 60 --seed 1",
         76,
         "SQ13",
-        &["message storm", "messages \"broadcast\"", "pass a message on only when it is new"],
+        &["message storm", "\"broadcast\" messages", "forward a message only if it is new"],
     ),
 ];
 

@@ -105,11 +105,10 @@ fn a_run_of_processes_is_repeated_by_its_schedule() {
     let before = runs();
     let ended = run(&shell, "replay latest");
     ended.assert_code(0);
-    ended
-        .assert_says("the same faults at the same times, in a new run: held; the run before: held");
+    ended.assert_says("new run with the same fault schedule: held, previously also held");
     // It is kept, and can be repeated itself.
     assert_eq!(runs(), before + 1);
-    let folder = ended.out.lines().find_map(|line| line.split_once("  kept in    "));
+    let folder = ended.out.lines().find_map(|line| line.split_once("  saved in   "));
     let (_, folder) = folder.unwrap_or_else(|| panic!("{ended:#?}"));
     assert!(shell.path(folder).join("trace.jsonl").is_file(), "{ended:#?}");
     assert_eq!(shell.path(folder).canonicalize().unwrap(), latest(&shell));
@@ -126,7 +125,7 @@ fn seeds_of_programs_run_one_after_another_until_one_breaks() {
                 --bin squall -- node";
     let ended = run(&shell, &format!("test -w echo --seeds 3..5 {line} echo"));
     ended.assert_code(0).assert_says("seed 0x3\n").assert_says("seed 0x4\n");
-    assert!(ended.err.contains("in real time 2 seeds take about"), "{ended:#?}");
+    assert!(ended.err.contains("2 seeds take about"), "{ended:#?}");
     // These answer no request for an id.
     let ended = run(&shell, &format!("test -w unique-ids --seeds 1..3 {line} echo"));
     ended.assert_code(2).assert_says("seed 0x2\n");

@@ -18,7 +18,7 @@ fn what_is_missing_is_told_with_what_to_do() {
     ended
         .assert_code(69)
         .assert_says("✗ missing  store")
-        .assert_says("another folder with --store");
+        .assert_says("a different directory with --store");
     let lines = shell.run("doctor --store /proc/store --json");
     assert_eq!(lines.verdict()["exit"], 69);
     assert_eq!(lines.json()[0]["state"], "missing");

@@ -263,7 +263,7 @@ fn a_directory_has_one_owner() {
     assert_refused(
         &cluster.refused_as(&line),
         78,
-        "these are the files of n0 of n0, not of n9 of n9",
+        "this directory belongs to n0 of n0, not to n9 of n9",
     );
     fs::rename(cluster.shell.path("raft-kv/n9"), cluster.data(0)).unwrap();
     assert_eq!(cluster.files(0), before);
@@ -307,7 +307,7 @@ fn a_folder_of_somebody_else_is_left_alone() {
     for name in ["LOCK", "thesis.txt", "raft.00000001.log"] {
         let path = cluster.data(0).join(name);
         fs::write(&path, "mine").unwrap();
-        assert_refused(&cluster.refused(0, ""), 78, &format!("{name} is there"));
+        assert_refused(&cluster.refused(0, ""), 78, &format!("found {name},"));
         assert_eq!(fs::read(&path).unwrap(), b"mine");
         fs::remove_file(&path).unwrap();
         assert_eq!(fs::read_dir(cluster.data(0)).unwrap().count(), 0, "nothing was put there");
@@ -318,19 +318,23 @@ fn a_folder_of_somebody_else_is_left_alone() {
 fn lists_of_members_that_cannot_be_meant_are_refused() {
     let cluster = Cluster::new(1);
     for (members, flags, says) in [
-        ("a=x:7,a=x:8", "", "a is there twice in --members"),
-        ("a=x:7,b=x:7", "", "x:7 is there twice in --members"),
-        ("a=x:0", "", "the others must know the port of a"),
-        ("a=x", "", "is no HOST:PORT"),
-        ("a", "", "a member is NAME=HOST:PORT"),
-        ("../a=x:7", "", "the name of a member"),
-        ("b=x:7", "", "--me a is none of --members: b"),
-        ("a=x:7", "--recover c", "--recover c: there is no such member, but a"),
+        ("a=x:7,a=x:8", "", "a appears twice in --members"),
+        ("a=x:7,b=x:7", "", "x:7 appears twice in --members"),
+        ("a=x:0", "", "a needs a fixed port"),
+        ("a=x", "", "is not a HOST:PORT address"),
+        ("a", "", "expected a member as NAME=HOST:PORT"),
+        ("../a=x:7", "", "invalid member name"),
+        ("b=x:7", "", "--me a is not listed in --members: b"),
+        ("a=x:7", "--recover c", "--recover c: unknown member; the members are a"),
     ] {
         let line = format!("run raft-kv --me a --members {members} {flags}");
         assert_refused(&cluster.refused_as(&line), 64, says);
     }
-    assert_refused(&cluster.refused_as("run raft-kv --recover n7"), 64, "but n1, n2, n3");
+    assert_refused(
+        &cluster.refused_as("run raft-kv --recover n7"),
+        64,
+        "the members are n1, n2, n3",
+    );
 }
 
 #[test]
@@ -351,10 +355,10 @@ fn a_member_without_its_files_learns_everything_again() {
     fs::remove_dir_all(cluster.data(1)).unwrap();
     cluster.start(2, "");
     let refused = cluster.refused(1, "");
-    assert_refused(&refused, 78, "n1 has lost its files");
+    assert_refused(&refused, 78, "n1 has lost its data");
     // The first try gets nowhere, and later ones know that they have to recover.
     let taken = TcpListener::bind(cluster.members[1].clients).unwrap();
-    assert_refused(&cluster.refused(1, "--recover n1"), 69, "cannot be used");
+    assert_refused(&cluster.refused(1, "--recover n1"), 69, "cannot listen on");
     drop(taken);
     cluster.start(1, "");
     cluster.start(0, "");
@@ -458,7 +462,7 @@ fn a_new_group_does_not_begin_beside_an_old_one() {
     let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
     let mut said = String::new();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut said).unwrap();
-    assert!(said.contains("waiting for n2: a new group begins when all"), "{said:?}");
+    assert!(said.contains("waiting for n2: a new group starts once all"), "{said:?}");
     cluster.members[1].child = Some(child);
     cluster.start(2, "");
     let mut child = cluster.members[1].child.take().unwrap();
@@ -466,7 +470,7 @@ fn a_new_group_does_not_begin_beside_an_old_one() {
     assert_eq!(child.wait().unwrap().code(), Some(78));
     let ended = cluster.refused(1, "");
     ended.assert_code(78);
-    assert!(ended.err.contains("n1 has lost its files: n2 knows it with other"), "{ended:#?}");
+    assert!(ended.err.contains("n1 has lost its data: n2 has a different directory"), "{ended:#?}");
 }
 
 #[test]

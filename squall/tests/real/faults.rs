@@ -380,7 +380,8 @@ fn a_member_that_cannot_connect_to_the_leader_says_so() {
     let name = format!("n{leader}");
     let lines =
         |says: &str| stage.cluster.reported(at).lines().filter(|line| line.contains(says)).count();
-    let (lost, back) = (format!("no connection to {name} "), format!("connected to {name} again"));
+    let (lost, back) =
+        (format!("no connection to {name} "), format!("reconnected to {name} after"));
     until("it is reported", || lines(&lost) > 0);
     let _found = Wire::new(port, stage.cluster.members[leader].peers);
     stage.cluster.ask(at, &[b"SET", b"k", b"w"]);
@@ -401,7 +402,7 @@ fn a_member_whose_files_were_started_elsewhere_says_so() {
         let file = file.unwrap();
         fs::copy(file.path(), copy.join(file.file_name())).unwrap();
     }
-    let is_refused = |line: &str| line.contains("it refuses this member");
+    let is_refused = |line: &str| line.contains("it rejected this member");
     let line = stage.cluster.line(at, "--data copy");
     let own = [&stage.cluster.members[at].peers, &stage.cluster.members[at].clients];
     let line = own.into_iter().fold(line, |line, address| {
@@ -418,6 +419,6 @@ fn a_member_whose_files_were_started_elsewhere_says_so() {
     stage.cluster.kill(at);
     stage.start(at);
     // What the later one has promised is not in these files.
-    let is_old = |line: &str| line.contains("has an old copy of its files");
+    let is_old = |line: &str| line.contains("has an old copy of its data");
     until("it says why it ends", || stage.cluster.reported(at).lines().any(is_old));
 }

@@ -64,9 +64,11 @@ fn a_panic_of_ours_is_told_as_ours_and_leaves_nothing() {
     let ended = running.finish(60).ended;
     ended.assert_code(70);
     assert_eq!((ended.out.as_str(), ended.err.lines().count()), ("", 1), "{ended:#?}");
-    for text in
-        ["this is a bug in squall, not in your node: ", "the law-breaker panic", "please report it"]
-    {
+    for text in [
+        "this is a bug in squall, not in your node: ",
+        "deliberate panic caused by the law-breaker",
+        "please report it",
+    ] {
         assert!(ended.err.contains(text), "{ended:#?}");
     }
     assert!(!shell.path("store/latest").exists(), "half a run is not the latest");

@@ -81,11 +81,11 @@ fn the_storm_that_exposed_a_node_judges_the_learners_program() {
     let kills = "test broadcast --rate 1 --time-limit 20 --seed 8 --nemesis kill \
                  --nemesis-interval 10";
     shell.run(kills).assert_code(0);
-    assert!(shell.run("learn storm 7").assert_code(65).err.contains("nothing broke in it"));
+    assert!(shell.run("learn storm 7").assert_code(65).err.contains("no guarantee was violated"));
     let words = "broadcast 5 at n1\nstep\ndrop n1 n5 gossip 0\npause n2\nresume n2\nfinish\n";
     let play = "play broadcast --no-page --rate 0 --seed 1 -- --without push-again";
     Running::typed(&shell, play, words).finish(60).ended.assert_code(1);
-    assert!(shell.run("learn storm 7").assert_code(65).err.contains("single messages"));
+    assert!(shell.run("learn storm 7").assert_code(65).err.contains("specific messages"));
     shell.run(&format!("{kills} -- --without durable")).assert_code(1);
     shell.run("learn storm 7").assert_code(0).assert_says("storm.json");
 

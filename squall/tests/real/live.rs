@@ -33,7 +33,7 @@ impl Live {
     fn of(system: &str) -> Self {
         let mut live = Self::begin(system);
         live.leader = live.hears(" leads in term ")[..2].to_owned();
-        live.hears("Their data stays");
+        live.hears("Their data is kept");
         live
     }
 
@@ -134,10 +134,13 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
     live.types(&format!("set x 7 at {follower}"));
     assert_eq!(live.hears("You "), format!("You wrote x = 7 at {follower}."));
     live.types(&format!("get x at {leader}"));
-    assert_eq!(live.hears("You "), format!("You were refused by {leader}: it does not run."));
+    assert_eq!(
+        live.hears("You "),
+        format!("You were refused by {leader}: the member is not running.")
+    );
     live.types("finish");
-    live.hears(&format!("{leader} was started again."));
-    assert!(live.hears("acknowledged").ends_with("none is lost."));
+    live.hears(&format!("{leader} was restarted."));
+    assert!(live.hears("acknowledged").ends_with("none were lost."));
     let seen = live.looks();
     assert_eq!((&seen["about"]["kind"], &seen["verdict"]["word"]), (&"run".into(), &"held".into()));
     assert!(seen["verdict"]["counts"]["acknowledged"].as_u64().unwrap() > 0, "{seen}");
@@ -146,7 +149,7 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
     assert_eq!(finished["word"], "held", "{seen}");
     assert!(seen["rows"].as_array().unwrap().iter().any(|row| row[3] == finished["text"]));
     live.types("load 100");
-    live.hears("Clients of ours make 100");
+    live.hears("The background load is now 100");
     assert!(live.looks()["verdict"]["finished"].is_null(), "it is not finished any more");
     let has_row =
         |letter: &str| seen["rows"].as_array().unwrap().iter().any(|row| row[0] == letter);
@@ -169,14 +172,14 @@ fn opening_the_page_begins_a_load_that_leaves_other_keys_alone() {
     live.types(&format!("set load:3 mine at {at}"));
     live.hears("You wrote");
     let said = live.clicks("load while watched").1;
-    assert_eq!(said, "Clients of ours make 12 requests a second while a page is open.");
-    assert_eq!(live.hears("Clients of ours"), said);
+    assert_eq!(said, "The background load is 12 requests per second while a page is open.");
+    assert_eq!(live.hears("The background load"), said);
     let acknowledged = || live.looks()["verdict"]["counts"]["acknowledged"].as_u64();
     until("writes", || acknowledged() > Some(0));
     live.types(&format!("get load:3 at {at}"));
     assert!(live.hears("You read").contains("mine"));
     live.types(&format!("set squall-load:3 mine at {at}"));
-    live.hears("belongs to the load");
+    live.hears("is reserved for the background load");
 }
 
 #[test]
@@ -190,13 +193,13 @@ fn a_member_that_is_cut_off_serves_nobody_until_it_is_healed() {
     assert_eq!(live.hears("You "), format!("You wrote x = 2 at {follower}."));
     assert!(live.hears("You ").starts_with(&format!("You were refused by {leader}: ")));
     live.types("heal");
-    live.hears("is connected again");
+    live.hears("was reconnected");
     live.types("finish");
-    live.hears("there is nothing to judge");
+    live.hears("there is nothing to check");
     live.types(&format!("pause {follower}\nstatus"));
     live.hears(&format!("{follower}  paused"));
     live.types(&format!("resume {follower}"));
-    live.hears("goes on");
+    live.hears("was resumed");
 }
 
 /// Linux gives a port that is bound to nobody who asks for any free one.
@@ -227,8 +230,8 @@ fn a_member_that_ends_by_itself_says_why() {
     fs::create_dir(&folder).unwrap();
     fs::write(folder.join("thesis.txt"), "mine").unwrap();
     live.types("start n1");
-    let last = live.hears("n1 has ended by itself");
-    assert!(last.contains("thesis.txt is there"), "{last}");
+    let last = live.hears("n1 exited unexpectedly");
+    assert!(last.contains("found thesis.txt"), "{last}");
     live.types("get x at n2");
     live.hears("You read x");
 }
@@ -244,7 +247,7 @@ fn acknowledged_writes_that_are_gone_are_counted_as_lost() {
     fs::remove_dir_all(live.shell.path("raft-kv")).unwrap();
     live.types("start n1\nstart n2\nstart n3\nfinish");
     let last = live.hears("acknowledged writes");
-    assert!(last.starts_with("Of ") && last.ends_with(" are lost."), "{last}");
+    assert!(last.starts_with("Of ") && last.ends_with(" were lost."), "{last}");
     let verdict = &live.looks()["verdict"];
     assert_eq!(
         (&verdict["word"], &verdict["class"]),
@@ -269,7 +272,7 @@ fn what_is_typed_is_said_in_a_room_of_the_chat() {
     live.types("say lobby at n1");
     live.hears("say lobby hello at n1");
     live.types("kill n1\nsay lobby again at n1");
-    assert_eq!(live.hears("You "), "You were refused by n1: it does not run.");
+    assert_eq!(live.hears("You "), "You were refused by n1: the member is not running.");
 }
 
 #[test]
@@ -285,7 +288,7 @@ fn a_chat_whose_members_are_killed_under_load_loses_no_message() {
     until("messages go on", || acknowledged() > before.map(|count| count + 20));
     live.types("finish");
     let last = live.hears("messages were acknowledged");
-    assert!(last.ends_with("none is lost."), "{last}");
+    assert!(last.ends_with("none were lost."), "{last}");
     assert_eq!(live.looks()["verdict"]["word"], "held");
 }
 
@@ -299,7 +302,7 @@ fn messages_that_are_gone_are_counted_as_lost() {
     fs::remove_dir_all(live.shell.path("chat")).unwrap();
     live.types("start n1\nstart n2\nstart n3\nfinish");
     let last = live.hears("acknowledged messages");
-    assert!(last.starts_with("Of ") && last.ends_with(" are lost."), "{last}");
+    assert!(last.starts_with("Of ") && last.ends_with(" were lost."), "{last}");
     assert_eq!(live.looks()["verdict"]["word"], "broken");
 }
 
@@ -318,5 +321,5 @@ fn a_newcomer_gets_its_part_of_the_keys_while_clients_write() {
     }
     assert_eq!(moved, 9, "a quarter, and nothing else");
     live.types("finish");
-    assert!(live.hears("acknowledged").ends_with("none is lost."));
+    assert!(live.hears("acknowledged").ends_with("none were lost."));
 }

@@ -29,10 +29,10 @@ fn a_value_is_missing_at_the_other_node() {
         .assert_says("You read no values at n1.")
         .assert_says("n0–n1 was cut.\n")
         .assert_says("n0–n1 is cut\n")
-        .assert_says("nobody can stop or turn back")
+        .assert_says("cannot be paused or rewound")
         .assert_says("n1 was killed.")
         .assert_says("kill 1, partition 1");
-    shell.run("replay latest").assert_says("the same faults at the same times");
+    shell.run("replay latest").assert_says("new run with the same fault schedule");
 }
 
 /// Their library tells when they are done, so time can go back for them, too.
@@ -47,7 +47,7 @@ fn programs_in_virtual_time_can_be_turned_back() {
         .assert_says("You read one value: 7 at n0.")
         .assert_says("You read no values at n0.")
         .assert_says("2 nodes, node.py, virtual time");
-    shell.run("replay latest").assert_says("the same run: hash");
+    shell.run("replay latest").assert_says("identical run: hash");
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_program_that_has_ended_by_itself_can_be_started_again() {
     let running = Running::typed(&shell, line, words);
     let ended = running.finish(60).ended;
     ended
-        .assert_says("n0  has ended by itself")
-        .assert_says("> start n0\nn0 was started again.\n> status\nn0  runs")
+        .assert_says("n0  exited on its own")
+        .assert_says("> start n0\nn0 was restarted.\n> status\nn0  running")
         .assert_says("> start n0\nn0 was not killed");
 }

@@ -56,7 +56,7 @@ impl Queue {
             queue.members.push(words.nth(1).unwrap());
             queue.beanstalk.push(words.nth(1).unwrap());
         }
-        queue.hears("Their data stays");
+        queue.hears("Their data is kept");
         queue
     }
 
@@ -333,7 +333,7 @@ fn the_files_of_one_system_are_refused_by_another() {
     drop(member);
     let ended = shell.run(&line("raft-kv"));
     ended.assert_code(78);
-    assert!(ended.err.contains("these are the files of queue, not of raft-kv"), "{ended:#?}");
+    assert!(ended.err.contains("this directory belongs to queue, not to raft-kv"), "{ended:#?}");
 }
 
 /// One member, as on a machine of its own.
@@ -418,9 +418,9 @@ fn a_member_that_others_can_reach_needs_protection() {
     };
     let (here, everywhere) = ("127.0.0.1", "0.0.0.0");
     let door = run(here, everywhere, "");
-    assert!(door.assert_code(78).err.contains("give it --passwords, --tls-cert"), "{door:#?}");
+    assert!(door.assert_code(78).err.contains("pass --passwords, --tls-cert"), "{door:#?}");
     let own = run(everywhere, here, "");
-    assert!(own.assert_code(78).err.contains("give it --members-ca"), "{own:#?}");
+    assert!(own.assert_code(78).err.contains("pass --members-ca"), "{own:#?}");
     fs::write(shell.path("short"), "secret\n").unwrap();
     let short = run(here, everywhere, "--passwords short");
     assert!(short.assert_code(78).err.contains("16 characters"), "{short:#?}");

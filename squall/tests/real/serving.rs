@@ -66,7 +66,7 @@ fn runs_their_folders_and_files_are_shown() {
     let page = server.get("/");
     let (broken, held) = (page.find("</span>broken"), page.find("</span>held"));
     assert!(broken.is_some() && broken < held, "the newest is first: {page}");
-    assert!(page.contains("embedded, virtual time, seed 0x1"), "{page}");
+    assert!(page.contains("built-in, virtual time, seed 0x1"), "{page}");
     let folder = server.get("/files/latest/");
     assert!(folder.contains("unique-ids") && folder.contains("&quot;verdict&quot;"), "{folder}");
     assert_eq!(code(&server.get("/files/latest")), "308");
@@ -174,6 +174,6 @@ fn a_port_that_is_taken_is_told() {
     let line = format!("serve -p {}", server.address.port());
     let ended = Ended::of(&line, shell.command(&line).output().unwrap());
     ended.assert_code(69);
-    assert!(ended.err.contains("is taken; choose another one with -p"), "{ended:#?}");
+    assert!(ended.err.contains("is in use; choose another with -p"), "{ended:#?}");
     assert_eq!(ended.err.lines().count(), 1);
 }

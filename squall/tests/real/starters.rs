@@ -163,7 +163,7 @@ fn typescript_runs_where_node_can_and_else_is_explained() {
             continue;
         }
         ended.assert_code(69);
-        let says = "cannot run TypeScript, as 22.18 and newer do; compile echo/node.ts, then use \
+        let says = "cannot run TypeScript (22.18 or newer can); compile echo/node.ts, then use \
                     --bin echo/node.js; try: cd echo && npm install && npm run build\n";
         assert!(ended.err.ends_with(says), "{ended:#?}");
     }

@@ -289,7 +289,7 @@ fn a_backup_brings_all_keys_into_another_store() {
     assert_held(&load.stop());
     let file = old.shell.path("keys.resp");
     let restore = format!("restore {} --at {to}", file.display());
-    old.shell.run(&restore).assert_code(0).assert_says("keys are back");
+    old.shell.run(&restore).assert_code(0).assert_says("keys were restored");
     for number in 0..40_u8 {
         let ask = |parts: &[&[u8]]| assert_eq!(new.ask(0, parts), old.ask(0, parts), "{number}");
         ask(&[b"GET", &[b'k', number]]);

@@ -35,7 +35,7 @@ const CASES: &[Case] = &[
     },
     Case {
         anomaly: "duplicate-id",
-        says: &["was given 2 times"],
+        says: &["was issued 2 times"],
         ..case("duplicate-ids", UNIQUE, "broken")
     },
     Case {
@@ -50,17 +50,22 @@ const CASES: &[Case] = &[
     },
     Case {
         findings: &[("SQ05", true)],
-        says: &["was answered twice", "first  {", "second {", "answer every request exactly once"],
+        says: &[
+            "was answered twice",
+            "first  {",
+            "second {",
+            "reply to every request exactly once",
+        ],
         ..case("replies-twice", ECHO, "node error")
     },
     Case {
         findings: &[("SQ04", true)],
         anomaly: "not-answered",
         says: &[
-            "got no right answer to echo",
+            "received an invalid response to echo",
             "expected type \"echo_ok\", got \"fine\"",
             "request {\"type\":\"echo\"",
-            "answer  {\"type\":\"fine\"",
+            "reply   {\"type\":\"fine\"",
         ],
         ..case("wrong-type", ECHO, "broken")
     },
@@ -75,7 +80,7 @@ const CASES: &[Case] = &[
         says: &[
             "the extra key \"debug\"",
             "\"debug\":\"served by n0\"",
-            "operations is wrong by itself",
+            "operation is invalid on its own",
         ],
         ..case("extra-key", ECHO, "broken")
     },
@@ -97,18 +102,18 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ06", false)],
         anomaly: "not-answered",
-        says: &["exit status 3", "giving up at request 5", "the last message to it was {"],
+        says: &["exit status 3", "giving up at request 5", "the last message sent to it was {"],
         ..case("dies-later", ECHO, "broken")
     },
     Case {
         findings: &[("SQ06", false)],
-        says: &["exit status 3", "its last lines on stderr:", "/node-logs/\n"],
+        says: &["exit status 3", "last lines on stderr:", "/node-logs/\n"],
         ..case("dies-later", UNIQUE, "node error")
     },
     Case {
         findings: &[("SQ07", false)],
         anomaly: "not-answered",
-        says: &["had no reply, and no fault was in force", "was not answered"],
+        says: &["got no reply, although no fault was in force", "request got no response"],
         ..case("never-answers", ECHO, "broken")
     },
     case("floods-stderr", ECHO, "held"),

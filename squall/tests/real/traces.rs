@@ -44,7 +44,7 @@ fn every_cause_comes_before_its_effect() {
     assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
     let last = said.last();
     assert_eq!(child.wait().unwrap().code(), Some(0));
-    assert_eq!(last.as_deref(), Some("What has happened is in seen/trace.jsonl"));
+    assert_eq!(last.as_deref(), Some("The merged trace is in seen/trace.jsonl"));
     look_at(&shell.read("seen/trace.jsonl"));
 }
 

@@ -28,7 +28,7 @@ fn a_seed_fixes_everything_in_each_language() {
         // These three never speak to each other.
         run(&shell, &line).assert_code(1).assert_says("virtual time");
         let ended = run(&shell, "replay latest");
-        ended.assert_code(1).assert_says("✓ the same run: hash ");
+        ended.assert_code(1).assert_says("✓ identical run: hash ");
         let ended = run(&shell, &format!("{line} --seeds 0..4 --double").replace(" --seed 5", ""));
         ended.assert_code(0).assert_says("0 of 4 seeds differed when run twice");
     });
@@ -51,11 +51,11 @@ fn a_sweep_finds_what_a_program_forgets_and_keeps_the_smallest_plan() {
     fs::set_permissions(shell.path("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
     let ended = run(&shell, &format!("test -w broadcast --bin ./node.py {load} --seeds 0..6"));
     ended.assert_code(1).assert_says("lacks").assert_says("  needed ");
-    let (_, smallest) = ended.out.split_once("  run these        squall ").expect("a command");
+    let (_, smallest) = ended.out.split_once("  reproduce        squall ").expect("a command");
     let replay = smallest.lines().next().expect("its line");
     run(&shell, replay).assert_code(1).assert_says("✓ the plan expects broken");
     fs::write(shell.path("node.py"), fs::read(file).unwrap()).unwrap();
-    run(&shell, replay).assert_code(0).assert_says("✓ this plan was broken before, and holds now");
+    run(&shell, replay).assert_code(0).assert_says("✓ this plan failed before and now passes");
 }
 
 /// The change to a right echo in Python, and what is said about its time.
@@ -63,20 +63,20 @@ const OWN: &[(&str, &str)] = &[
     (
         "import threading, time\n\
          threading.Thread(target=time.sleep, args=(60,), daemon=True).start()\n",
-        "time is real: n0 keeps time by itself: it has a thread",
+        "using real time: n0 keeps its own time: it has a thread",
     ),
     (
         "import time\nnode.on(\"read\")(print)\nreply = node.reply\n\
          node.reply = lambda *a: (time.sleep(0.05), reply(*a))\n",
-        "time is real: n0 keeps time by itself: it waited for",
+        "using real time: n0 keeps its own time: it waited for",
     ),
     (
         "import os\nnode._has_service = node._says_turns = False\n",
-        "time is real: node.py does not use a library of squall's that knows virtual",
+        "using real time: node.py does not use a squall library that supports virtual",
     ),
     (
         "import subprocess\nchild = subprocess.Popen([\"cat\"], stdin=subprocess.PIPE)\n",
-        "time is real: n0 keeps time by itself: it has a child process",
+        "using real time: n0 keeps its own time: it has a child process",
     ),
     // Other libraries put blanks into their JSON.
     ("import json, squall\nsquall.ENCODER = json.JSONEncoder()\n", "virtual time"),
@@ -149,7 +149,7 @@ fn a_program_reads_the_time_of_the_run_from_its_first_line_on() {
         let flags = "--node-count 2 --rate 20 --time-limit 10 --nemesis kill --seed 1";
         let ended = run(&shell, &format!("test -w unique-ids --bin mine/{file} {flags}"));
         ended.assert_code(0).assert_closing(HELD).assert_says("virtual time");
-        run(&shell, "replay latest").assert_code(0).assert_says("✓ the same run: hash ");
+        run(&shell, "replay latest").assert_code(0).assert_says("✓ identical run: hash ");
     });
 }
 
@@ -203,7 +203,7 @@ fn a_corrected_program_is_judged_and_its_run_kept() {
     run(&shell, "test -w echo --bin echo/node.py --time-limit 2").assert_code(1);
     fs::write(shell.path("echo/node.py"), right).unwrap();
     let first = fs::canonicalize(shell.path("store/latest")).unwrap();
-    run(&shell, "replay latest").assert_code(0).assert_says("the program has been changed");
+    run(&shell, "replay latest").assert_code(0).assert_says("the program has changed");
     assert_eq!(results(&shell)["verdict"], "held", "the new run is kept as well");
     assert_ne!(fs::canonicalize(shell.path("store/latest")).unwrap(), first);
 }
@@ -244,14 +244,16 @@ fn a_thread_that_comes_late_changes_no_verdict() {
     let test = "test echo --bin ./node.py --node-count 1 --time-limit 1 --recovery 0";
     run(&shell, &format!("{test} --rate 20 --seed 1")).assert_code(0).assert_says("virtual time");
     with_late_thread(&shell);
-    run(&shell, "replay latest").assert_code(0).assert_says("time is real: n0 keeps time");
+    run(&shell, "replay latest")
+        .assert_code(0)
+        .assert_says("using real time: n0 keeps its own time");
 
     // The first seed has two requests, the second five.
     run(&shell, &format!("{test} --rate 4 --seed 1")).assert_says("virtual time");
     let ended = run(&shell, &format!("{test} --rate 4 --seeds 1..3"));
     ended.assert_code(0).assert_closing(HELD);
-    assert!(ended.err.contains("time is real: n0 keeps time by itself"), "{ended:#?}");
+    assert!(ended.err.contains("using real time: n0 keeps its own time"), "{ended:#?}");
 
     let ended = run(&shell, "play echo --bin ./node.py --node-count 1 --rate 0 --no-page");
-    assert!(ended.err.contains("time is real"), "{ended:#?}");
+    assert!(ended.err.contains("using real time"), "{ended:#?}");
 }

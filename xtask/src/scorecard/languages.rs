@@ -130,7 +130,7 @@ pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
         let (seconds, seeds) = node.sweep(FLAGS)?;
         let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
         let again = node.run("replay latest")?;
-        let is_repeated = again.code == Some(1) && again.stdout.contains("the same run");
+        let is_repeated = again.code == Some(1) && again.stdout.contains("identical run");
         slowest = slowest.max(if is_repeated { seconds } else { f64::INFINITY });
         notes.push(format!("{} {broken} broken in {seconds:.1} s", language.name));
     }

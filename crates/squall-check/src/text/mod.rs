@@ -57,7 +57,7 @@ impl Outcome {
     /// {"type":"ok","process":1,"f":"read","value":2}"#).expect("a history").history;
     /// let outcome = linear::check(&history, &linear::Options::register());
     /// let text = outcome.explain();
-    /// assert!(text.starts_with("broken\n  thin-air-read: client 1 read 2, but nobody wrote it"));
+    /// assert!(text.starts_with("broken\n  thin-air-read: client 1 read 2, but no client wrote it"));
     /// ```
     #[must_use]
     pub fn explain(&self) -> String {

@@ -1,7 +1,7 @@
 //! Reports an anomaly in a run, with the times and nodes of its operations and the nearby faults.
 //!
 //! ```text
-//! Client 0 read 1 in key 0, but the value was 4.
+//! Client 0 read 1 from key 0, but the value was 4.
 //!
 //!  1    2.113 s  client 8 → n4  write 1               ├─┤
 //!  2    2.500 s  ⚡ partition n1 | n2 n3 until 4.400 s     ┣━━━━━

@@ -23,7 +23,7 @@ fn a_proof_is_drawn() {
     client 2   cas [2 3]  ├─────────  (history index 3)
     client 3   read 3       ├─┤       (history index 6)
     client 3   read 1           ├─┤   (history index 8)
-    look at whether a read can be answered from a state that others have already replaced
+    check whether a read can be served from stale state
 ";
     assert_eq!(outcome.explain(), brief);
     checker.find_cores(&history, &reading, &mut outcome);
@@ -33,8 +33,8 @@ fn a_proof_is_drawn() {
     client 1   write 2        ├───┤       (history index 4)
     client 2   cas [2 3]        ├───────  (history index 3)
     client 3   read 1               ├─┤   (history index 8)
-    3 of these operations already contradict each other (5 in all)
-    look at whether a read can be answered from a state that others have already replaced
+    3 of these operations suffice for a contradiction (5 in total)
+    check whether a read can be served from stale state
 ";
     assert_eq!(outcome.explain(), with_core);
 }
@@ -71,10 +71,10 @@ fn the_sentence_is_about_the_operations_beneath_it() {
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let (checker, reading) = (find("register").expect("a checker"), Reading::usual());
     let mut outcome = (checker.check)(&history, &reading);
-    assert!(outcome.explain().contains(": client 5 replaced 2, but client 8 began"));
+    assert!(outcome.explain().contains(": client 5 replaced 2, but client 8 did not start"));
     checker.find_cores(&history, &reading, &mut outcome);
     let drawn = "
-  future-read: client 6 replaced 0, but client 7 began to write it only afterwards
+  future-read: client 6 replaced 0, but client 7 did not start writing it until later
     client 6   cas [0 3]  ├─┤       (history index 3)
     client 7   cas [3 0]      ├─┤   (history index 5)
     these 2 of the 4 operations";

@@ -210,7 +210,7 @@ fn what_failed_must_not_be_seen() {
     let outcome = judge(&history, "read-committed");
     assert_eq!(names(&outcome), ["G1a", "dirty-update"]);
     let titles: Vec<&str> = outcome.anomalies.iter().map(|a| a.title.as_str()).collect();
-    assert_eq!(titles[0], "T2 read 1 in key :x, which T1 appended, but T1 failed");
+    assert_eq!(titles[0], "T2 read 1 from key :x, which T1 appended, but T1 failed");
     assert_eq!(titles[1], "T2 appended 2 to key :x after T1's 1, but T1 failed");
     assert_eq!(judge(&history, "read-uncommitted").verdict, Verdict::Held);
     // An unknown transaction in between does not hide it; nor is it a fault to have happened.
@@ -236,13 +236,13 @@ fn older_snapshots_by_process_and_by_time() {
             0,
             "strict-serializable",
             "G-single-item-realtime",
-            "T2 did not see T1's append of 1 to key :x, although T1 had finished before T2 began",
+            "T2 did not see T1's append of 1 to key :x, although T1 finished before T2 began",
         ),
         (
             1,
             "strong-snapshot-isolation",
             "G-single-item-realtime",
-            "T2 did not see T1's append of 1 to key :x, although T1 had finished before T2 began",
+            "T2 did not see T1's append of 1 to key :x, although T1 finished before T2 began",
         ),
     ] {
         let txns = [(0, Kind::Ok, "[[:append :x 1]]"), (reader, Kind::Ok, "[[:r :x nil]]")];
@@ -277,11 +277,11 @@ fn what_is_said_of_a_circle() {
     for (history, title) in [
         (
             one_by_one(&["[[:append :x 1]]", "[[:append :x 2]]", "[[:r :x [2 1]]]"]),
-            "T2 must come before T1, although T1 had finished before T2 began",
+            "T2 must come before T1, although T1 finished before T2 began",
         ),
         (
             one_by_one(&["[[:r :x [1]]]", "[[:append :x 1]]"]),
-            "T2 must come before T1, although T1 had finished before T2 began",
+            "T2 must come before T1, although T1 finished before T2 began",
         ),
         (
             together(&[
@@ -289,11 +289,11 @@ fn what_is_said_of_a_circle() {
                 "[[:r :x [1]] [:r :y nil]]",
                 "[[:r :x nil] [:append :y 1]]",
             ]),
-            "no order of T1, T2 and T3 explains what they read",
+            "no serial order of T1, T2 and T3 explains their reads",
         ),
         (
             together(&["[[:append :x 1] [:append :x 3]]", "[[:append :x 2]]", "[[:r :x [1 2 3]]]"]),
-            "the appends of T1 and T2 are ordered in a cycle",
+            "the appends of T1 and T2 have a cyclic order",
         ),
     ] {
         assert_eq!(judge(&history, "strict-serializable").anomalies[0].title, title);
@@ -548,10 +548,10 @@ fn what_nobody_looks_for_is_not_held() {
     assert_eq!(
         (reason.text.as_str(), reason.how_to_decide.as_str()),
         (
-            "read-atomic forbids fractured reads, which are not looked for, and the G-single-item \
-             that was found may be one of these",
-            "judge it for snapshot-isolation, which is stronger, or for read-committed, which is \
-             weaker"
+            "read-atomic forbids fractured reads, which the checker does not detect directly, and \
+             the G-single-item that it found may be one of them",
+            "check against snapshot-isolation, which is stronger, or against read-committed, \
+             which is weaker"
         )
     );
 }
@@ -563,7 +563,7 @@ fn without_a_model_nothing_is_held() {
     let outcome = list_append(&history, &Options::models([]));
     assert_eq!(outcome.verdict, Verdict::NotExercised);
     let text = outcome.reason.expect("a reason").text;
-    assert_eq!(text, "no consistency model was asked for");
+    assert_eq!(text, "no consistency model was specified");
     // What nothing explains is wrong without a promise.
     let air = serial(&[(0, Kind::Ok, "[[:r :x [1]]]")]);
     assert_eq!(list_append(&air, &Options::models([])).verdict, Verdict::Broken);

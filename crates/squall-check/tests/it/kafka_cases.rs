@@ -64,7 +64,7 @@ const CASES: &[Case] = &[
     (
         &[poll(1, ALL), poll(2, "[[:poll {:x [[7 2]]}]]")],
         "duplicate",
-        "message 2 is in key :x twice, at offsets 5 and 7",
+        "message 2 appears twice in key :x, at offsets 5 and 7",
     ),
     (
         &[poll(1, ALL), poll(2, "[[:poll {:x [[5 3]]}]]")],
@@ -77,7 +77,7 @@ const CASES: &[Case] = &[
             poll(1, "[[:poll {:x [[0 1] [5 2] [6 3] [9 4]]}]]"),
         ],
         "G1a",
-        "client 1 polled 4 from key :x, offset 9, but client 3 had failed to send it",
+        "client 1 polled 4 from key :x, offset 9, but client 3's send of it failed",
     ),
     (
         &[poll(1, "[[:poll {:x [[0 1] [5 2] [6 3] [9 4]]}]]")],
@@ -91,24 +91,24 @@ const CASES: &[Case] = &[
             (2, Kind::Ok, "poll", "[[:poll]]", "[[:poll {:x [[6 3]]}]]"),
         ],
         "poll-skip",
-        "client 2 polled 1 at offset 0 of key :x, then 3 at offset 6, skipping 1 message",
+        "client 2 polled 1 at offset 0 on key :x, then 3 at offset 6, skipping 1 message",
     ),
     (
         &[poll(1, ALL), poll(1, "[[:poll {:x [[6 3]]}]]")],
         "nonmonotonic-poll",
-        "client 1 polled 3 at offset 6 of key :x, then 3 at offset 6, the same message again",
+        "client 1 polled 3 at offset 6 on key :x, then 3 at offset 6, repeating the same message",
     ),
     (
         &[poll(1, ALL), poll(2, "[[:poll {:x [[0 1] [6 3]]}]]")],
         "int-poll-skip",
-        "client 2 polled 1 at offset 0 of key :x, then in the same operation 3 at offset 6, \
+        "client 2 polled 1 at offset 0 on key :x, then in the same operation 3 at offset 6, \
              skipping 1 message",
     ),
     (
         &[poll(1, "[[:poll {:x [[5 2] [0 1]]}]]"), poll(2, ALL)],
         "int-nonmonotonic-poll",
-        "client 1 polled 2 at offset 5 of key :x, then in the same operation 1 at offset 0, \
-             an earlier message",
+        "client 1 polled 2 at offset 5 on key :x, then in the same operation 1 at offset 0, \
+             going back to an earlier message",
     ),
     (
         &[
@@ -116,7 +116,8 @@ const CASES: &[Case] = &[
             poll(1, "[[:poll {:x [[0 1] [3 4] [5 2] [6 3]]}]]"),
         ],
         "nonmonotonic-send",
-        "client 0 sent 3 at offset 6 of key :x, then 4 at offset 3, an earlier message",
+        "client 0 sent 3 at offset 6 on key :x, then 4 at offset 3, going back to an earlier \
+         message",
     ),
     (
         &[
@@ -130,8 +131,8 @@ const CASES: &[Case] = &[
             poll(2, "[[:poll {:x [[0 1] [5 2] [6 3] [7 5] [8 4]]}]]"),
         ],
         "int-nonmonotonic-send",
-        "client 1 sent 4 at offset 8 of key :x, then in the same operation 5 at offset 7, \
-             an earlier message",
+        "client 1 sent 4 at offset 8 on key :x, then in the same operation 5 at offset 7, \
+             going back to an earlier message",
     ),
     (
         &[(
@@ -151,7 +152,7 @@ const CASES: &[Case] = &[
             (2, Kind::Ok, "list_committed_offsets", "[:x]", "{:x 5}"),
         ],
         "committed-regression",
-        "client 1 committed offset 6 of key :x, but client 2 later got offset 5",
+        "client 1 committed offset 6 for key :x, but client 2 later got offset 5",
     ),
     (
         &[
@@ -159,7 +160,7 @@ const CASES: &[Case] = &[
             (2, Kind::Ok, "send", "[[:send :x 4]]", "[[:send :x [7 4]]]"),
         ],
         "G1c-realtime",
-        "T1 polled 4 from key :x and ended before T2, which sent it, began",
+        "T1 polled 4 from key :x and finished before its sender, T2, began",
     ),
     (
         &[
@@ -167,7 +168,8 @@ const CASES: &[Case] = &[
             poll(2, "[[:poll {:x [[0 1] [5 2] [6 3] [9 4]]}]]"),
         ],
         "request-mismatch",
-        "client 1 asked for send [[:send :x 4]] and was answered send [[:send :x [9 5]]]",
+        "client 1 requested send [[:send :x 4]] but received a response for send [[:send :x [9 \
+         5]]]",
     ),
 ];
 
@@ -215,7 +217,8 @@ fn two_that_polled_each_others_messages() {
     let outcome = check(&history, &Options::default());
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Broken, vec!["G1c"]));
     let why: Vec<&str> = outcome.anomalies[0].edges.iter().map(|edge| &edge.why[..]).collect();
-    let expected = ["T2 polled 1 of key :x, which T1 sent", "T1 polled 2 of key :y, which T2 sent"];
+    let expected =
+        ["T2 polled 1 from key :x, which T1 sent", "T1 polled 2 from key :y, which T2 sent"];
     assert_eq!(why, expected);
     // If the order of a key counts, a real log allows that.
     let options = Options { ww_deps: true, ..Options::default() };
@@ -261,7 +264,7 @@ fn what_is_told_and_not_broken() {
     let outcome = check(&history, &options);
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec!["G0"]));
     let why = &outcome.anomalies[0].edges[0].why;
-    assert_eq!(why, "T2's 2 comes right after T1's 1 in key :x");
+    assert_eq!(why, "T2's 2 directly follows T1's 1 in key :x");
     assert!(names(&check(&history, &Options::default())).is_empty());
 }
 
@@ -351,7 +354,7 @@ fn the_last_commit_is_blamed() {
     let mut rows: Vec<Row<'_>> = vec![poll(1, ALL)];
     rows.extend(commits.map(|offset| (1, Kind::Ok, "commit_offsets", offset, offset)));
     rows.push((9, Kind::Ok, "list_committed_offsets", "[:x]", "{:x 2}"));
-    let title = "client 1 committed offset 6 of key :x, but client 9 later got offset 2";
+    let title = "client 1 committed offset 6 for key :x, but client 9 later got offset 2";
     assert_eq!(with(&rows).anomalies[0].title, title);
 }
 
@@ -365,7 +368,7 @@ fn what_nobody_polled_counts_if_there_is_a_final_phase() {
     history.events.last_mut().expect("a poll").is_final = true;
     let outcome = check(&history, &Options::default());
     assert_eq!(outcome.verdict, Verdict::Broken);
-    let title = "2 acknowledged messages of key :x were never polled; the first is 2, sent by \
+    let title = "2 acknowledged messages on key :x were never polled; the first is 2, sent by \
                  client 0";
     assert_eq!(outcome.anomalies[0].title, title);
     let unseen = outcome.result.get("unseen").expect("unseen").to_edn();

@@ -67,7 +67,10 @@ fn each_key_has_a_set_a_counter_and_a_bank_of_its_own() {
     };
     assert_judged(&set("6"), "set-full", Verdict::Held);
     let (_, outcome) = judged(&set(""));
-    assert_eq!(outcome.anomalies[0].title, "key 2: client 0 added 6, but no later read has it");
+    assert_eq!(
+        outcome.anomalies[0].title,
+        "key 2: client 0 added 6, but no later read contains it"
+    );
     let counter = |last| {
         format!(
             "0 invoke add [1 5]; 0 ok add [1 5]; 0 invoke add [2 6]; 0 ok add [2 6];
@@ -166,8 +169,11 @@ fn what_is_said_of_many_keys_does_not_depend_on_threads() {
     let outcome = check(&history, &Options::lin_kv());
     assert_eq!(outcome.result.get("failures"), Some(&Value::list([7.into(), 33.into()])));
     let titles: Vec<_> = outcome.anomalies.iter().map(|anomaly| &*anomaly.title).collect();
-    let title =
-        |key| format!("client {key} read 499 in key {key}, but after all others the value is 500");
+    let title = |key| {
+        format!(
+            "client {key} read 499 from key {key}, but after all other operations the value is 500"
+        )
+    };
     assert_eq!(titles, [title(7), title(33)]);
     for _ in 0..5 {
         assert_eq!(check(&history, &Options::lin_kv()), outcome);

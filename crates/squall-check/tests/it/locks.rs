@@ -186,7 +186,7 @@ fn what_each_case_is_called() {
         (
             vec![acquire(1, 1), acquire(1, 2)],
             "mutual-exclusion",
-            "client 1 acquired the lock while it already held it",
+            "client 1 acquired the lock while already holding it",
         ),
         (
             vec![acquire(1, 1), release(2, ok)],
@@ -196,17 +196,17 @@ fn what_each_case_is_called() {
         (
             vec![acquire(1, 1), release(1, ok), release(1, ok)],
             "foreign-release",
-            "client 1 released the lock again after it had released it",
+            "client 1 released the lock again without reacquiring it",
         ),
         (
             vec![acquire(1, 5), release(1, ok), acquire(2, 4)],
             "token-not-increasing",
-            "client 2 got token 4 after client 1 had got token 5",
+            "client 2 received token 4 after client 1 had received token 5",
         ),
         (
             vec![acquire(1, 5), release(1, info), acquire(2, 5)],
             "token-reused",
-            "client 1 and client 2 both got token 5",
+            "client 1 and client 2 both received token 5",
         ),
         (
             vec![acquire(1, 1), release(1, ok), acquire(2, 2), write(2, 2), write(1, 1)],

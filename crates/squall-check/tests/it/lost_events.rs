@@ -101,7 +101,7 @@ fn what_was_answered_is_enough_to_explain_a_read() {
         let codes: BTreeMap<_, _> = outcome.problems.iter().map(|p| (p.code, ())).collect();
         assert!(codes.into_keys().eq([ProblemCode::E03]), "{checker}");
         let reason = outcome.reason.expect("a reason");
-        assert!(reason.text.contains("do not fit together"), "{checker}: {reason:?}");
+        assert!(reason.text.contains("has inconsistent events"), "{checker}: {reason:?}");
     }
 }
 
@@ -115,5 +115,8 @@ fn a_log_that_was_cut_may_still_be_broken() {
     let air = outcome("register", &format!("{{:process 0 :type :ok :f :write :value 3}} {read}"));
     assert_eq!(air.verdict, Verdict::Unknown);
     let reason = air.reason.expect("a reason").text;
-    assert!(reason.starts_with("client 1 read 7, but nobody wrote it; but operations"), "{reason}");
+    assert!(
+        reason.starts_with("client 1 read 7, but no client wrote it; however, missing operations"),
+        "{reason}"
+    );
 }

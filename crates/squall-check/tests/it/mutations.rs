@@ -146,7 +146,7 @@ fn the_first_impossible_read_is_named() {
                 {:type :ok :process 1 :f :read :value 8} {:type :ok :process 0 :f :read :value 9}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let outcome = check(&history, &options());
-    assert_eq!(outcome.anomalies[0].title, "client 1 read 8, but nobody wrote it");
+    assert_eq!(outcome.anomalies[0].title, "client 1 read 8, but no client wrote it");
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn a_refusal_explains_reads_of_its_key_only() {
     let titles = check(&history, &Options::lin_kv()).anomalies.into_iter().map(|one| one.title);
     let expected = [
         "client 1 read 8, but the write by client 0 failed",
-        "client 1 read 8 in key 7, but nobody wrote it",
+        "client 1 read 8 from key 7, but no client wrote it",
     ];
     assert_eq!(titles.collect::<Vec<_>>(), expected);
 }
@@ -366,7 +366,7 @@ fn the_result_of_a_broken_key() {
     assert!(pretty.starts_with(expected), "{pretty}");
     assert!(pretty.ends_with(" :failures [3]}"), "{pretty}");
     let anomaly = &outcome.anomalies[0];
-    let title = "client 1 read 1 in key 3, but the value was 2";
+    let title = "client 1 read 1 from key 3, but the value was 2";
     assert_eq!(anomaly.title, title);
     assert_eq!(anomaly.ops.iter().map(|op| op.index).collect::<Vec<_>>(), [5, 3]);
 }
@@ -384,8 +384,8 @@ fn clients_that_take_one_value_are_named() {
     let [_, unknown] = cas(1, 1, "info");
     let read =
         "{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value 1}";
-    let once = "client 1 and client 2 both replaced 2, which was there only once";
-    let each = "client 1 and client 2 both replaced 2, which was not there that often";
+    let once = "client 1 and client 2 both replaced 2, which was set only once";
+    let each = "client 1 and client 2 both replaced 2, which was not set that many times";
     let cases: [(&[&str], &str); 5] = [
         (&[write, &begin, &end, &other_begin, &other_end], once),
         (&[write, &begin, &other_begin, &end, &other_end], once),

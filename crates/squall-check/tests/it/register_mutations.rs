@@ -111,21 +111,21 @@ fn how_a_cycle_is_told() {
     for (txns, title, why) in [
         (
             ["[[:w :x 1] [:w :y 1]]", "[[:r :x 1] [:r :y nil]]"].as_slice(),
-            "T2 did not see T1's write of 1 to key :y, but saw another write of T1",
-            ["T2 read 1 in key :x, which T1 wrote", "T2 read key :y without T1's 1"].as_slice(),
+            "T2 did not see T1's write of 1 to key :y, but saw another write by T1",
+            ["T2 read 1 from key :x, which T1 wrote", "T2 read key :y without T1's 1"].as_slice(),
         ),
         (
             &["[[:w :x 1]]", "[[:r :x 1] [:w :x 2] [:w :y 1]]", "[[:r :y 1] [:r :x 1]]"],
-            "T2 did not see T1's write of 2 to key :x, but saw another write of T1",
+            "T2 did not see T1's write of 2 to key :x, but saw another write by T1",
             &[
-                "T2 read 1 in key :y, which T1 wrote",
-                "T2 read 1 in key :x, as did T1, which then wrote 2",
+                "T2 read 1 from key :y, which T1 wrote",
+                "T2 read 1 from key :x, as did T1, which then wrote 2",
             ],
         ),
         (
             &["[[:w :x 7]]", "[[:w :x 8]]", "[[:r :x 7] [:r :x 8]]"],
             "T2 read key :x both with and without T1's write of 8",
-            &["T2 read 8 in key :x, which T1 wrote", "T2 read 7 in key :x, and then T1's 8"],
+            &["T2 read 8 from key :x, which T1 wrote", "T2 read 7 from key :x, and then T1's 8"],
         ),
     ] {
         let outcome = usual(&together(txns), "consistent-view");
@@ -141,7 +141,7 @@ fn what_failed_must_not_be_seen() {
     let history = serial(&[(0, Kind::Fail, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
     let outcome = usual(&history, "read-committed");
     assert_eq!(names(&outcome), ["G1a"]);
-    let title = "T2 read 1 in key :x, which T1 wrote, but T1 failed";
+    let title = "T2 read 1 from key :x, which T1 wrote, but T1 failed";
     assert_eq!(outcome.anomalies[0].title, title);
     // Nor what was there at first, but that is no reason to blame an unknown one.
     let history = serial(&[(0, Kind::Info, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
@@ -190,7 +190,7 @@ fn older_versions_by_process_and_by_time() {
     assert_eq!(usual(&back, "serializable").verdict, Verdict::Held);
     let outcome = judge(&back, "serializable", &linearizable_keys());
     assert_eq!(names(&outcome), ["cyclic-versions"]);
-    let title = "the versions 1, 2 of key :x are ordered in a cycle, if each key is \
+    let title = "versions 1, 2 of key :x have a cyclic order, assuming that each key is \
                  linearizable";
     assert_eq!(outcome.anomalies[0].title, title);
     assert_eq!(keywords(&outcome, "assumed"), ["linearizable-keys"]);
@@ -202,7 +202,7 @@ fn older_versions_by_process_and_by_time() {
     let given = Registers { version_order: order, ..Registers::usual() };
     let outcome = judge(&back, "strict-serializable", &given);
     assert_eq!(names(&outcome), ["G-single-item-realtime", "G0-realtime"]);
-    let why = "T1 wrote 1 to key :x after T2's 2, by the order that was given";
+    let why = "T1 wrote 1 to key :x after T2's 2, according to the given version order";
     let mut edges = outcome.anomalies.iter().flat_map(|anomaly| &anomaly.edges);
     assert!(edges.any(|edge| edge.why == why), "{outcome:#?}");
 }
@@ -232,7 +232,7 @@ fn read_uncommitted_is_not_judged_by_what_it_does_not_promise() {
     let told: Vec<&str> = outcome.anomalies[0].edges.iter().map(|edge| &*edge.why).collect();
     let [x, y] =
         [("T2", "T1's 1", ":x", 2), ("T1", "T2's 2", ":y", 1)].map(|(who, what, key, then)| {
-            format!("{who} read {what} in key {key} and then wrote {then}")
+            format!("{who} read {what} from key {key} and then wrote {then}")
         });
     assert_eq!(told, [x, y]);
 }

@@ -366,7 +366,7 @@ fn mutations_are_named() {
     assert_eq!(classes(&unequal), ["not-converged"]);
     let outcome = check(&unequal, &Options::broadcast());
     assert_eq!(outcome.result.get("lost"), Some(&Value::from(vec![5])));
-    assert_eq!(outcome.anomalies[0].title, "at the end a read of n1 lacks 5");
+    assert_eq!(outcome.anomalies[0].title, "at the end of the run, the read from n1 lacks 5");
 
     let mut duplicated = right.clone();
     change(&mut duplicated, reads[3], |items| items.push(Value::Int(0)));

@@ -72,7 +72,7 @@ fn echo_is_judged() {
 #[test]
 fn what_was_answered_wrongly_was_answered_whatever_was_in_force() {
     for (kind, error, part) in [
-        (Kind::Info, "malformed-reply", "an error in answer to"),
+        (Kind::Info, "malformed-reply", "an error in response to"),
         (Kind::Fail, "temporarily-unavailable", "temporarily-unavailable"),
         (Kind::Info, "crash", "crash"),
         (Kind::Info, "timeout", "timeout"),

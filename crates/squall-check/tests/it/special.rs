@@ -154,8 +154,8 @@ fn what_is_said_about_an_object() {
         {:process 1 :type :invoke :f :peek} {:process 1 :type :ok :f :peek :value 2}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let outcome = check_spec(&specs::Fifo, &history, &options());
-    let title =
-        "no order of the operations explains peek 2 by client 1: after all others the state is [1]";
+    let title = "no order of the operations explains peek 2 by client 1: after all other \
+         operations the state is [1]";
     assert_eq!(outcome.anomalies[0].title, title);
     let op = outcome.result.get("op").expect("the operation");
     assert_eq!(op.get("index"), Some(&Value::Int(3)));
@@ -212,7 +212,7 @@ fn ends(text: &str, open: usize) -> Verdict {
     if outcome.verdict == Verdict::Unknown {
         let reason = outcome.reason.as_ref().expect("a reason");
         assert!(["budget-steps", "budget-memory"].contains(&reason.code.as_str()), "{reason:?}");
-        assert!(reason.how_to_decide.contains("fewer operations that end unknown"), "{reason:?}");
+        assert!(reason.how_to_decide.contains("operations with unknown outcomes"), "{reason:?}");
         assert!(reason.numbers.contains(&("open_ops", open as u64)), "{:?}", reason.numbers);
     }
     outcome.verdict

@@ -85,7 +85,7 @@ fn the_state_of_a_lock_is_told() {
     let options = linear::Options::register();
     let outcome = linear::check_spec(&specs::Fenced, &history(&lines), &options);
     let title = "no order of the operations explains acquire 1 by client 1: \
-                 after all others the state is free, last token 2";
+                 after all other operations the state is free, last token 2";
     assert_eq!(outcome.anomalies[0].title, title);
 }
 
@@ -146,7 +146,7 @@ fn a_reply_of_another_key_is_none() {
     ];
     let (said, outcome) = judged(None, history(&lines), Reading::usual());
     assert_eq!(said, "fifo unknown");
-    assert!(outcome.problems[0].hint.contains("another key"), "{:?}", outcome.problems);
+    assert!(outcome.problems[0].hint.contains("a different key"), "{:?}", outcome.problems);
 }
 
 /// An operation whose begin is missing is a point in the picture.
@@ -262,7 +262,7 @@ fn the_state_is_told() {
         ("set", &["0 add 1", "0 contains 1 -> [1 false]"], "#{1}"),
         ("fifo", &["0 enqueue 1", "0 enqueue 2", "0 dequeue nil -> 2"], "[1 2]"),
         ("id-gen", &["0 next nil -> 7", "0 next nil -> 7"], "#{7}"),
-        ("tso", &["0 ts nil -> 5", "0 ts nil -> 3"], "last number 5"),
+        ("tso", &["0 ts nil -> 5", "0 ts nil -> 3"], "last timestamp 5"),
         ("mutex", &["0 acquire nil", "1 acquire nil"], "taken"),
         ("owner-mutex", &["0 acquire nil", "1 release nil"], "held by client 0"),
         ("reentrant", &["0 acquire nil", "1 release nil"], "held by client 0, 1 time"),
@@ -282,7 +282,7 @@ fn the_state_is_told() {
         let outcome = spec.check(&one_by_one(operations), &options);
         let title = outcome.anomalies.first().map_or("", |anomaly| &anomaly.title);
         assert!(
-            title.ends_with(&format!("after all others the state is {state}")),
+            title.ends_with(&format!("after all other operations the state is {state}")),
             "{name}: {title}"
         );
     }
@@ -328,7 +328,7 @@ fn nothing_is_said_about_what_is_in_no_order() {
     );
     let circle = outcome.anomalies.iter().find(|anomaly| anomaly.class.name == "G1c");
     let circle = circle.expect("a circle");
-    let title = "T1 and T2 depend on each other's appends in a cycle";
+    let title = "T1 and T2 have a cyclic dependency on each other's appends";
     assert_eq!(circle.title, title);
     let text = outcome.explain();
     assert!(
@@ -412,7 +412,7 @@ fn an_order_that_needs_no_assumption_is_told_without() {
     ];
     let (_, outcome) = judged(None, history(&lines), Reading::usual());
     let circle = outcome.anomalies.iter().find(|found| found.class.name == "cyclic-versions");
-    let title = "the versions 1, 2 of key :x are ordered in a cycle";
+    let title = "versions 1, 2 of key :x have a cyclic order";
     assert_eq!(circle.map(|found| &*found.title), Some(title));
 }
 
@@ -452,7 +452,8 @@ fn clients_that_polled_each_others_messages_are_told_so() {
     ];
     let (said, outcome) = judged(None, history(&lines), Reading::usual());
     assert_eq!(said, "kafka broken G1c");
-    let title = "T1 to T2 form a cycle: each followed or polled a message of the one before";
+    let title =
+        "T1 to T2 form a cycle: each polled or appended after a message from the previous one";
     assert_eq!(outcome.anomalies[0].title, title);
 }
 
@@ -486,10 +487,10 @@ fn what_an_unknown_dequeue_left() {
         let outcome = linear::check_spec(&specs::Fifo, history, &linear::Options::register());
         outcome.anomalies[0].title.clone()
     };
-    assert!(title(&history).ends_with("which had been put in before, stayed"));
+    assert!(title(&history).ends_with("which was enqueued earlier"));
     let mut unknown = history.clone();
     let dequeue = Event::new(Kind::Invoke, Process::Client(2), "dequeue", Value::Nil);
     unknown.events.insert(0, dequeue);
     let said = title(&History::new(unknown.events));
-    assert_eq!(said, "client 1 took 3 while something that had been put in before stayed");
+    assert_eq!(said, "client 1 dequeued 3 ahead of a value that was enqueued earlier");
 }

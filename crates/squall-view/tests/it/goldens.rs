@@ -80,7 +80,7 @@ fn a_contradiction_is_drawn_as_it_was_when_somebody_looked() {
     let mut mint = Mint::new("tests/goldens");
     put(&mut mint, "conflict.svg", &conflict.svg().unwrap());
     let many = Conflict { operations: vec![conflict.operations[0].clone(); 2_000], ..conflict };
-    assert!(many.svg().unwrap_err().to_string().contains("2000 operations are too many"));
+    assert!(many.svg().unwrap_err().to_string().contains("too many operations to draw (2000)"));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_log_is_drawn_as_it_was_when_somebody_looked() {
     // The newest thousand offsets are drawn, and the others counted.
     let long = Log { offsets: (0..1_200).collect(), ..log };
     let long = String::from_utf8(long.svg().unwrap()).unwrap();
-    assert!(long.contains("not drawn: 200 offsets before these, 2 operations"), "{long}");
+    assert!(long.contains("omitted: the first 200 offsets and 2 operations"), "{long}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ fn a_run_in_which_nothing_happened_has_all_its_pictures() {
         let bytes = draw(picture.file, &history(&[]), &trace(&[]));
         assert!(!bytes.is_empty(), "{}", picture.file);
     }
-    assert!(text("rate.svg", &[], &[]).contains("No client has asked anything."));
+    assert!(text("rate.svg", &[], &[]).contains("No requests were made."));
 }
 
 #[test]
@@ -102,5 +102,5 @@ fn nothing_and_too_much_can_be_compared() {
     };
     assert!(of(0).files().is_ok() && of(1_000).files().is_ok());
     let why = of(1_001).files().unwrap_err().to_string();
-    assert_eq!(why, "1001 runs are too many to compare");
+    assert_eq!(why, "too many runs to compare (1001)");
 }

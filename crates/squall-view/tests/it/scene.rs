@@ -50,7 +50,7 @@ fn answers_are_told_in_plain_words() {
         ("read", nil.clone(), json!([]), "read no values"),
         ("write", json!([0, 3]), json!([0, 3]), "wrote key 0 = 3"),
         ("cas", json!([0, [3, 4]]), json!([0, [3, 4]]), "changed key 0 from 3 to 4"),
-        ("echo", json!("hi"), json!({"type": "echo_ok", "echo": "hi"}), "heard an echo: hi"),
+        ("echo", json!("hi"), json!({"type": "echo_ok", "echo": "hi"}), "received the echo hi"),
         (
             "txn",
             json!([["append", 6, 1], ["r", 7, nil]]),
@@ -63,7 +63,7 @@ fn answers_are_told_in_plain_words() {
             json!([["send", "8", [0, 1]]]),
             "sent 1 to log 8, offset 0",
         ),
-        ("poll", json!([["poll"]]), json!([["poll", {}]]), "polled nothing"),
+        ("poll", json!([["poll"]]), json!([["poll", {}]]), "polled no messages"),
         (
             "poll",
             json!([["poll"]]),
@@ -99,18 +99,24 @@ fn other_ends_are_told_apart() {
     let refused = said("write", &write, "fail", &write);
     assert_eq!(refused, "Client 3 was refused by n1: no leader.");
     let unknown = said("write", &write, "info", &write);
-    assert_eq!(unknown, "Client 3 does not know whether n1 did this: write key 0 = 3.");
+    assert_eq!(
+        unknown,
+        "Client 3 does not know whether n1 executed this request: write key 0 = 3."
+    );
     let message = json!({"room": "lobby", "text": "hi"});
     let unknown = said("say", &message, "info", &message);
-    assert_eq!(unknown, "Client 3 does not know whether n1 did this: say hi in lobby.");
+    assert_eq!(
+        unknown,
+        "Client 3 does not know whether n1 executed this request: say hi in lobby."
+    );
     let read = |done: &str, error: Value| {
         let asked = json!([0, null]);
         said_with("read", &asked, (done, error), &asked)
     };
-    assert_eq!(read("fail", json!("net-timeout")), "n1 did not answer client 3.");
+    assert_eq!(read("fail", json!("net-timeout")), "n1 did not respond to client 3.");
     let invalid = read("info", json!(["malformed-reply", "the key \"value\" is missing"]));
     let why = "the key \"value\" is missing";
-    assert_eq!(invalid, format!("The answer of n1 to client 3 was invalid: {why}."));
+    assert_eq!(invalid, format!("The response from n1 to client 3 was invalid: {why}."));
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn whoever_asks_for_something_else_gets_json_that_says_why() {
     for (what, headers, body, status, text) in [
         ("GET /nothing", "", "", 404, "Not found"),
         ("GET /key/nobody", "", "", 404, "Not found"),
-        ("DELETE /key/x", "", "", 405, "DELETE is not possible here"),
+        ("DELETE /key/x", "", "", 405, "Method DELETE is not allowed here"),
         ("PUT /key/x", "", "{\"a\":", 400, "Invalid JSON"),
         ("PUT /key/x", "", &long, 413, "Body too large"),
         (
@@ -166,14 +166,14 @@ fn whoever_asks_for_something_else_gets_json_that_says_why() {
             "Origin: http://example.org\r\n",
             "1",
             403,
-            "Pages of other servers may not ask here",
+            "Cross-origin requests are not allowed",
         ),
         (
             "GET /key/x",
             "Host: example.org\r\n",
             "",
             421,
-            "This server is known by its address, such as 127.0.0.1; behind a reverse proxy, start \
+            "Use this server's IP address, such as 127.0.0.1; behind a reverse proxy, start \
              it with --announce HOST:PORT",
         ),
     ] {

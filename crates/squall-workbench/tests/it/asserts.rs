@@ -31,9 +31,9 @@ fn figures_are_compared_in_their_units() {
 #[test]
 fn what_cannot_be_compared_is_named() {
     let error = |text: &str| Assertion::parse(text).unwrap_err();
-    assert!(error("msgs<30").contains("known: msgs-per-op"));
-    assert!(error("msgs-per-op").contains("compares nothing"));
+    assert!(error("msgs<30").contains("expected one of: msgs-per-op"));
+    assert!(error("msgs-per-op").contains("is not a comparison"));
     assert!(error("msgs-per-op<30ms").contains("not measured in ms"));
-    assert!(error("stable-p50<fast").contains("no number"));
+    assert!(error("stable-p50<fast").contains("not a number"));
     assert_eq!(Assertion::parse("stable-p99<1s").unwrap().check(&results()), None);
 }

@@ -104,7 +104,7 @@ fn a_world_goes_on_with_its_own_plan_only() {
         it.asks.as_mut().unwrap().push(Asked { at_us: 0, node, f, args });
     });
     let why = build(&Arc::new(wrong)).unwrap_err().to_string();
-    assert!(why.contains("no node n9"), "{why}");
+    assert!(why.contains("unknown node n9"), "{why}");
 }
 
 /// What becomes of the first message from n0 to n1, which is under way for 10 ms: µs after it was

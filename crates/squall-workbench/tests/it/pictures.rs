@@ -105,7 +105,7 @@ fn a_cycle_is_proved_in_the_words_of_elle() {
   T2 = {:index 5, :time 0, :type :ok, :process 2, :f :txn, :value [["r" "x" []]]}
 
 Then:
-  - T1 < T2, because T1 had finished before T2 began.
+  - T1 < T2, because T1 finished before T2 began.
   - However, T2 < T1, because T2 read key "x" without T1's 1: a contradiction!
 "#;
     assert_eq!(fs::read_to_string(file).unwrap(), expected);
@@ -129,7 +129,7 @@ fn orders_that_contradict_each_other_are_drawn() {
     judged.promises[0].1 = isolation::list_append(&history, &Options::strict_serializable());
     kept.draw(&judged).unwrap();
     let picture = fs::read_to_string(kept.path.join("elle/incompatible-order/x.svg")).unwrap();
-    assert!(picture.contains("what was read, place by place") && picture.contains("process 2"));
+    assert!(picture.contains("elements read, by position") && picture.contains("process 2"));
 }
 
 #[test]

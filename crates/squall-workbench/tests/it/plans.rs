@@ -145,7 +145,9 @@ fn what_is_inside_a_program_cannot_be_waited_for() {
     let one = || ("bins", serde_json::json!({ "n1": "./node" }));
     let name = |what: &str, name: &str| serde_json::json!({ what: name });
     assert_eq!(why(all(), name("sent", "echo_ok")), None);
-    assert!(why(all(), name("write", "log")).unwrap().contains("every node is a program"));
+    assert!(
+        why(all(), name("write", "log")).unwrap().contains("every node is an external program")
+    );
     assert_eq!(why(one(), name("note", "woke")), None, "another node may tell it");
     assert!(why(one(), name("sync_end", "n1")).unwrap().contains("event 1 of the plan: n1"));
     assert_eq!(why(one(), name("sync_end", "n2")), None);

@@ -31,7 +31,7 @@ fn a_wrong_node_is_found_as_soon_as_it_has_had_its_time() {
         let settings = Settings { args, ..hurried("broadcast", recovery_ms) };
         let judged = (0..15).map(|seed| judged(&plan_of(&settings, seed)));
         let said = judged.flat_map(|judged| judged.promises).find(|(_, outcome)| {
-            outcome.reason.as_ref().is_some_and(|reason| reason.text.contains("on its way"))
+            outcome.reason.as_ref().is_some_and(|reason| reason.text.contains("in transit"))
                 || !outcome.anomalies.is_empty()
         });
         said.map(|(_, outcome)| outcome).unwrap()

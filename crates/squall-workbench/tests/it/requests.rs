@@ -77,7 +77,7 @@ fn a_function_that_is_always_refused_is_named_and_not_held() {
         assert_eq!(lied.judged.word, Word::NotExercised, "{function}");
         assert_eq!(lied.whats(), [told]);
         let (why, how) = lied.reason("every request type is answered");
-        assert_eq!((&*why, how), (told, format!("correct {function} first")));
+        assert_eq!((&*why, how), (told, format!("fix {function} first")));
     }
 }
 
@@ -144,18 +144,18 @@ fn a_log_is_told_which_request_it_does_not_answer() {
     ] {
         let lied = log_with(functions, u64::MAX);
         assert_eq!(lied.judged.word, Word::Broken, "{missing}");
-        let told = format!("{missing} had no reply, and no fault was in force");
+        let told = format!("{missing} got no reply, although no fault was in force");
         assert_eq!(lied.whats(), [told]);
         let help = &lied.judged.findings[0].0.help;
         assert_eq!(
             *help,
             format!(
                 "check that there is a handler for {missing}, and that it always replies before \
-                 the time-out (--rpc-timeout)"
+                 the timeout (--rpc-timeout)"
             )
         );
         let why = lied.judged.why().unwrap();
-        assert!(why.contains(missing) && why.contains("not one was answered"), "{why}");
+        assert!(why.contains(missing) && why.contains("requests got a response"), "{why}");
     }
 }
 
@@ -163,8 +163,7 @@ fn a_log_is_told_which_request_it_does_not_answer() {
 fn a_log_that_falls_silent_is_told_so_and_its_run_ends() {
     // Up to the end of the main phase, the recovery, ten seconds of patience and two time-outs.
     let ends_by_ns = (15_000 + 100 + 10_000 + 4 * 1_000) * 1_000_000;
-    for (answers, told) in [(1, "send had no reply"), (400, "the node has answered nothing since")]
-    {
+    for (answers, told) in [(1, "send got no reply"), (400, "the node stopped responding at")] {
         let lied = log_with(&LOG, answers);
         assert!(lied.judged.last.0 <= ends_by_ns, "{} ns", lied.judged.last.0);
         assert!(lied.whats().iter().any(|what| what.starts_with(told)), "{:?}", lied.whats());
@@ -194,7 +193,7 @@ fn registers(nothing: Value) -> Lied {
 fn a_register_without_a_value_may_read_as_zero() {
     let is_told = |lied: &Lied| {
         let note = lied.judged.promises[0].1.result.get("note").map(|it| it.to_json());
-        note.is_some_and(|note| note.contains("read 0 where nothing was written"))
+        note.is_some_and(|note| note.contains("read 0 from a key that was never written"))
     };
     let (null, zero, other) = (registers(json!(null)), registers(json!(0)), registers(json!(-1)));
     assert_eq!((null.judged.word, is_told(&null)), (Word::Held, false));

@@ -55,7 +55,7 @@ fn a_node_holds_as_long_as_nothing_is_asked_that_it_cannot_do() {
 
 #[test]
 fn what_does_not_exist_or_does_nothing_is_no_test_that_passes() {
-    assert!(failure(|trial| trial.nemesis("storm")).contains("there is no fault \"storm\""));
+    assert!(failure(|trial| trial.nemesis("storm")).contains("unknown fault \"storm\""));
     let idle = failure(|trial| trial.nodes(1).with(|settings| settings.rate_millionths = 0));
     assert!(idle.contains("too little happened in 20 of 20 seeds"), "{idle}");
 }

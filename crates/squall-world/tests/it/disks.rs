@@ -91,7 +91,7 @@ fn the_words_of_a_trouble_are_checked() {
     for (words, known) in [
         (json!({ "kind": "tired" }), "slow, stall"),
         (json!({ "kind": "slow" }), "by_us"),
-        (json!({ "kind": "slow", "by_us": [9, 3] }), "the shorter first"),
+        (json!({ "kind": "slow", "by_us": [9, 3] }), "shortest first"),
         (json!({ "kind": "full" }), "bytes"),
     ] {
         let stage = Stage { events: vec![trouble("disk", words)], ..Stage::default() };

@@ -98,6 +98,6 @@ fn what_cannot_be_started_is_told_with_the_command_that_mends_it() {
     not_started("empty", Some(""), 0o755, "is empty", "ls -l FILE");
     not_started("random", Some("\u{1}\0\u{2}"), 0o755, "neither a script nor", "file FILE");
     let other = "\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0\x08\0";
-    not_started("mips", Some(other), 0o755, "it is a program for mips, and this", "build it for");
+    not_started("mips", Some(other), 0o755, "it was built for mips, but this", "build it for");
     not_started("main.go", Some("package main\n"), 0o755, "compiled", "compile it, and pass");
 }

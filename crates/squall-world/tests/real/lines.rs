@@ -54,10 +54,10 @@ fn one_bad_line(bad: &str, code: &str, column: Option<u64>, what: &str, help: &s
 #[test]
 fn a_bad_line_is_located_and_the_next_one_is_read() {
     let wire = "echo … >&2";
-    one_bad_line("echo got a message", "SQ01", Some(1), "not JSON", "stdout is the wire");
-    one_bad_line("echo", "SQ01", Some(1), "empty", "stdout is the wire");
+    one_bad_line("echo got a message", "SQ01", Some(1), "not JSON", "stdout is only for messages");
+    one_bad_line("echo", "SQ01", Some(1), "empty", "stdout is only for messages");
     one_bad_line("printf '{\"a\":\\377}\\n'", "SQ01", Some(6), "not UTF-8", "");
-    one_bad_line("echo 17", "SQ04", Some(1), "an integer", "stdout is the wire");
+    one_bad_line("echo 17", "SQ04", Some(1), "an integer", "stdout is only for messages");
     one_bad_line(
         r#"echo '{"src":"n0","body":{}}'"#,
         "SQ04",
@@ -77,7 +77,13 @@ fn a_bad_line_is_located_and_the_next_one_is_read() {
     let stranger = r#"echo '{"src":"n8","dest":"c0","body":{}}'"#;
     one_bad_line(stranger, "SQ04", None, "\"n8\", which does not exist", "node_id");
     let text = r#"echo '{"src":"n0","dest":"c0","body":"hi"}'"#;
-    one_bad_line(text, "SQ04", None, "the body of the message to c0 is no object", "a body is {");
+    one_bad_line(
+        text,
+        "SQ04",
+        None,
+        "the body of the message to c0 is not a JSON object",
+        "a body is {",
+    );
     let outcome = Stage::of_all(&[&sh("", INIT, &format!("echo debug; {ECHO}"))]);
     let program = outcome.folder.program("node.sh", &sh("", INIT, &format!("echo debug; {ECHO}")));
     let outcome = Stage { programs: vec![program], ..outcome }.run();
@@ -159,7 +165,7 @@ fn lines_without_end_take_nothing_from_other_nodes() {
     assert_eq!(outcome.heard.len(), 1, "{:#?}", outcome.findings());
     let findings = outcome.findings();
     assert!(findings.iter().all(|finding| finding.node != "n6"), "{findings:#?}");
-    let told = |finding: &&&Finding| finding.what.contains("unfinished lines of other nodes");
+    let told = |finding: &&&Finding| finding.what.contains("unfinished lines from other nodes");
     assert!(findings.iter().filter(told).count() > 0, "not all of these lines fit: {findings:#?}");
     outcome.assert_nothing_left();
 }
@@ -196,15 +202,15 @@ fn a_node_speaks_for_itself_only() {
     for (line, what) in [
         (
             r#"{"src":"n0","dest":"c0","body":{"type":"echo_ok","in_reply_to":9}}"#,
-            "n1 speaks in the name of n0",
+            "n1 sent a message as n0",
         ),
         (
             r#"{"src":"c0","dest":"n1","body":{"type":"echo_ok","in_reply_to":2}}"#,
-            "n1 answers with src c0 and dest n1: they are not swapped",
+            "n1 replied with src c0 and dest n1: they were not swapped",
         ),
         (
             r#"{"src":"n1","dest":"n1","body":{"type":"echo_ok","in_reply_to":2}}"#,
-            "n1 answers itself: the dest of its reply is n1",
+            "n1 replied to itself: the dest of its reply is n1",
         ),
     ] {
         assert_eq!(from_the_second(line), [("n1".to_owned(), what.to_owned())]);

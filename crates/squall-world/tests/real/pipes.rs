@@ -11,7 +11,7 @@ fn a_flood_of_stderr_ends_at_the_bound_of_the_log() {
     let outcome = Stage::of(&sh("", INIT, &flood)).run();
     outcome.assert_held();
     let log = &outcome.logs[0];
-    assert!(log.ends_with("squall: this log ends at 64 MiB\n"));
+    assert!(log.ends_with("squall: log truncated at 64 MiB\n"));
     assert!(log.len() <= (64 << 20) + 100);
     assert!(outcome.trace.len() < 1 << 20, "{} bytes of trace", outcome.trace.len());
     assert!(outcome.trace.contains("only in its log"));
@@ -62,7 +62,7 @@ fn a_node_that_never_reads_holds_up_nobody_and_is_told() {
     let outcome = Stage { flood: vec![big; 90], answers: 1, ..stage }.run();
     let finding = outcome.finding();
     assert_eq!((finding.code, &*finding.node), ("SQ07", "n0"));
-    assert!(finding.what.contains("does not read its stdin"), "{}", finding.what);
+    assert!(finding.what.contains("is not reading its stdin"), "{}", finding.what);
     assert_eq!(outcome.heard.len(), 1);
     assert!(outcome.heard.iter().all(|(from, _)| from == "n1"));
     outcome.assert_nothing_left();

@@ -131,6 +131,6 @@ mod tests {
             watch.turn();
         }
         let said = members.cluster().story.news_from(0);
-        assert!(said.contains("n1 has ended by itself: the disk is full"), "{said}");
+        assert!(said.contains("n1 exited unexpectedly: the disk is full"), "{said}");
     }
 }

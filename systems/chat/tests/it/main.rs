@@ -221,7 +221,7 @@ fn a_guest_that_is_away_for_a_day_loses_its_name() {
 fn nobody_whispers_to_a_name_that_nobody_has() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
-    assert_eq!(group.ask(&say("@Ada Lovelace", "hi")).unwrap_err().text, "nobody has this name");
+    assert_eq!(group.ask(&say("@Ada Lovelace", "hi")).unwrap_err().text, "no such user");
     group.ask(&claim("Ada Lovelace", false)).unwrap();
     group.ask(&say("@Ada Lovelace", "hi")).unwrap();
 }

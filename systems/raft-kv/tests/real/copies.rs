@@ -33,7 +33,7 @@ fn an_old_copy_of_its_files_makes_no_member_forget_a_write() {
     group.go(0);
     group.go(2);
     let why = group.reason(0);
-    assert!(why.contains("n0 has an old copy of its files"), "{why}");
+    assert!(why.contains("n0 has an old copy of its data"), "{why}");
     group.go(1);
     assert_eq!(group.ask(2, &["GET", "a"]), value("new"));
 }
