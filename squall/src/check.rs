@@ -42,7 +42,7 @@ use notes::{
 /// The file name that denotes standard input.
 const STDIN: &str = "-";
 /// Default memory limit for the search of each key, in MB.
-const MEMORY_USUAL: u64 = linear::MEMO_BYTES_USUAL as u64 >> 20;
+const DEFAULT_MEMORY_MB: u64 = linear::MEMO_BYTES_USUAL as u64 >> 20;
 /// Refresh interval of the progress line.
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 
@@ -204,7 +204,7 @@ impl<'a> Request<'a> {
             registers: registers(args)?,
             has_real_time: None,
             steps_max: number("--steps", args.steps.as_deref(), linear::STEPS_USUAL)?,
-            memory_max: number("--memory", args.memory.as_deref(), MEMORY_USUAL)?,
+            memory_max: number("--memory", args.memory.as_deref(), DEFAULT_MEMORY_MB)?,
             order: rule("--order", args.order.as_deref(), ORDERS)?,
             skips_bad_lines: args.skip_bad_lines,
             op_names: args
@@ -235,7 +235,7 @@ impl<'a> Request<'a> {
         std::thread::scope(|scope| {
             // The progress thread exits when the sender is dropped, even after a panic.
             let (_over, is_over) = mpsc::channel();
-            scope.spawn(move || self.tell_progress(&is_over, || finished().len()));
+            scope.spawn(move || self.show_progress(&is_over, || finished().len()));
             for _ in 1..self.jobs {
                 scope.spawn(work);
             }
@@ -247,7 +247,7 @@ impl<'a> Request<'a> {
     }
 
     /// Shows a progress line on the terminal after the first second, until `is_over` disconnects.
-    fn tell_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
+    fn show_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
         let begun = crate::test::now();
         let mut status = Status::new();
         while is_over.recv_timeout(PROGRESS_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
@@ -371,7 +371,7 @@ impl<'a> Request<'a> {
     }
 
     /// Rejects flags that do not apply to this checker or format.
-    fn refuse_what_does_not_fit(
+    fn reject_inapplicable_flags(
         &self,
         checker: &Checker,
         format: &Format,
@@ -436,7 +436,7 @@ impl<'a> Request<'a> {
         read.problems.extend(success_with_error(&read.history));
         checker.respell_as(&mut read.history, request.is_keyed);
         let reading = request.reading(format.facts).of(&read.history);
-        self.refuse_what_does_not_fit(checker, format, &reading, &shown)?;
+        self.reject_inapplicable_flags(checker, format, &reading, &shown)?;
         if self.reuses_processes {
             read.history.renumber_reused();
         }

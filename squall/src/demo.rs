@@ -9,7 +9,7 @@ use clap::Parser;
 
 use crate::cli::{Cli, DemoArgs, Verb, unknown};
 use crate::exit::Failure;
-use crate::out::{Paint, is_lively, say};
+use crate::out::{Paint, is_interactive, say};
 use crate::page::kept::Kept;
 use crate::page::{Handle, Port, open};
 use crate::{runs, stop, test};
@@ -84,7 +84,7 @@ pub(crate) fn run(args: &DemoArgs) -> Result<u8, Failure> {
             Some(next) => format!("next       squall demo {next}"),
             None => "next       squall test --help".to_owned(),
         };
-    let has_page = std::io::stdin().is_terminal() && is_lively(&std::io::stdout()) && !args.check;
+    let has_page = std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
     let watch = if has_page { "" } else { "watch it   squall view latest\n" };
     say(&if args.fixed {
         format!("\n{}\n\n{watch}{next}", demo.mended)

@@ -45,13 +45,13 @@ fn main() -> ExitCode {
     panic::set_hook(Box::new(exit::panicked));
     stop::respect_nohup();
     squall_workbench::guard_programs_with(test::guard);
-    let typed = cli::mend_lists(cli::mend_dashes(std::env::args_os().collect()));
-    if let Some(why) = cli::torn_list(&typed) {
+    let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
+    if let Some(why) = cli::space_separated_faults(&typed) {
         return Failure::usage(why).tell();
     }
     let cli = match Cli::try_parse_from(&typed) {
         Ok(cli) => cli,
-        Err(error) => return cli::wrong_usage(&error),
+        Err(error) => return cli::report_usage_error(&error),
     };
     let is_json = match &cli.verb {
         Some(Verb::Test(args)) => args.json,

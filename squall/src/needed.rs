@@ -22,13 +22,13 @@ const NAMED_MAX: usize = 4;
 
 /// The result of shrinking the run in `folder`.
 #[derive(Clone, Debug)]
-pub(crate) struct Smallest {
+pub(crate) struct MinimalPlan {
     folder: PathBuf,
     effort: Effort,
     found: Result<Needed, NeededError>,
 }
 
-impl Smallest {
+impl MinimalPlan {
     /// Searches for the smallest plan that violates the same guarantee as this run, and writes it
     /// to the run's directory.
     pub(crate) fn find(

@@ -433,13 +433,13 @@ fn program(language: &Language, starter: &Starter) -> String {
     let blank = start.trim_end();
     let about = match to_do {
         None => (*does).to_owned(),
-        Some(to_do) => format!("{does}\n{blank}\n{start}{BEGINNING}\n{start}To do: {to_do}{end}"),
+        Some(to_do) => format!("{does}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}"),
     };
     text.replacen("ABOUT", &about, 1)
 }
 
 /// The notice in every incomplete starter.
-const BEGINNING: &str = "This starter works only as a single node, without faults.";
+const INCOMPLETE_NOTICE: &str = "This starter works only as a single node, without faults.";
 
 fn readme(language: &Language, starter: &Starter) -> String {
     let Starter { workload, does, to_do, .. } = starter;

@@ -44,7 +44,7 @@ pub(crate) fn paragraph(margin: usize, text: &str, out: &mut String) {
 }
 
 /// Returns whether `stream` is an interactive terminal that allows color and progress updates.
-pub(crate) fn is_lively(stream: &impl IsTerminal) -> bool {
+pub(crate) fn is_interactive(stream: &impl IsTerminal) -> bool {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
     stream.is_terminal() && !is_set("CI") && !is_set("NO_COLOR") && !is_dumb
@@ -59,7 +59,7 @@ pub(crate) struct Status {
 
 impl Status {
     pub(crate) fn new() -> Self {
-        Self { is_live: is_lively(&std::io::stderr()), is_shown: false }
+        Self { is_live: is_interactive(&std::io::stderr()), is_shown: false }
     }
 
     /// Replaces the line.
@@ -94,7 +94,7 @@ pub(crate) struct Paint(bool);
 
 impl Paint {
     pub(crate) fn stdout() -> Self {
-        Self(is_lively(&std::io::stdout()))
+        Self(is_interactive(&std::io::stdout()))
     }
 
     /// Returns a `Paint` that leaves text unchanged.

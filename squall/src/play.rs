@@ -16,16 +16,16 @@ use crate::page::play::{Live, Play};
 use crate::page::words::is_exit;
 use crate::page::{Handle, Port, open};
 use crate::stop;
-use crate::test::{Request, Timing, drawn_seed};
+use crate::test::{Request, Timing, random_seed};
 
 /// How often the terminal checks whether the run was ended from the page.
-const GLANCE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often to poll for the result of a typed command.
 const OUTCOME: Duration = Duration::from_millis(10);
 
 /// How often to retry reading from the terminal, which fails in a background job.
-const TYPED_EVERY: Duration = Duration::from_secs(1);
+const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs until the user ends the session with a command, from the page or with Ctrl-C.
 pub(crate) fn run(args: PlayArgs) -> Result<u8, Failure> {
@@ -64,7 +64,7 @@ pub(crate) fn source(args: PlayArgs) -> Result<Handle, Failure> {
             remark(&format!("squall: using real time, so you cannot rewind: {why}"));
         }
     }
-    let plan = request.plan(request.seed.unwrap_or_else(drawn_seed));
+    let plan = request.plan(request.seed.unwrap_or_else(random_seed));
     let (store, shows_stderr) = (request.store.clone(), request.loud.stderr);
     match plan.clock {
         ClockKind::Virtual => Handle::start(move || Play::new(plan, store)),
@@ -79,7 +79,7 @@ fn talk(source: &Handle, has_page: bool) -> Result<u8, Failure> {
     let is_script = !io::stdin().is_terminal();
     let mut has_words = true;
     while !stop::is_asked() {
-        let line = if has_words { typed.recv_timeout(GLANCE) } else { idle() };
+        let line = if has_words { typed.recv_timeout(POLL_INTERVAL) } else { idle() };
         match line {
             Ok(line) if is_exit(&line) => break,
             Ok(line) => answer(source, line, is_script)?,
@@ -87,10 +87,10 @@ fn talk(source: &Handle, has_page: bool) -> Result<u8, Failure> {
             Err(RecvTimeoutError::Disconnected) if has_page => has_words = false,
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        tell_report(source)?;
+        print_report(source)?;
     }
     source.with(|source| source.end());
-    tell_report(source)?;
+    print_report(source)?;
     let exit = source.with(|source| source.exit()).ok_or_else(is_gone)?;
     // A run interrupted by Ctrl-C is not expected to reach a verdict.
     let is_cut = stop::is_asked() && exit == Word::Unknown.exit();
@@ -115,13 +115,13 @@ fn read(words: &Sender<String>) {
             Ok(0) => return,
             Ok(_) if words.send(String::from_utf8_lossy(&line).into_owned()).is_err() => return,
             Ok(_) => {}
-            Err(_) => thread::sleep(TYPED_EVERY),
+            Err(_) => thread::sleep(STDIN_RETRY_DELAY),
         }
     }
 }
 
 fn idle() -> Result<String, RecvTimeoutError> {
-    thread::sleep(GLANCE);
+    thread::sleep(POLL_INTERVAL);
     Err(RecvTimeoutError::Timeout)
 }
 
@@ -159,7 +159,7 @@ fn outcome(source: &Handle) -> Result<String, Failure> {
     Ok(String::new())
 }
 
-fn tell_report(source: &Handle) -> Result<(), Failure> {
+fn print_report(source: &Handle) -> Result<(), Failure> {
     match source.with(|source| source.report()).flatten() {
         Some(report) => say(&report),
         None => Ok(()),

@@ -17,12 +17,12 @@ use squall_world::{ClockKind, Plan};
 
 use crate::cli::ReplayArgs;
 use crate::exit::{DATA, Failure, INTERRUPTED};
-use crate::needed::Smallest;
+use crate::needed::MinimalPlan;
 use crate::out::{Paint, plain, remark, say};
 use crate::runs;
 use crate::stop;
 use crate::test::{
-    Loud, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
+    LogOptions, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
 };
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
@@ -41,7 +41,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         remark(&format!("squall: this plan now runs in real time: {}", plain(why)));
         run.2.iter().for_each(Kept::abandon);
         plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
-        run = anew(&plan, &args.store)?;
+        run = run_and_save(&plan, &args.store)?;
         compared = before.map_or(Compared::Alone, |it| Compared::Schedule { before: it.verdict });
     }
     let (judged, wall, kept) = run;
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     };
     let folder = kept.as_ref().map(|kept| kept.path.as_path()).or(folder.as_deref());
     let smallest = match folder.filter(|_| args.shrink) {
-        Some(folder) => Some(Smallest::find(&plan, &judged, folder, Effort::THOROUGH)?),
+        Some(folder) => Some(MinimalPlan::find(&plan, &judged, folder, Effort::THOROUGH)?),
         None => None,
     };
     let shown = Shown {
@@ -63,14 +63,14 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         folder,
         verb: "replay",
         asked: &[],
-        needed: smallest.as_ref().and_then(Smallest::needed),
+        needed: smallest.as_ref().and_then(MinimalPlan::needed),
         next: None,
         why_real: why_real.as_deref(),
     };
     if args.json {
         say(&json(&shown, &compared, smallest.as_ref(), exit))?;
     } else {
-        let mut last = said(&plan, &judged, &compared);
+        let mut last = comparison_text(&plan, &judged, &compared);
         if let Some(smallest) = &smallest {
             last.push('\n');
             last.push_str(&smallest.text());
@@ -80,11 +80,11 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         let text = if is_other { text.trim_end_matches(judged.word.closing()) } else { &text };
         say(text.trim_end())?;
     }
-    if let Some(error) = smallest.as_ref().and_then(Smallest::error) {
+    if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
         remark(&format!("squall: --shrink: {error}"));
     }
     if let (Compared::Other { .. }, ClockKind::Virtual) = (&compared, plan.clock) {
-        tell_difference(&plan, folder)?;
+        report_divergence(&plan, folder)?;
     }
     Ok(exit)
 }
@@ -115,7 +115,7 @@ fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Fail
 }
 
 /// Returns the `--json` output.
-fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exit: u8) -> String {
+fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&MinimalPlan>, exit: u8) -> String {
     let Shown { plan, judged, .. } = shown;
     let (lines, mut verdict) = report::json_parts(shown);
     verdict["exit"] = exit.into();
@@ -131,7 +131,7 @@ fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&Smallest>, exi
     if let Some(is_met) = expected(plan, judged) {
         verdict["expected"] = is_met.into();
     }
-    verdict["needed"] = smallest.map(Smallest::json).into();
+    verdict["needed"] = smallest.map(MinimalPlan::json).into();
     format!("{lines}{verdict}")
 }
 
@@ -157,7 +157,7 @@ fn repeat(
     let is_known = before.is_some_and(|before| !before.is_of_another(plan));
     // In virtual time the replay is identical to the saved run, so it need not be saved again.
     let is_kept = is_known && plan.clock == ClockKind::Virtual;
-    let run = if is_kept { again(plan)? } else { anew(plan, store)? };
+    let run = if is_kept { again(plan)? } else { run_and_save(plan, store)? };
     let compared = compare(plan, &run.0, before, folder);
     if let (Compared::Other { .. }, Some(folder), Some(before)) = (&compared, folder, before)
         && has_other_nodes(plan, &run.0, folder)?
@@ -168,7 +168,7 @@ fn repeat(
     }
     // A modified program produces a different run, which is saved separately.
     let is_new = matches!(compared, Compared::Corrected { .. });
-    Ok((if is_new { anew(plan, store)? } else { run }, compared))
+    Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
 }
 
 /// Returns whether a replay differs from the saved run because the built-in nodes have changed.
@@ -194,11 +194,11 @@ fn again(plan: &Arc<Plan>) -> Result<Run, Failure> {
 
 /// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
 /// real-time runs, which are never identical.
-fn anew(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
+fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
-    let (judged, wall) = perform(plan, &kept, Loud::default()).inspect_err(|_| kept.abandon())?;
+    let (judged, wall) = perform(plan, &kept, LogOptions::default()).inspect_err(|_| kept.abandon())?;
     Ok((judged, wall, Some(kept)))
 }
 
@@ -311,7 +311,7 @@ fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
 }
 
 /// Formats the comparison for the report.
-fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
+fn comparison_text(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
     let paint = Paint::stdout();
     let word = judged.word.as_str();
     let mark = match compared {
@@ -335,7 +335,7 @@ fn said(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
 }
 
 /// Reports the first event at which two runs of the same plan diverge.
-fn tell_difference(plan: &Arc<Plan>, folder: Option<&Path>) -> Result<(), Failure> {
+fn report_divergence(plan: &Arc<Plan>, folder: Option<&Path>) -> Result<(), Failure> {
     remark(
         "squall: the same plan produced a different run: either the squall version differs, or a \
          node is not deterministic",

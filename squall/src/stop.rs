@@ -22,7 +22,7 @@ static STOP: Stop = Stop::new();
 static FIRST: OnceLock<Instant> = OnceLock::new();
 /// Signals within this window count as one, because `timeout` signals both the process and its
 /// group.
-const ONE_WISH: Duration = Duration::from_millis(500);
+const DEBOUNCE_WINDOW: Duration = Duration::from_millis(500);
 
 impl Stop {
     const fn new() -> Self {
@@ -81,7 +81,7 @@ pub(crate) fn listen() {
 fn set_handler() {
     let heard = ctrlc::set_handler(|| {
         let first = FIRST.get_or_init(Instant::now);
-        if !STOP.ask() && first.elapsed() > ONE_WISH {
+        if !STOP.ask() && first.elapsed() > DEBOUNCE_WINDOW {
             std::process::exit(i32::from(INTERRUPTED));
         }
     });

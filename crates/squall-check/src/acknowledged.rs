@@ -22,7 +22,7 @@ const REFUSING: [&str; 5] = ["cas", "acquire", "try-acquire", "release", "transf
 
 /// The meaning of a response that is not a value of the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Said {
+enum Response {
     Done,
     /// The request was rejected: a `cas` found a different value, or another client holds the lock.
     Refused,
@@ -98,14 +98,14 @@ impl<'h> Numbers<'h> {
                 all.say_yes.insert(&event.f);
             }
             let Some(said) = said(event) else { continue };
-            has_words |= !matches!(said, Said::Nothing | Said::Count);
-            has_nothing |= said == Said::Nothing;
-            has_counts |= said == Said::Count;
-            if said == Said::Done && REFUSING.contains(&&*event.f) {
+            has_words |= !matches!(said, Response::Nothing | Response::Count);
+            has_nothing |= said == Response::Nothing;
+            has_counts |= said == Response::Count;
+            if said == Response::Done && REFUSING.contains(&&*event.f) {
                 all.say_yes.insert(&event.f);
             }
             let is_other = || asked.get(&event.process).is_some_and(|it| **it != event.value);
-            if let Some(counted) = counted.get_mut(&*event.f).filter(|_| said == Said::Count) {
+            if let Some(counted) = counted.get_mut(&*event.f).filter(|_| said == Response::Count) {
                 let length = inner.as_int().unwrap_or(0);
                 counted.is_too_large |= !(1..=counted.max).contains(&length);
                 counted.differs |= is_other();
@@ -137,12 +137,12 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
             asked.insert(process, event.value.clone());
         } else if let (Some(said), Some(argument)) = (said(event), asked.get(&process)) {
             let is_count = match &*event.f {
-                _ if said != Said::Count => true,
+                _ if said != Response::Count => true,
                 "add" if is_sum => true,
                 f if count.contains(f) => true,
                 _ => asks_texts && inner(argument).as_text().is_some(),
             };
-            let is_told = said != Said::Nothing || say_yes.contains(&*event.f);
+            let is_told = said != Response::Nothing || say_yes.contains(&*event.f);
             if is_count && is_told {
                 settle(event, said, argument);
             }
@@ -162,27 +162,27 @@ fn unclear() -> Value {
 }
 
 /// Rewrites a completion's kind and value to match the meaning of its response.
-fn settle(event: &mut Event, said: Said, argument: &Value) {
+fn settle(event: &mut Event, said: Response, argument: &Value) {
     let said = match (said, inner(argument).as_pair().or_else(|| argument.as_pair())) {
-        (Said::Met, Some((expected, _))) if inner(&event.value) == expected => Said::Done,
+        (Response::Met, Some((expected, _))) if inner(&event.value) == expected => Response::Done,
         // The response could be either the old value or the new one.
-        (Said::Met, Some((_, new))) if inner(&event.value) == new => Said::Unclear,
-        (Said::Met, _) => Said::Refused,
+        (Response::Met, Some((_, new))) if inner(&event.value) == new => Response::Unclear,
+        (Response::Met, _) => Response::Refused,
         _ => said,
     };
-    let is_tried = event.f == "try-acquire" && said == Said::Done;
+    let is_tried = event.f == "try-acquire" && said == Response::Done;
     let bare = if is_tried { Value::Bool(true) } else { Value::Nil };
     event.value = match (event.value.as_pair(), argument.as_pair()) {
         // The response echoes the argument.
-        _ if event.value == *argument && said != Said::Nothing => return,
+        _ if event.value == *argument && said != Response::Nothing => return,
         (None, _) => bare,
         (Some((own, _)), Some((key, _))) if own == key => Value::list([key.clone(), bare]),
         (Some(_), _) => return,
     };
     match said {
-        Said::Done | Said::Count | Said::Met => {}
-        Said::Refused | Said::Nothing => event.kind = Kind::Fail,
-        Said::Unclear => (event.kind, event.error) = (Kind::Info, Some(unclear())),
+        Response::Done | Response::Count | Response::Met => {}
+        Response::Refused | Response::Nothing => event.kind = Kind::Fail,
+        Response::Unclear => (event.kind, event.error) = (Kind::Info, Some(unclear())),
     }
 }
 
@@ -190,28 +190,28 @@ fn inner(value: &Value) -> &Value {
     value.as_pair().map_or(value, |(_, inner)| inner)
 }
 
-fn said(event: &Event) -> Option<Said> {
+fn said(event: &Event) -> Option<Response> {
     let is_tried = REFUSING.contains(&&*event.f);
     if event.kind != Kind::Ok || !is_tried && !CHANGING.contains(&&*event.f) {
         return None;
     }
-    let no = if is_tried { Said::Refused } else { Said::Unclear };
+    let no = if is_tried { Response::Refused } else { Response::Unclear };
     match inner(&event.value) {
-        Value::Nil if is_tried && event.f != "release" => Some(Said::Nothing),
-        Value::Bool(true) => Some(Said::Done),
+        Value::Nil if is_tried && event.f != "release" => Some(Response::Nothing),
+        Value::Bool(true) => Some(Response::Done),
         Value::Bool(false) => Some(no),
         Value::Str(word) => match Ending::of_word(word) {
-            Some(Ending::Done) => Some(Said::Done),
+            Some(Ending::Done) => Some(Response::Done),
             Some(Ending::Refused | Ending::Failed) => Some(no),
-            Some(Ending::Unknown) => Some(Said::Unclear),
+            Some(Ending::Unknown) => Some(Response::Unclear),
             // A transfer returns no data, so any other string must be the reason for a rejection.
-            None if event.f == "transfer" => Some(Said::Refused),
+            None if event.f == "transfer" => Some(Response::Refused),
             None => None,
         },
         // The new length of the string or list.
-        Value::Int(_) if event.f == "append" => Some(Said::Done),
-        Value::Int(_) if event.f == "cas" => Some(Said::Met),
-        Value::Int(_) if !is_tried => Some(Said::Count),
+        Value::Int(_) if event.f == "append" => Some(Response::Done),
+        Value::Int(_) if event.f == "cas" => Some(Response::Met),
+        Value::Int(_) if !is_tried => Some(Response::Count),
         _ => None,
     }
 }

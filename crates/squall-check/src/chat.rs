@@ -39,7 +39,7 @@ const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}
      \"messages\":[[1,\"u\",\"hi\"]] in the response";
 
 /// A message that a client sent.
-struct Said<'h> {
+struct Sent<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
     /// The sequence number, if the message was acknowledged.
@@ -47,7 +47,7 @@ struct Said<'h> {
 }
 
 /// A message that a reader received.
-struct Got<'h> {
+struct Received<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
     text: &'h Value,
@@ -56,9 +56,9 @@ struct Got<'h> {
 #[derive(Default)]
 struct Room<'h> {
     /// Sent messages, by text.
-    said: BTreeMap<&'h Value, Vec<Said<'h>>>,
+    said: BTreeMap<&'h Value, Vec<Sent<'h>>>,
     /// The first read of each sequence number.
-    got: BTreeMap<i64, Got<'h>>,
+    got: BTreeMap<i64, Received<'h>>,
     /// Final reads that returned no messages, each with its `since`.
     ends: Vec<(i64, &'h Operation<'h>)>,
 }
@@ -86,7 +86,7 @@ pub fn check(history: &History) -> Outcome {
         acknowledgements(name, room, &mut found);
         order(name, room, &mut found);
         undecided += ends(name, room, &mut found);
-        let is_acknowledged = |said: &&Vec<Said<'_>>| said.iter().any(|it| it.sequence.is_some());
+        let is_acknowledged = |said: &&Vec<Sent<'_>>| said.iter().any(|it| it.sequence.is_some());
         say_count += room.said.values().filter(is_acknowledged).count() as u64;
     }
     let (verdict, reason) = if !found.is_empty() {
@@ -125,7 +125,7 @@ fn say<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> 
         _ => None,
     };
     let room = rooms.entry(value.get("room")?).or_default();
-    let said = Said { op, user: value.get("user")?, sequence };
+    let said = Sent { op, user: value.get("user")?, sequence };
     room.said.entry(value.get("text")?).or_default().push(said);
     Some(())
 }
@@ -171,7 +171,7 @@ fn read<'h>(
             });
         }
         last = last.max(sequence);
-        let got = room.got.entry(sequence).or_insert(Got { op, user, text });
+        let got = room.got.entry(sequence).or_insert(Received { op, user, text });
         if got.text != text {
             let (other, first) = (got.op, got.text);
             found.add(&INCONSISTENT_OFFSETS, || {
@@ -205,7 +205,7 @@ fn read<'h>(
 
 /// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
 fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let mut places: BTreeMap<&Value, (i64, &Got<'_>)> = BTreeMap::new();
+    let mut places: BTreeMap<&Value, (i64, &Received<'_>)> = BTreeMap::new();
     for (&sequence, got) in &room.got {
         let text = got.text.to_edn();
         let said = room.said.get(got.text);
@@ -295,7 +295,7 @@ fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
 
 /// Finds messages that precede one that was acknowledged before they were sent.
 fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let numbered = |said: &'_ Vec<Said<'_>>| -> Option<(usize, Option<usize>, i64)> {
+    let numbered = |said: &'_ Vec<Sent<'_>>| -> Option<(usize, Option<usize>, i64)> {
         // A retry may be acknowledged late, so the first attempt counts.
         let (start, end) = (said.first()?.op.start, said.iter().filter_map(|it| it.op.end).min());
         Some((start, end, said.iter().find_map(|it| it.sequence)?))

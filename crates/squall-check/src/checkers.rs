@@ -183,7 +183,7 @@ impl Checker {
     pub fn judge(&self, history: &History, reading: &Reading) -> Outcome {
         let outcome = (self.check)(history, reading);
         let is_strange = |event: &Event| event.process.is_client() && !self.knows_event(event);
-        if self.says_what_it_does_not_know() || !parallel::any(&history.events, is_strange) {
+        if self.handles_unsupported() || !parallel::any(&history.events, is_strange) {
             return outcome;
         }
         let operations = history.operations();
@@ -203,7 +203,7 @@ impl Checker {
 
     /// Returns whether the checker handles unsupported operations itself, as those with a
     /// sequential specification do. Locks are excluded because they have additional rules.
-    fn says_what_it_does_not_know(&self) -> bool {
+    fn handles_unsupported(&self) -> bool {
         let is_lock = self.functions.contains(&"acquire");
         self.name == "register" || linear::named(self.name).is_some() && !is_lock
     }
@@ -455,10 +455,10 @@ pub static CHECKERS: &[Checker] = &[
         name: "chat",
         promise: "all clients see the same messages in the same order, without gaps or duplicates",
         calls: "say, history, with maps as values",
-        functions: TALK,
+        functions: CHAT_FUNCTIONS,
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(TALK) && sight.has_one(&["say"]),
+        fits: |sight| sight.has_only(CHAT_FUNCTIONS) && sight.has_one(&["say"]),
         traffic: chat::traffic,
         check: |history, reading| {
             if reading.has_real_time { chat::check(history) } else { not_timed() }
@@ -527,10 +527,10 @@ pub static CHECKERS: &[Checker] = &[
         name: "queue",
         promise: "every accepted job is processed, by one worker at a time",
         calls: "enqueue, dequeue, complete, fail, heartbeat, dead_letters, with maps as values",
-        functions: WORK,
+        functions: QUEUE_FUNCTIONS,
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(WORK) && sight.has_one(&["complete"]),
+        fits: |sight| sight.has_only(QUEUE_FUNCTIONS) && sight.has_one(&["complete"]),
         traffic: queue::traffic,
         check: |history, reading| {
             if reading.has_real_time { queue::check(history) } else { not_timed() }
@@ -804,9 +804,9 @@ fn keys(history: &History, promise: Promise, reading: &Reading) -> Outcome {
 }
 
 /// The functions of a chat.
-const TALK: &[&str] = &["say", "history"];
+const CHAT_FUNCTIONS: &[&str] = &["say", "history"];
 /// The functions of a work queue.
-const WORK: &[&str] =
+const QUEUE_FUNCTIONS: &[&str] =
     &["enqueue", "dequeue", "complete", "fail", "heartbeat", "dead_letters", "crash"];
 
 /// The functions of a Kafka-style log.

@@ -273,7 +273,7 @@ impl<'h> World<'h> {
     }
 
     /// Describes a cause and its effect in one sentence.
-    fn told_in_order(&self, cause: Place, effect: Place) -> String {
+    fn describe_pair(&self, cause: Place, effect: Place) -> String {
         let before = self.told(cause);
         if cause.0 == effect.0 {
             return format!("{before}, and then {}", self.told(effect));
@@ -351,7 +351,7 @@ impl<'h> World<'h> {
                     continue;
                 }
                 found.add(&EFFECT_BEFORE_CAUSE, || {
-                    let title = self.told_in_order(cause, place);
+                    let title = self.describe_pair(cause, place);
                     self.about(&EFFECT_BEFORE_CAUSE, title, &[cause, place])
                 });
             }
@@ -396,7 +396,7 @@ impl<'h> World<'h> {
     }
 
     /// Returns the first event of each node that is not in the causal `past`.
-    fn first_strangers<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = Place> + 'p {
+    fn first_outside_past<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = Place> + 'p {
         let is_there = |&(node, at): &Place| at < self.diaries[node].entries.len();
         past.iter().copied().enumerate().filter(is_there)
     }
@@ -413,7 +413,7 @@ impl<'h> World<'h> {
                 stranger.0 != place.0
                     && self.entry(*stranger).stamp.is_less(&self.entry(place).stamp)
             };
-            for stranger in self.first_strangers(past).filter(is_before) {
+            for stranger in self.first_outside_past(past).filter(is_before) {
                 found.add(&FALSE_ORDER, || {
                     let (one, other) = (self.told(stranger), self.told(place));
                     let title = format!(
@@ -437,7 +437,7 @@ impl<'h> World<'h> {
         let pairs = all.len() * all.len().saturating_sub(1) / 2;
         let mut shown = Vec::new();
         for place in self.places().into_iter().filter(|place| self.entry(*place).is_sent) {
-            for other in self.first_strangers(&pasts[place.0][place.1]) {
+            for other in self.first_outside_past(&pasts[place.0][place.1]) {
                 let knows = pasts[other.0][other.1][place.0] > place.1;
                 if shown.len() < CONCURRENT_MAX && place.0 < other.0 && !knows {
                     let entry = self.entry(other);

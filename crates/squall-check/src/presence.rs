@@ -51,7 +51,7 @@ impl Default for Options {
 }
 
 /// A heartbeat from a user.
-struct Sign<'h> {
+struct Heartbeat<'h> {
     op: &'h Operation<'h>,
     begin_ns: u64,
     /// The time of the acknowledgement, or `None` if it is unknown whether a node received the
@@ -63,7 +63,7 @@ struct Sign<'h> {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let (mut signs, mut problems) = (BTreeMap::<&Value, Vec<Sign<'_>>>::new(), Vec::new());
+    let (mut signs, mut problems) = (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
             problems.push(op.misfit(EXPECTED));
@@ -74,7 +74,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             Kind::Ok => Some(op.last_event().time),
             _ => None,
         };
-        signs.entry(user).or_default().push(Sign { op, begin_ns: op.invocation.time, end_ns });
+        signs.entry(user).or_default().push(Heartbeat { op, begin_ns: op.invocation.time, end_ns });
     }
     let mut tally = Tally::default();
     let reads = operations.list.iter().filter(|op| op.f() == "online" && op.outcome() == Kind::Ok);
@@ -137,7 +137,7 @@ impl Tally {
         &mut self,
         op: &'h Operation<'h>,
         is_shown: bool,
-        (user, signs): (&Value, &[Sign<'h>]),
+        (user, signs): (&Value, &[Heartbeat<'h>]),
         options: &Options,
     ) {
         let asked_ns = op.invocation.time;
@@ -172,10 +172,10 @@ impl Tally {
 
 /// Returns the latest heartbeat that requires `read` to list the user, if any.
 fn fresh<'s, 'h>(
-    signs: &'s [Sign<'h>],
+    signs: &'s [Heartbeat<'h>],
     read: &Operation<'_>,
     options: &Options,
-) -> Option<&'s Sign<'h>> {
+) -> Option<&'s Heartbeat<'h>> {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
     signs.iter().rev().find(|sign| {
         let is_known = sign.end_ns.is_some_and(|end_ns| end_ns + options.spread_ns <= asked_ns);
@@ -186,10 +186,10 @@ fn fresh<'s, 'h>(
 }
 
 /// Returns whether the user has been inactive for so long that `read` must not list them.
-fn is_gone(signs: &[Sign<'_>], read: &Operation<'_>, options: &Options) -> bool {
+fn is_gone(signs: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options) -> bool {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
     let Some(since_ns) = asked_ns.checked_sub(OFFLINE_NS) else { return false };
-    let is_over = |sign: &Sign<'_>| match sign.end_ns {
+    let is_over = |sign: &Heartbeat<'_>| match sign.end_ns {
         Some(end_ns) => end_ns <= since_ns || sign.begin_ns > told_ns,
         None => sign.begin_ns + LATE_NS <= since_ns || sign.begin_ns > told_ns,
     };

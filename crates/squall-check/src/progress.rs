@@ -17,7 +17,7 @@ use crate::anomaly::{Anomalies, Anomaly, NO_PROGRESS, OpRef};
 use crate::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
 /// Errors that depend on the stored state, and so prove that the node is working.
-const OF_THE_STATE: &[&str] = &["key-does-not-exist", "key-already-exists", "precondition-failed"];
+const STATE_ERRORS: &[&str] = &["key-does-not-exist", "key-already-exists", "precondition-failed"];
 
 /// Checks the final operations of a history, grouped by target node.
 #[must_use]
@@ -67,5 +67,5 @@ fn is_progress(operation: &Operation<'_>) -> bool {
         Some(error) => error.as_text(),
         None => None,
     };
-    completion.kind == Kind::Ok || error.is_some_and(|error| OF_THE_STATE.contains(&error))
+    completion.kind == Kind::Ok || error.is_some_and(|error| STATE_ERRORS.contains(&error))
 }

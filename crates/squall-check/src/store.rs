@@ -261,7 +261,7 @@ impl<'h> Key<'h> {
                 false => (&STALE_READ, Promise::Fresh, ""),
             };
             if promise >= least {
-                let title = format!("{when}{} after {}", told(), deed(newer, name));
+                let title = format!("{when}{} after {}", told(), describe_write(newer, name));
                 add(class, title, &[source, Some(newer), Some(read)]);
             }
         }
@@ -303,7 +303,7 @@ fn shown(value: &Value) -> String {
 }
 
 /// Describes a write, such as `client 2 had written 7`.
-fn deed(write: Op<'_>, key: &Value) -> String {
+fn describe_write(write: Op<'_>, key: &Value) -> String {
     let written = parts(&write.invocation.value, !key.is_nil()).filter(|_| write.f() == "write");
     match written {
         Some((_, value)) => format!("{} had written {}", client(write), value.to_edn()),

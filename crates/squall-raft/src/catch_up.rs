@@ -7,7 +7,7 @@ use squall_node::ActorId as NodeId;
 
 use crate::cx::Cx;
 use crate::entry::EntryId;
-use crate::leader::Pace;
+use crate::leader::ReplicationMode;
 use crate::message::Body;
 use crate::raft::{Raft, Role};
 
@@ -25,7 +25,7 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
         follower.set_answered(0);
-        if let Pace::Snapshot { want: next, is_answered, tries, .. } = &mut follower.pace {
+        if let ReplicationMode::Snapshot { want: next, is_answered, tries, .. } = &mut follower.pace {
             if last != current {
                 cx.mark("raft: a snapshot begins again, as there is a newer one");
             }
@@ -41,7 +41,7 @@ impl Raft {
     /// Sends the next snapshot part that a follower needs.
     pub(crate) fn send_part(&mut self, cx: &mut impl Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
-        let Some(Pace::Snapshot { want, .. }) = leader.followers.get(&to).map(|it| it.pace) else {
+        let Some(ReplicationMode::Snapshot { want, .. }) = leader.followers.get(&to).map(|it| it.pace) else {
             return;
         };
         match self.snapshots.part(cx.disk(), want) {
@@ -57,7 +57,7 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return };
         let mut silent = Vec::new();
         for (&node, follower) in &mut leader.followers {
-            if let Pace::Snapshot { is_answered, tries, .. } = &mut follower.pace {
+            if let ReplicationMode::Snapshot { is_answered, tries, .. } = &mut follower.pace {
                 *tries = tries.saturating_add(1);
                 if !core::mem::take(is_answered) {
                     silent.push(node);

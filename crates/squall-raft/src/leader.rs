@@ -16,10 +16,10 @@ use crate::rules::Rule;
 
 /// Maximum number of append messages in flight to a follower. At the limit, the leader waits for
 /// responses.
-const FLYING_MAX: usize = 256;
+const IN_FLIGHT_MAX: usize = 256;
 /// Maximum bytes in flight to a follower; one message is always allowed. This keeps a lagging
 /// member from monopolizing the leader.
-const FLYING_BYTES_MAX: usize = 4 << 20;
+const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 /// Number of heartbeats without progress after which a snapshot transfer stops blocking new
 /// snapshots.
 const TRIES_MAX: u8 = 10;
@@ -59,7 +59,7 @@ pub(crate) struct Follower {
     pub(crate) matched: Index,
     /// The index of the next entry to send (`nextIndex`).
     pub(crate) next: Index,
-    pub(crate) pace: Pace,
+    pub(crate) pace: ReplicationMode,
     flying: VecDeque<(Index, usize)>,
     flying_bytes: usize,
     /// The latest leadership confirmation round that the follower has acknowledged.
@@ -87,7 +87,7 @@ pub enum Room {
 
 /// The replication mode of a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
+pub(crate) enum ReplicationMode {
     /// Send one message at a time to find where the follower's log matches the leader's.
     Probe {
         /// Whether a probe is awaiting its response.
@@ -113,7 +113,7 @@ impl Follower {
         Self {
             matched: Index::ZERO,
             next,
-            pace: Pace::Probe { waits: false },
+            pace: ReplicationMode::Probe { waits: false },
             flying: VecDeque::new(),
             flying_bytes: 0,
             round: 0,
@@ -127,7 +127,7 @@ impl Follower {
     /// Restarts probing at `next`.
     fn probe(&mut self, next: Index) {
         self.next = next.max(self.matched.next());
-        self.pace = Pace::Probe { waits: false };
+        self.pace = ReplicationMode::Probe { waits: false };
         self.land();
     }
 
@@ -150,17 +150,17 @@ impl Follower {
             self.flying_bytes -= bytes;
             self.flying.pop_front();
         }
-        let is_installed = matches!(self.pace, Pace::Snapshot { last, .. } if last.index <= index);
-        if is_installed || matches!(self.pace, Pace::Probe { .. }) {
-            self.pace = Pace::Stream;
+        let is_installed = matches!(self.pace, ReplicationMode::Snapshot { last, .. } if last.index <= index);
+        if is_installed || matches!(self.pace, ReplicationMode::Probe { .. }) {
+            self.pace = ReplicationMode::Stream;
         }
     }
 
     fn may_get_more(&self) -> bool {
         match self.pace {
-            Pace::Probe { waits } => !waits,
-            Pace::Stream => self.flying.len() < FLYING_MAX && self.flying_bytes < FLYING_BYTES_MAX,
-            Pace::Snapshot { .. } => false,
+            ReplicationMode::Probe { waits } => !waits,
+            ReplicationMode::Stream => self.flying.len() < IN_FLIGHT_MAX && self.flying_bytes < IN_FLIGHT_BYTES_MAX,
+            ReplicationMode::Snapshot { .. } => false,
         }
     }
 
@@ -173,9 +173,9 @@ impl Follower {
     /// Falls back to probing, because in-flight entries may have been lost.
     fn ask_again(&mut self) {
         match self.pace {
-            Pace::Probe { .. } => self.probe(self.next),
-            Pace::Stream => self.probe(self.matched.next()),
-            Pace::Snapshot { .. } => {}
+            ReplicationMode::Probe { .. } => self.probe(self.next),
+            ReplicationMode::Stream => self.probe(self.matched.next()),
+            ReplicationMode::Snapshot { .. } => {}
         }
     }
 }
@@ -184,7 +184,7 @@ impl Leader {
     /// Returns whether a follower is actively receiving the snapshot, which must then be kept.
     pub(crate) fn is_sending(&self) -> bool {
         let gets = |it: &Follower| {
-            matches!(it.pace, Pace::Snapshot { tries, .. } if tries < TRIES_MAX) && it.missed < 2
+            matches!(it.pace, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX) && it.missed < 2
         };
         self.followers.values().any(gets)
     }
@@ -252,7 +252,7 @@ impl Raft {
         let (repeats, config) = (Rule::RepeatLost.holds(self.config.without), &self.config);
         let mut beats = Vec::new();
         for (&node, follower) in &mut leader.followers {
-            let waits = !follower.flying.is_empty() || follower.pace == Pace::Probe { waits: true };
+            let waits = !follower.flying.is_empty() || follower.pace == ReplicationMode::Probe { waits: true };
             follower.stalls = if waits { follower.stalls.saturating_add(1) } else { 0 };
             if follower.stalls > STALLS_MAX && repeats {
                 follower.ask_again();
@@ -348,7 +348,7 @@ impl Raft {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
         let wants =
-            |it: &Follower| it.may_get_more() && (it.next <= last || it.pace != Pace::Stream);
+            |it: &Follower| it.may_get_more() && (it.next <= last || it.pace != ReplicationMode::Stream);
         let mut next = leader.followers.iter().find(|(_, it)| wants(it)).map(|(&node, _)| node);
         while let Some(node) = next {
             self.send_entries(cx, node);
@@ -364,7 +364,7 @@ impl Raft {
             let Role::Leader(leader) = &mut self.role else { return };
             let round = leader.reads.round();
             let Some(follower) = leader.followers.get_mut(&to) else { return };
-            let is_probe = matches!(follower.pace, Pace::Probe { .. });
+            let is_probe = matches!(follower.pace, ReplicationMode::Probe { .. });
             if !follower.may_get_more() || follower.next > last && !is_probe {
                 return;
             }
@@ -373,7 +373,7 @@ impl Raft {
                 // The entries that the follower needs have been compacted (R §7).
                 let last = self.snapshots.current().last;
                 follower.land();
-                follower.pace = Pace::Snapshot { last, want: 0, is_answered: true, tries: 0 };
+                follower.pace = ReplicationMode::Snapshot { last, want: 0, is_answered: true, tries: 0 };
                 return self.send_part(cx, to);
             };
             // Keep probes small, because most of them are rejected.
@@ -390,7 +390,7 @@ impl Raft {
             let bytes = entries.iter().map(|entry| entry.data.len()).sum();
             follower.is_told = true;
             if is_probe {
-                follower.pace = Pace::Probe { waits: true };
+                follower.pace = ReplicationMode::Probe { waits: true };
             } else {
                 follower.next = upto.next();
                 follower.flying.push_back((upto, bytes));
@@ -429,7 +429,7 @@ impl Raft {
                 follower.room = if has_all { Room::Reserve } else { Room::None };
                 follower.set_matched(index.min(self.log.last().index));
                 follower.probe(index.next());
-                follower.pace = Pace::Probe { waits: true };
+                follower.pace = ReplicationMode::Probe { waits: true };
             }
             Appended::Conflict { prev, term, first } => {
                 self.refused(cx, from, prev, (term, first));
@@ -464,10 +464,10 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
         let is_asked = match follower.pace {
-            Pace::Probe { .. } => prev == follower.next.before(),
+            ReplicationMode::Probe { .. } => prev == follower.next.before(),
             // A rejection of entries that were already acknowledged is stale.
-            Pace::Stream => prev > follower.matched,
-            Pace::Snapshot { .. } => false,
+            ReplicationMode::Stream => prev > follower.matched,
+            ReplicationMode::Snapshot { .. } => false,
         };
         if !is_asked && keeps(Rule::DropLateRefusals) {
             cx.mark("raft: a refusal of entries comes late");

@@ -47,12 +47,12 @@ pub(crate) struct Snapshots {
     current: Stored,
     fresh: Option<(Stored, Position)>,
     incoming: Option<Stored>,
-    draft: Option<Begun>,
+    draft: Option<PartialSnapshot>,
 }
 
 /// A snapshot that is being written.
 #[derive(Clone, Debug)]
-struct Begun {
+struct PartialSnapshot {
     stored: Stored,
     /// Buffered bytes that do not yet fill a part of `part_bytes` bytes.
     part: Vec<u8>,
@@ -137,7 +137,7 @@ impl Snapshots {
         let first = disk.append(FILE, meta.last.term.0, FIRST, &encode_meta(&meta))?;
         let stored = Stored { meta, first, end: first + 1 };
         let (part, part_bytes) = (Vec::new(), part_bytes.clamp(1, PART_BYTES_MAX));
-        self.draft = Some(Begun { stored, part, part_bytes, written: disk.position() });
+        self.draft = Some(PartialSnapshot { stored, part, part_bytes, written: disk.position() });
         Ok(())
     }
 
@@ -275,7 +275,7 @@ impl Snapshots {
     }
 }
 
-impl Begun {
+impl PartialSnapshot {
     /// Writes the buffered part as a record of the given kind.
     fn append(&mut self, disk: &mut Files<'_>, kind: u8) -> Result<(), DiskError> {
         let index = disk.append(FILE, self.stored.meta.last.term.0, kind, &self.part)?;

@@ -34,7 +34,7 @@ pub struct ToldTime<O> {
 
 /// The fields of an input line that are relevant to timekeeping.
 #[derive(Deserialize)]
-struct Heard<'l> {
+struct InputLine<'l> {
     #[serde(borrow)]
     src: Cow<'l, str>,
     #[serde(borrow)]
@@ -84,7 +84,7 @@ impl<O: Outside> ToldTime<O> {
 
     /// Extracts the time from a line, and forwards the line unless it is from the `timer` service.
     fn hear(&mut self, line: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
-        let Ok(heard) = serde_json::from_slice::<Heard<'_>>(line) else {
+        let Ok(heard) = serde_json::from_slice::<InputLine<'_>>(line) else {
             // The parser downstream will report the error.
             into.extend_from_slice(line);
             return Ok(());

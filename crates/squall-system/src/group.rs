@@ -9,16 +9,16 @@ use squall_tcp::MemberHandle;
 use squall_web::Error;
 
 use crate::System;
-use crate::state::Word;
+use crate::state::RouteMessage;
 
 /// A handle to the replicated state, used by one member's routes.
 pub struct Group<S> {
-    member: MemberHandle<Word>,
+    member: MemberHandle<RouteMessage>,
     system: PhantomData<fn() -> S>,
 }
 
 impl<S: System> Group<S> {
-    pub(crate) const fn new(member: MemberHandle<Word>) -> Self {
+    pub(crate) const fn new(member: MemberHandle<RouteMessage>) -> Self {
         Self { member, system: PhantomData }
     }
 
@@ -29,7 +29,7 @@ impl<S: System> Group<S> {
     /// response for the error states whether the command may have taken effect.
     pub async fn change(&self, command: S::Command) -> Result<S::Answer, Error> {
         let text = serde_json::to_vec(&command).map_err(wrong)?;
-        self.ask(Word::Change(text)).await
+        self.ask(RouteMessage::Change(text)).await
     }
 
     /// Returns the current state, which includes every change acknowledged before the call.
@@ -37,12 +37,12 @@ impl<S: System> Group<S> {
     /// # Errors
     /// Fails if the group is unavailable.
     pub async fn look(&self) -> Result<S, Error> {
-        self.ask(Word::Look).await
+        self.ask(RouteMessage::Look).await
     }
 
-    async fn ask<T: DeserializeOwned>(&self, word: Word) -> Result<T, Error> {
+    async fn ask<T: DeserializeOwned>(&self, word: RouteMessage) -> Result<T, Error> {
         match self.member.request(word).await? {
-            Word::Answer(text) => Ok(serde_json::from_slice(&text).map_err(wrong)?),
+            RouteMessage::Answer(text) => Ok(serde_json::from_slice(&text).map_err(wrong)?),
             other => Err(wrong(format!("expected a response, but received {other:?}")).into()),
         }
     }

@@ -15,7 +15,7 @@ use crate::System;
 
 /// A message between the routes and the member.
 #[derive(Clone, Debug)]
-pub(crate) enum Word {
+pub(crate) enum RouteMessage {
     /// A command, encoded as JSON.
     Change(Vec<u8>),
     /// A request to read the whole state.
@@ -24,7 +24,7 @@ pub(crate) enum Word {
     Answer(Vec<u8>),
 }
 
-impl Word {
+impl RouteMessage {
     fn answer(value: &impl Serialize) -> Result<Self, Refusal> {
         let text = serde_json::to_vec(value);
         text.map(Self::Answer)
@@ -32,7 +32,7 @@ impl Word {
     }
 }
 
-impl Wire for Word {
+impl Wire for RouteMessage {
     fn name(&self) -> Cow<'static, str> {
         Cow::Borrowed(match self {
             Self::Change(_) => "change",
@@ -90,21 +90,21 @@ fn malformed(error: serde_json::Error) -> WireError {
 
 /// A system's state, shared copy-on-write.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Kept<S>(Arc<S>);
+pub(crate) struct SharedState<S>(Arc<S>);
 
-impl<S: System> State for Kept<S> {
+impl<S: System> State for SharedState<S> {
     type Command = Entry<S::Command>;
-    type Answer = Word;
+    type Answer = RouteMessage;
     type Query = ();
     type View = Arc<S>;
 
     /// Applies a command to a copy, so that an error or panic leaves the state unchanged. Every
     /// member replays the command at startup and must be able to get past it.
-    fn apply(&mut self, at: Applied, Entry(command): &Self::Command) -> Result<Word, Refusal> {
+    fn apply(&mut self, at: Applied, Entry(command): &Self::Command) -> Result<RouteMessage, Refusal> {
         let mut next = S::clone(&self.0);
         let done = panic::catch_unwind(AssertUnwindSafe(|| next.apply(at, command)));
         let text = format!("{} panicked while applying this command", S::NAME);
-        let answer = Word::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
+        let answer = RouteMessage::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
         self.0 = Arc::new(next);
         Ok(answer)
     }
@@ -113,8 +113,8 @@ impl<S: System> State for Kept<S> {
         Arc::clone(&self.0)
     }
 
-    fn query(view: &Arc<S>, (): &()) -> Result<Word, Refusal> {
-        Word::answer(&**view)
+    fn query(view: &Arc<S>, (): &()) -> Result<RouteMessage, Refusal> {
+        RouteMessage::answer(&**view)
     }
 
     fn snapshot(view: &Arc<S>, sink: &mut dyn FnMut(&[u8])) {
@@ -144,32 +144,32 @@ fn written(state: &impl Serialize) -> Vec<u8> {
 pub(crate) struct Clients<S>(PhantomData<S>);
 
 impl<S: System> Service for Clients<S> {
-    type Message = Word;
-    type State = Kept<S>;
+    type Message = RouteMessage;
+    type State = SharedState<S>;
 
-    fn initial() -> Kept<S> {
-        Kept::default()
+    fn initial() -> SharedState<S> {
+        SharedState::default()
     }
 
-    fn ask(request: &Word) -> Result<Ask<Kept<S>>, Refusal> {
+    fn ask(request: &RouteMessage) -> Result<Ask<SharedState<S>>, Refusal> {
         let refused = |text: String| Refusal { code: code::MALFORMED_REQUEST, text };
         match request {
-            Word::Change(text) => serde_json::from_slice(text)
+            RouteMessage::Change(text) => serde_json::from_slice(text)
                 .map(|command| Ask::Change(Entry(command)))
                 .map_err(|error| refused(error.to_string())),
-            Word::Look => Ok(Ask::Read(())),
-            Word::Answer(_) => {
+            RouteMessage::Look => Ok(Ask::Read(())),
+            RouteMessage::Answer(_) => {
                 Err(refused("expected a request, but received a response".to_owned()))
             }
         }
     }
 
-    fn may_free_space(request: &Word) -> bool {
-        let Word::Change(text) = request else { return true };
+    fn may_free_space(request: &RouteMessage) -> bool {
+        let RouteMessage::Change(text) = request else { return true };
         serde_json::from_slice(text).ok().is_none_or(|command| S::may_free_space(&command))
     }
 
-    fn answer(answer: Word) -> Word {
+    fn answer(answer: RouteMessage) -> RouteMessage {
         answer
     }
 }

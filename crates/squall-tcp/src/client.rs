@@ -13,7 +13,7 @@ const WINDOW_START: usize = 4;
 /// Approximate limit on the total size of the responses to a client's outstanding requests.
 const WINDOW_BYTES: usize = 16 << 20;
 /// Amount of unsent output at which the member stops reading a client's requests.
-const UNHEARD_BYTES_MAX: usize = 1 << 20;
+const UNSENT_BYTES_MAX: usize = 1 << 20;
 
 /// The state of a client connection.
 ///
@@ -96,12 +96,12 @@ impl<C> Client<C> {
 
     /// Returns whether flow control allows another request.
     pub(crate) fn may_ask(&self, connection: &Connection) -> bool {
-        self.open.len() < self.window && self.unheard(connection) < UNHEARD_BYTES_MAX
+        self.open.len() < self.window && self.unheard(connection) < UNSENT_BYTES_MAX
     }
 
     /// Returns whether the client's requests are paused because it is not reading its responses.
     pub(crate) fn is_backed_up(&self, connection: &Connection) -> bool {
-        connection.waiting() > 0 && self.unheard(connection) >= UNHEARD_BYTES_MAX
+        connection.waiting() > 0 && self.unheard(connection) >= UNSENT_BYTES_MAX
     }
 
     /// Returns the number of response bytes that have not been sent yet.

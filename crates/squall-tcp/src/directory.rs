@@ -68,7 +68,7 @@ pub(crate) fn take(options: &Options) -> Result<DirectoryLock, ServeError> {
 
 /// The decision on a peer that has sent a hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum Admission {
     /// The peer is accepted.
     Heard,
     /// The decision is deferred, because one side does not belong to a group yet.
@@ -264,14 +264,14 @@ impl Directory {
 
     /// Decides whether to accept a peer, and updates the records from its hello. Changes must be
     /// persisted before they are relied on.
-    pub(crate) fn greet(&mut self, hello: &Hello) -> Standing {
+    pub(crate) fn greet(&mut self, hello: &Hello) -> Admission {
         let (from, me) = (hello.from as usize, self.me);
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
         let is_known = hello.disk == self.disks[from];
         // 0 means that the peer has no directory on record for this member.
         let their_disk_of_us = hello.disks.get(me).copied().unwrap_or(0);
         if hello.to as usize != me {
-            return Standing::Refused(format!(
+            return Admission::Refused(format!(
                 "{their_name} expected a different member at this address; check the addresses in \
                  its --members"
             ));
@@ -280,17 +280,17 @@ impl Directory {
             return self.greet_newcomer(hello, their_disk_of_us);
         }
         match (self.group, hello.group) {
-            (ours, theirs) if theirs != ours => Standing::Refused(format!(
+            (ours, theirs) if theirs != ours => Admission::Refused(format!(
                 "{their_name} and {our_name} have data from different groups; check their --data"
             )),
-            _ if hello.replaced.contains(&self.number) => Standing::Mistaken(format!(
+            _ if hello.replaced.contains(&self.number) => Admission::Mistaken(format!(
                 "{our_name} has outdated data: it has since recovered into another directory. \
                  Start it with that directory, or with an empty one and --recover {our_name}"
             )),
             _ if their_disk_of_us == self.number
                 && is_forgotten(hello.heard.get(me), &self.lives, self.incarnation) =>
             {
-                Standing::Mistaken(format!(
+                Admission::Mistaken(format!(
                     "{our_name} has an old copy of its data: {their_name} has seen a newer \
                      version, so acknowledged writes could be lost. Start it with its latest \
                      data, or with an empty directory and --recover {our_name}"
@@ -299,26 +299,26 @@ impl Directory {
             _ if is_known
                 && is_forgotten(self.heard.get(from), &hello.lives, hello.incarnation) =>
             {
-                Standing::Refused(format!("{their_name} has an old copy of its data"))
+                Admission::Refused(format!("{their_name} has an old copy of its data"))
             }
-            _ if is_known => Standing::Heard,
+            _ if is_known => Admission::Heard,
             // The peer knows the group ID, so another member has already admitted it.
             _ if self.disks[from] == 0 => {
                 self.disks[from] = hello.disk;
-                Standing::Heard
+                Admission::Heard
             }
             _ if hello.recovers && !self.replaced.contains(&hello.disk) => {
                 self.replace(from, hello.disk);
-                Standing::Heard
+                Admission::Heard
             }
-            _ => Standing::Refused(format!(
+            _ => Admission::Refused(format!(
                 "{their_name} has outdated data: it has since recovered into another directory"
             )),
         }
     }
 
     /// Handles a hello when at least one side does not belong to a group yet.
-    fn greet_newcomer(&mut self, hello: &Hello, their_disk_of_us: u64) -> Standing {
+    fn greet_newcomer(&mut self, hello: &Hello, their_disk_of_us: u64) -> Admission {
         let (from, me) = (hello.from as usize, self.me);
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
         let is_known = hello.disk == self.disks[from];
@@ -332,31 +332,31 @@ impl Directory {
                 let why = self.has_nothing_to_recover();
                 // Clear the flag, so that the next start does not try to recover again.
                 self.recovers &= why.is_none();
-                why.map_or(Standing::Waits, Standing::Mistaken)
+                why.map_or(Admission::Waits, Admission::Mistaken)
             }
             (0, theirs) if their_disk_of_us == self.number || self.recovers => {
                 (self.group, self.disks) = (theirs, hello.disks.clone());
                 self.disks.resize(self.names.len(), 0);
                 self.replaced.clone_from(&hello.replaced);
                 self.replace(me, self.number);
-                Standing::Heard
+                Admission::Heard
             }
             // Wait for the first member to admit this one.
-            (0, _) if their_disk_of_us == 0 => Standing::Waits,
-            (0, _) => Standing::Mistaken(format!(
+            (0, _) if their_disk_of_us == 0 => Admission::Waits,
+            (0, _) => Admission::Mistaken(format!(
                 "{our_name} has lost its data: {their_name} has a different directory on record \
                  for it. To avoid losing acknowledged writes, start it with --recover \
                  {our_name}, which restores its data from the other members. (If this is meant \
                  to be a new group, {their_name} still has data from an old one.)"
             )),
-            (_, 0) if is_known || hello.recovers => Standing::Waits,
+            (_, 0) if is_known || hello.recovers => Admission::Waits,
             (_, 0) if self.disks[from] == 0 => {
                 if me == 0 {
                     self.disks[from] = hello.disk;
                 }
-                Standing::Waits
+                Admission::Waits
             }
-            _ => Standing::Refused(format!(
+            _ => Admission::Refused(format!(
                 "{their_name} has lost its data, but was started without --recover"
             )),
         }

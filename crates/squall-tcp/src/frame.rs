@@ -54,7 +54,7 @@ pub(crate) struct Hello {
 
 /// A decoded message frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Carried<'b> {
+pub(crate) struct MessageFrame<'b> {
     /// The send time, from the sender's hybrid logical clock.
     pub(crate) stamp: Hybrid,
     pub(crate) msg_id: Option<u64>,
@@ -203,7 +203,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) 
 }
 
 /// Decodes a message frame.
-pub(crate) fn message(frame: &[u8]) -> Result<Carried<'_>, String> {
+pub(crate) fn message(frame: &[u8]) -> Result<MessageFrame<'_>, String> {
     let mut reader = Reader::new(frame);
     let mut stamp = Hybrid::default();
     let mut head = || -> Result<(u8, Option<u64>, Option<u64>, usize), WireError> {
@@ -217,7 +217,7 @@ pub(crate) fn message(frame: &[u8]) -> Result<Carried<'_>, String> {
     let rest = reader.rest().split_at_checked(length);
     let (name, body) = rest.ok_or("the message name is truncated")?;
     let form = if flags & IS_JSON > 0 { Form::Json } else { Form::Binary };
-    Ok(Carried { stamp, msg_id, in_reply_to, form, name: String::from_utf8_lossy(name), body })
+    Ok(MessageFrame { stamp, msg_id, in_reply_to, form, name: String::from_utf8_lossy(name), body })
 }
 
 #[cfg(test)]

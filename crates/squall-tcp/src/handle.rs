@@ -8,7 +8,7 @@ use mio::Waker;
 use squall_node::{ActorId, View, Wire};
 
 use crate::MemberHandle;
-use crate::requests::Desk;
+use crate::requests::Mailbox;
 use crate::secure::Security;
 
 /// Maximum number of queued control requests; at the limit, callers block.
@@ -19,7 +19,7 @@ const REQUESTS_MAX: usize = 64;
 pub struct Handle {
     requests: SyncSender<Request>,
     waker: Arc<Waker>,
-    desk: Arc<Desk>,
+    desk: Arc<Mailbox>,
 }
 
 /// A snapshot of a member's status.
@@ -55,7 +55,7 @@ pub(crate) struct Handles {
 }
 
 impl Handles {
-    pub(crate) fn new(waker: Arc<Waker>, desk: Arc<Desk>, members_count: usize) -> Self {
+    pub(crate) fn new(waker: Arc<Waker>, desk: Arc<Mailbox>, members_count: usize) -> Self {
         let (requests, inbox) = mpsc::sync_channel(REQUESTS_MAX);
         let first = Handle { requests, waker, desk };
         let (sent, silenced) = (vec![0; members_count], BTreeSet::new());

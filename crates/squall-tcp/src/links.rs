@@ -24,7 +24,7 @@ const PORTION_BYTES: usize = 256 << 10;
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Connect timeout, after which a new attempt starts.
-const TRYING_MAX: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// TCP user timeout: a connection is closed if sent data goes unacknowledged for this long.
 /// Otherwise the kernel's retransmission backoff would keep growing.
 const SILENCE_MS_MAX: u32 = 3_000;
@@ -61,7 +61,7 @@ pub(crate) struct Link {
 
 /// A change in a member's reachability, to be logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum Reachability {
     /// The member is unreachable for the given reason.
     Lost(String),
     /// The member is reachable again after an outage of this length.
@@ -109,12 +109,12 @@ impl Link {
     }
 
     /// Returns a change in reachability to log. Each outage is reported once, and so is its end.
-    pub(crate) fn news(&mut self, now: Instant) -> Option<News> {
+    pub(crate) fn news(&mut self, now: Instant) -> Option<Reachability> {
         let has_lasted = now.since(self.up_since) >= ACCEPTED_AFTER;
         if matches!(self.state, State::Up(_)) && has_lasted {
             let since = self.lost_since.take()?;
             let was_reported = std::mem::take(&mut self.is_reported);
-            return was_reported.then(|| News::Back(now.since(since)));
+            return was_reported.then(|| Reachability::Back(now.since(since)));
         }
         let since = *self.lost_since.get_or_insert(now);
         if self.is_reported || now.since(since) < LOST_AFTER {
@@ -126,7 +126,7 @@ impl Link {
             State::Looking => "its address is still being resolved",
             _ => "it is not responding",
         };
-        Some(News::Lost(reason.to_owned()))
+        Some(Reachability::Lost(reason.to_owned()))
     }
 
     /// Updates the hello, and reconnects immediately if the change affects the peer.
@@ -143,7 +143,7 @@ impl Link {
     pub(crate) fn next_try(&self) -> Option<Instant> {
         match self.state {
             State::Down(at) => Some(at),
-            State::Trying(_, since) => Some(since + TRYING_MAX),
+            State::Trying(_, since) => Some(since + CONNECT_TIMEOUT),
             State::Looking | State::Up(_) => None,
         }
     }
@@ -346,7 +346,7 @@ mod tests {
         link.state = State::Looking;
         assert_eq!(link.news(Instant(0)), None);
         let reason = "its address is still being resolved".to_owned();
-        assert_eq!(link.news(Instant(0) + LOST_AFTER), Some(News::Lost(reason)));
+        assert_eq!(link.news(Instant(0) + LOST_AFTER), Some(Reachability::Lost(reason)));
         assert_eq!(link.news(Instant(0) + LOST_AFTER.times(2)), None);
     }
 

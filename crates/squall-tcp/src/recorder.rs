@@ -24,7 +24,7 @@ pub(crate) struct At {
 
 /// The sender of a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Speaker<'a> {
+pub(crate) struct MessageSource<'a> {
     pub(crate) name: &'a str,
     /// The send timestamp, if the sender is another member.
     pub(crate) sent: Option<Hybrid>,
@@ -108,7 +108,7 @@ impl Recorder {
         &mut self,
         at: At,
         input: &DriverInput<'_>,
-        from: Option<Speaker<'_>>,
+        from: Option<MessageSource<'_>>,
     ) -> u64 {
         match input {
             DriverInput::Message(arrival) => {

@@ -24,12 +24,12 @@ const OPEN_BYTES_MAX: usize = 32 << 20;
 ///
 /// Each outstanding request counts as a separate client.
 pub struct MemberHandle<M> {
-    desk: Arc<Desk>,
+    desk: Arc<Mailbox>,
     messages: PhantomData<fn(M) -> M>,
 }
 
 impl<M: Wire> MemberHandle<M> {
-    pub(crate) const fn new(desk: Arc<Desk>) -> Self {
+    pub(crate) const fn new(desk: Arc<Mailbox>) -> Self {
         Self { desk, messages: PhantomData }
     }
 
@@ -46,7 +46,7 @@ impl<M: Wire> MemberHandle<M> {
         let (name, form) = (request.name().into_owned(), request.form());
         drop(request);
         self.desk.enter(Call { name, form, body, answer })?;
-        let visit = Visit(&self.desk);
+        let visit = CancelGuard(&self.desk);
         let answer = answered.await;
         mem::forget(visit);
         let answer = answer.map_err(|_| crashed("the member has stopped".to_owned()))?;
@@ -88,9 +88,9 @@ impl<M> fmt::Debug for MemberHandle<M> {
 }
 
 /// A guard that notifies the member if a request's future is dropped before it completes.
-struct Visit<'d>(&'d Desk);
+struct CancelGuard<'d>(&'d Mailbox);
 
-impl Drop for Visit<'_> {
+impl Drop for CancelGuard<'_> {
     fn drop(&mut self) {
         self.0.has_left.store(true, Ordering::Release);
         // A stopped member does not need to be woken.
@@ -109,7 +109,7 @@ pub(crate) struct Call {
 
 /// The mailbox through which other threads reach the member.
 #[derive(Debug)]
-pub(crate) struct Desk {
+pub(crate) struct Mailbox {
     waker: Arc<Waker>,
     inbox: Mutex<Inbox>,
     /// Whether a caller has dropped its request before the response.
@@ -128,7 +128,7 @@ struct Inbox {
     is_over: bool,
 }
 
-impl Desk {
+impl Mailbox {
     pub(crate) fn new(waker: Arc<Waker>) -> Self {
         Self { waker, inbox: Mutex::default(), has_left: AtomicBool::new(false) }
     }

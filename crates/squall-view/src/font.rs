@@ -59,7 +59,7 @@ impl Font {
             Anchor::Middle => x - self.width(text, size) / 2.0,
             Anchor::End => x - self.width(text, size),
         };
-        let mut pencil = Pencil { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
+        let mut pencil = GlyphPath { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
         for char in text.chars() {
             self.0.outline_glyph(self.0.glyph_index(char).unwrap_or_default(), &mut pencil);
             pencil.at.0 += self.advance(char) * pencil.scale;
@@ -78,19 +78,19 @@ impl Font {
 }
 
 /// Builds a path from glyph outlines, flipping the font's upward y axis.
-struct Pencil {
+struct GlyphPath {
     path: PathBuilder,
     at: (f32, f32),
     scale: f32,
 }
 
-impl Pencil {
+impl GlyphPath {
     fn place(&self, x: f32, y: f32) -> (f32, f32) {
         (self.at.0 + x * self.scale, self.at.1 - y * self.scale)
     }
 }
 
-impl OutlineBuilder for Pencil {
+impl OutlineBuilder for GlyphPath {
     fn move_to(&mut self, x: f32, y: f32) {
         let (x, y) = self.place(x, y);
         self.path.move_to(x, y);

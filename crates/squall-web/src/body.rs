@@ -16,7 +16,7 @@ use crate::{Error, Warnings};
 /// Timeout for receiving a complete body.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// Maximum bytes drained from an oversized body. Beyond this, the client may not see the error.
-const FORGOTTEN_BYTES_MAX: usize = 64 << 20;
+const DRAINED_BYTES_MAX: usize = 64 << 20;
 
 /// Limits on client requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ async fn read(mut body: Body, limits: Limits) -> Result<Vec<u8>, Error> {
         size += data.len();
         if size <= limits.body_bytes {
             bytes.extend_from_slice(&data);
-        } else if size > FORGOTTEN_BYTES_MAX {
+        } else if size > DRAINED_BYTES_MAX {
             break;
         }
     }

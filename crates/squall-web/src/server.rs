@@ -28,7 +28,7 @@ const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
 /// Grace period for in-flight requests at shutdown.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
 /// Delay before retrying after `accept` fails.
-const REST: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A running server, which shuts down when this value is dropped.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ pub fn start_api(
         .layer(Extension(limits));
     // Layers run after routing, so the path is changed in an outer router.
     let router = Router::new().fallback_service(router).layer(middleware::map_request(trim_slash));
-    run(listener, Talk::Http(router), entry.tls)
+    run(listener, ServeMode::Http(router), entry.tls)
 }
 
 /// Treats `/task/` as `/task`. A longer path keeps its slash, which may be part of a key.
@@ -106,7 +106,7 @@ async fn trim_slash(mut request: Request) -> Request {
 /// # Errors
 /// Fails if the listener, runtime or thread cannot be set up.
 pub fn start_tunnel(listener: TcpListener, tls: Tls, to: SocketAddr) -> io::Result<Running> {
-    run(listener, Talk::Tunnel(to), Some(tls))
+    run(listener, ServeMode::Tunnel(to), Some(tls))
 }
 
 /// Serves the routes without access control.
@@ -114,17 +114,17 @@ pub fn start_tunnel(listener: TcpListener, tls: Tls, to: SocketAddr) -> io::Resu
 /// # Errors
 /// Fails if the listener, runtime or thread cannot be set up.
 pub fn start(listener: TcpListener, router: Router, limits: Limits) -> io::Result<Running> {
-    run(listener, Talk::Http(router.layer(DefaultBodyLimit::max(limits.body_bytes))), None)
+    run(listener, ServeMode::Http(router.layer(DefaultBodyLimit::max(limits.body_bytes))), None)
 }
 
 /// The way in which connections are served.
 #[derive(Clone)]
-enum Talk {
+enum ServeMode {
     Http(Router),
     Tunnel(SocketAddr),
 }
 
-fn run(listener: TcpListener, talk: Talk, tls: Option<Tls>) -> io::Result<Running> {
+fn run(listener: TcpListener, talk: ServeMode, tls: Option<Tls>) -> io::Result<Running> {
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -142,7 +142,7 @@ fn run(listener: TcpListener, talk: Talk, tls: Option<Tls>) -> io::Result<Runnin
 
 async fn serve(
     listener: tokio::net::TcpListener,
-    talk: Talk,
+    talk: ServeMode,
     tls: Option<Tls>,
     mut ends: watch::Receiver<()>,
 ) {
@@ -157,7 +157,7 @@ async fn serve(
             (place, accepted) = next => match accepted {
                 Ok((stream, _)) => (place, stream),
                 Err(_) => {
-                    sleep(REST).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             },
@@ -183,7 +183,7 @@ async fn serve(
     timeout(END_TIME_MAX, places.acquire_many(CONNECTIONS_MAX)).await.ok();
 }
 
-impl Talk {
+impl ServeMode {
     /// Serves one connection until it closes or the server shuts down.
     async fn with(
         self,

@@ -93,7 +93,7 @@ impl Account {
             edits: in_force::edits(&report.history),
             cut_messages: report.marks.remove(CUT_MESSAGES),
             outages: liveness::outages(plan, &report.history),
-            findings: without_last_words(group(report.findings), &report.exits),
+            findings: without_exit_exceptions(group(report.findings), &report.exits),
             exits: report.exits,
             net: report.net,
             end: report.end,
@@ -121,7 +121,7 @@ impl Account {
         let path = folder.join("results.json");
         let text = fs::read_to_string(&path).map_err(|why| KeptError::Read(path.clone(), why))?;
         let wrong = |why: String| KeptError::Damaged(path.clone(), why);
-        let told: Told = serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
+        let told: SavedResults = serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
         let (recorded, last) = read_trace(plan, &folder.join("trace.jsonl"))?;
         // Findings produced by the checkers will be recomputed.
         let found = told.findings.into_iter().filter(|found| !found.is_of_judge());
@@ -156,7 +156,7 @@ impl Account {
 
 /// Removes the exceptions of nodes that exited on their own, since those are reported with the
 /// exit.
-fn without_last_words(
+fn without_exit_exceptions(
     findings: Vec<(Finding, u64)>,
     exits: &[(String, String)],
 ) -> Vec<(Finding, u64)> {
@@ -233,7 +233,7 @@ fn fault(plan: &Plan, line: &Line<'_>) -> Option<RecordedWhat> {
 
 /// The fields of `results.json` that the checkers cannot recompute.
 #[derive(Deserialize)]
-struct Told {
+struct SavedResults {
     faults: Faults,
     findings: Vec<Found>,
     #[serde(default)]

@@ -275,7 +275,7 @@ fn judge_account(plan: &Plan, mut run: Account, cores: Cores) -> Judged {
         run.findings.retain(|(finding, _)| finding.code != recovery::REPLICATED);
     }
     let has_begun = run.history.events.iter().any(|event| event.process.is_client());
-    requests::without_told(&mut run.findings, &promised.findings);
+    requests::remove_reported_exceptions(&mut run.findings, &promised.findings);
     let mut findings = run.findings.clone();
     findings.extend(promised.findings);
     let word = word(&promised.promises, &findings, &run);
@@ -316,7 +316,7 @@ const ANSWERED_TWICE: &str = "SQ05";
 const REFUSALS_COUNT: &[Name] = &[Cow::Borrowed("cas")];
 
 /// The results of the checkers.
-struct Promised {
+struct CheckResults {
     promises: Vec<(&'static str, Outcome)>,
     /// Statistics that do not affect the verdict.
     others: Vec<(&'static str, Outcome)>,
@@ -324,7 +324,7 @@ struct Promised {
     findings: Vec<(Finding, u64)>,
 }
 
-fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
+fn promised(plan: &Plan, run: &Account, cores: Cores) -> CheckResults {
     let history = &run.history;
     let mut faults = run.in_force.clone();
     faults.extend(cut_off(history));
@@ -372,7 +372,7 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> Promised {
         promises.push((FAULTS_TAKE_EFFECT, outcome));
     }
     others.push(("exceptions", statistics::exceptions(history)));
-    Promised { promises, others, findings }
+    CheckResults { promises, others, findings }
 }
 
 /// Returns the verdict of a run. The first matching row applies:

@@ -16,7 +16,7 @@ mod generate;
 mod knobs;
 
 mod clients;
-mod doomed;
+mod panicking_clients;
 mod progress;
 pub mod workloads;
 
@@ -24,7 +24,7 @@ pub mod nodes;
 pub mod services;
 
 mod account;
-mod house;
+mod sandbox;
 mod in_force;
 mod judge;
 mod liveness;
@@ -59,7 +59,7 @@ pub use difference::Difference;
 pub use double::{Divergence, compare, double_run, trace_of};
 pub use errors::ERRORS;
 pub use generate::{Clock, plan, plan_aimed, plan_with};
-pub use house::guard_programs_with;
+pub use sandbox::guard_programs_with;
 pub use in_force::is_impossible;
 pub use judge::{Asserted, Judged, judge, judge_kept};
 pub use knobs::{LWW_REPLICAS_MAX, OPTION_LIMITS};

@@ -17,8 +17,8 @@ use squall_world::{
 };
 
 use crate::clients::Clients;
-use crate::doomed::Doomed;
-use crate::house;
+use crate::panicking_clients::PanickingClients;
+use crate::sandbox;
 use crate::knobs;
 use crate::nodes::{self, Embedded, Seat};
 use crate::services::{SERVICES, Service};
@@ -70,7 +70,7 @@ pub fn build(plan: &Arc<Plan>) -> Result<World, RunError> {
 /// Like [`build`], but with the given bounds.
 pub(crate) fn build_within(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, RunError> {
     let build = Build::new(plan, bounds)?;
-    if has_program(plan) { house::settle(build, plan) } else { build.embedded() }
+    if has_program(plan) { sandbox::settle(build, plan) } else { build.embedded() }
 }
 
 /// Runs a plan in virtual time, writing the trace to `sink` if one is given.
@@ -159,7 +159,7 @@ impl Build {
         }
         let clients = Clients::new(plan, workload, nodes, actor(members.len()));
         if plan.law_breaker.as_deref() == Some(PANIC) {
-            world.settle_clients(Box::new(Doomed(clients)));
+            world.settle_clients(Box::new(PanickingClients(clients)));
         } else {
             world.settle_clients(Box::new(clients));
         }
@@ -253,16 +253,16 @@ pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Pro
     let processes = Processes::new(guard, births).map_err(environment)?;
     let log = |name: &str| -> io::Result<Box<dyn Write + Send>> {
         let log = File::create(logs.join(format!("{name}.log")))?;
-        Ok(if shows_stderr { Box::new(Both::new(log, name)) } else { Box::new(log) })
+        Ok(if shows_stderr { Box::new(TeeLog::new(log, name)) } else { Box::new(log) })
     };
     let residence =
-        Residence { processes: &processes, data: &data, env: &env, log: &log, kept: None };
+        ProcessContext { processes: &processes, data: &data, env: &env, log: &log, kept: None };
     let world = settle_programs(build, plan, &residence)?;
     Ok((world, processes))
 }
 
 /// The resources that external programs need in order to run.
-pub(crate) struct Residence<'a> {
+pub(crate) struct ProcessContext<'a> {
     pub processes: &'a Processes,
     /// The parent of the nodes' data directories.
     pub data: &'a Path,
@@ -278,7 +278,7 @@ pub(crate) struct Residence<'a> {
 pub(crate) fn settle_programs(
     mut build: Build,
     plan: &Arc<Plan>,
-    residence: &Residence<'_>,
+    residence: &ProcessContext<'_>,
 ) -> Result<World, RunError> {
     for (at, name) in plan.nodes.iter().enumerate() {
         let Some(spec) = spec_of(plan, name, residence) else {
@@ -314,7 +314,7 @@ pub(crate) fn settle_programs(
 }
 
 /// Returns the process specification of a node, or `None` for a built-in node.
-fn spec_of(plan: &Plan, name: &str, residence: &Residence<'_>) -> Option<ProcessSpec> {
+fn spec_of(plan: &Plan, name: &str, residence: &ProcessContext<'_>) -> Option<ProcessSpec> {
     Some(ProcessSpec {
         program: program_of(plan, name)?.into(),
         args: args(plan).into_iter().map(Into::into).collect(),
@@ -341,13 +341,13 @@ pub fn timer_is_here() -> (OsString, OsString) {
 }
 
 /// A log writer that also copies each line to stderr, prefixed with the node's name.
-struct Both {
+struct TeeLog {
     log: File,
     name: String,
     is_within_line: bool,
 }
 
-impl Both {
+impl TeeLog {
     fn new(log: File, name: &str) -> Self {
         Self { log, name: format!("{name}: "), is_within_line: false }
     }
@@ -365,7 +365,7 @@ impl Both {
     }
 }
 
-impl Write for Both {
+impl Write for TeeLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.log.write(bytes)?;
         // Only the log file matters; stderr may be closed.

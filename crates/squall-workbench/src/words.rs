@@ -47,7 +47,7 @@ pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
 /// # Errors
 /// If the plan cannot be run.
 pub fn listen(plan: &Arc<Plan>) -> Result<(Report, Talk), RunError> {
-    let heard = Heard { nodes: plan.nodes.clone(), ..Heard::default() };
+    let heard = TrafficRecorder { nodes: plan.nodes.clone(), ..TrafficRecorder::default() };
     let words = Arc::clone(&heard.words);
     let mut world = build(plan)?;
     world.record(Box::new(heard), &header(plan));
@@ -84,13 +84,13 @@ struct Uses {
 
 /// A trace writer that collects message types.
 #[derive(Default)]
-struct Heard {
+struct TrafficRecorder {
     nodes: Vec<String>,
     line: Vec<u8>,
     words: Arc<Mutex<BTreeMap<String, Uses>>>,
 }
 
-impl Heard {
+impl TrafficRecorder {
     fn hear(&self, line: &Line<'_>) {
         let is_node = |name: &str| self.nodes.iter().any(|node| node == name);
         let (Some(to), Some(name)) = (&line.to, &line.name) else { return };
@@ -108,7 +108,7 @@ impl Heard {
     }
 }
 
-impl Write for Heard {
+impl Write for TrafficRecorder {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         for piece in bytes.split_inclusive(|&b| b == b'\n') {
             self.line.extend_from_slice(piece);

@@ -199,13 +199,13 @@ impl Journal {
     fn end_line(&mut self) {
         self.buffer.push(b'\n');
         if self.buffer.len() >= BUFFER_BYTES {
-            self.hand_on();
+            self.write_buffer();
         }
     }
 
     /// Flushes the remaining output and returns the first write error, if any.
     pub(crate) fn close(&mut self) -> Option<io::Error> {
-        self.hand_on();
+        self.write_buffer();
         if let Some(sink) = &mut self.sink
             && let Err(error) = sink.flush()
         {
@@ -224,7 +224,7 @@ impl Journal {
     }
 
     /// Writes the buffered output to the sink.
-    pub(crate) fn hand_on(&mut self) {
+    pub(crate) fn write_buffer(&mut self) {
         if let Some(sink) = &mut self.sink
             && self.error.is_none()
             && let Err(error) = sink.write_all(&self.buffer)

@@ -50,7 +50,7 @@ pub struct Trigger {
 
 /// An event that a trigger can match.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Happening<'a> {
+pub(crate) enum TriggerEvent<'a> {
     Sent { name: &'a str, from: &'a str, to: &'a str },
     Received { name: &'a str, from: &'a str, to: &'a str },
     Note { name: &'a str, node: &'a str },
@@ -64,23 +64,23 @@ impl Trigger {
     pub const ANY_FILE: &'static str = "*";
 
     /// Returns `true` if the event matches this trigger, ignoring `nth`.
-    pub(crate) fn matches(&self, happening: Happening<'_>) -> bool {
+    pub(crate) fn matches(&self, happening: TriggerEvent<'_>) -> bool {
         let is = |wanted: &Option<String>, found: &str| wanted.as_deref() == Some(found);
         let may_be = |wanted: &Option<String>, found: &str| wanted.is_none() || is(wanted, found);
         match happening {
-            Happening::Sent { name, from, to } => {
+            TriggerEvent::Sent { name, from, to } => {
                 is(&self.sent, name) && may_be(&self.from, from) && may_be(&self.to, to)
             }
-            Happening::Received { name, from, to } => {
+            TriggerEvent::Received { name, from, to } => {
                 is(&self.received, name) && may_be(&self.from, from) && may_be(&self.to, to)
             }
-            Happening::Note { name, node } => is(&self.note, name) && may_be(&self.node, node),
-            Happening::Write { file, node } => {
+            TriggerEvent::Note { name, node } => is(&self.note, name) && may_be(&self.node, node),
+            TriggerEvent::Write { file, node } => {
                 (is(&self.write, file) || is(&self.write, Self::ANY_FILE))
                     && may_be(&self.node, node)
             }
-            Happening::SyncStart { node } => is(&self.sync_start, node),
-            Happening::SyncEnd { node } => is(&self.sync_end, node),
+            TriggerEvent::SyncStart { node } => is(&self.sync_start, node),
+            TriggerEvent::SyncEnd { node } => is(&self.sync_end, node),
         }
     }
 

@@ -9,10 +9,10 @@ use crate::plan::ClockKind;
 /// A handle that wakes the event loop, for example when a host has output. It is cheap to clone and
 /// can be sent to other threads.
 #[derive(Clone, Debug)]
-pub struct Doorbell(Sender<Visitor>);
+pub struct Doorbell(Sender<Wakeup>);
 
 #[derive(Clone, Copy, Debug)]
-enum Visitor {
+enum Wakeup {
     Host(usize),
     Caller,
     Stop,
@@ -20,7 +20,7 @@ enum Visitor {
 
 /// The reason that the event loop woke up.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Ring {
+pub(crate) enum WakeReason {
     /// The next event is due. Holds the current time.
     Due(u64),
     /// A host has output. Holds the current time and the host's index.
@@ -33,12 +33,12 @@ pub(crate) enum Ring {
     Nothing,
 }
 
-impl Visitor {
-    const fn ring(self, now: u64) -> Ring {
+impl Wakeup {
+    const fn ring(self, now: u64) -> WakeReason {
         match self {
-            Self::Host(place) => Ring::Host(now, place),
-            Self::Caller => Ring::Caller(now),
-            Self::Stop => Ring::Stop,
+            Self::Host(place) => WakeReason::Host(now, place),
+            Self::Caller => WakeReason::Caller(now),
+            Self::Stop => WakeReason::Stop,
         }
     }
 }
@@ -52,17 +52,17 @@ impl Doorbell {
     /// Signals that the host at index `place` has output.
     pub fn ring(&self, place: usize) {
         // Sending fails once the run is over, which is harmless.
-        self.0.send(Visitor::Host(place)).ok();
+        self.0.send(Wakeup::Host(place)).ok();
     }
 
     /// Makes [`World::turn`](crate::World::turn) return even though no event is due.
     pub fn call(&self) {
-        self.0.send(Visitor::Caller).ok();
+        self.0.send(Wakeup::Caller).ok();
     }
 
     /// Asks the run to stop.
     pub fn stop(&self) {
-        self.0.send(Visitor::Stop).ok();
+        self.0.send(Wakeup::Stop).ok();
     }
 }
 
@@ -76,8 +76,8 @@ pub(crate) struct Clock {
     start: Option<time::Instant>,
     /// The wall-clock time at the start of the run, in ns since 1970.
     epoch_ns: u64,
-    visitors: Receiver<Visitor>,
-    doorbell: Sender<Visitor>,
+    visitors: Receiver<Wakeup>,
+    doorbell: Sender<Wakeup>,
     asked: u32,
     due_in_a_row: u32,
 }
@@ -112,13 +112,13 @@ impl Clock {
         self.epoch_ns.saturating_add(now)
     }
 
-    pub(crate) fn wait(&mut self, now: u64, due: Option<u64>) -> Ring {
+    pub(crate) fn wait(&mut self, now: u64, due: Option<u64>) -> WakeReason {
         let Some(start) = self.start else { return self.jump(now, due) };
         loop {
             let now = elapsed_ns(start);
             if due.is_some_and(|due| due <= now) && self.due_in_a_row < DUE_IN_A_ROW_MAX {
                 self.due_in_a_row += 1;
-                return Ring::Due(now);
+                return WakeReason::Due(now);
             }
             self.due_in_a_row = 0;
             match self.visitors.try_recv() {
@@ -126,7 +126,7 @@ impl Clock {
                 Err(TryRecvError::Empty | TryRecvError::Disconnected) => {}
             }
             let wait = match due {
-                Some(due) if due <= now => return Ring::Due(now),
+                Some(due) if due <= now => return WakeReason::Due(now),
                 Some(due) => time::Duration::from_nanos(due - now),
                 None => time::Duration::from_secs(3600),
             };
@@ -146,14 +146,14 @@ impl Clock {
     #[inline(always)]
     pub(crate) fn is_stopped(&mut self) -> bool {
         self.asked = self.asked.wrapping_add(1);
-        self.asked.is_multiple_of(1024) && matches!(self.visitors.try_recv(), Ok(Visitor::Stop))
+        self.asked.is_multiple_of(1024) && matches!(self.visitors.try_recv(), Ok(Wakeup::Stop))
     }
 
-    fn jump(&mut self, now: u64, due: Option<u64>) -> Ring {
+    fn jump(&mut self, now: u64, due: Option<u64>) -> WakeReason {
         if self.is_stopped() {
-            return Ring::Stop;
+            return WakeReason::Stop;
         }
-        due.map_or(Ring::Nothing, |due| Ring::Due(due.max(now)))
+        due.map_or(WakeReason::Nothing, |due| WakeReason::Due(due.max(now)))
     }
 }
 

@@ -19,7 +19,7 @@ use crate::cli::{BenchArgs, Varied, with_values};
 use crate::exit::{Failure, INTERRUPTED};
 use crate::out::{Status, plain, remark, say, shell_word};
 use crate::stop;
-use crate::test::{Request, drawn_seed, millionths, perform, stamp};
+use crate::test::{Request, random_seed, millionths, perform, stamp};
 
 /// Maximum number of runs. A larger count is almost certainly a mistake.
 const COMBINATIONS_MAX: usize = 1_000;
@@ -60,7 +60,7 @@ pub(crate) fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     }
     stop::listen();
     let first = combinations.first().and_then(|it| it.request.seed);
-    let seed = first.unwrap_or_else(drawn_seed);
+    let seed = first.unwrap_or_else(random_seed);
     let command = command(typed, first.is_none().then_some(seed));
     let mut bench = Bench { varied, command, rows: Vec::new() };
     if args.test.json {

@@ -19,7 +19,7 @@ const FIELD_CHARS_MAX: usize = 40;
 /// Maximum length of a transaction in a message, in characters.
 const TRANSACTION_CHARS_MAX: usize = 80;
 /// Fields that do not affect the meaning of an operation.
-const HARMLESS: &[&str] = &[
+const IRRELEVANT_FIELDS: &[&str] = &[
     "request",
     "host",
     "server",
@@ -46,7 +46,7 @@ const HARMLESS: &[&str] = &[
 ];
 
 /// Common synonyms for function names, matched case-insensitively.
-const CALLED: &[(&str, &str)] = &[
+const SYNONYMS: &[(&str, &str)] = &[
     ("insert", "add"),
     ("load", "read"),
     ("fetch", "read"),
@@ -68,7 +68,7 @@ pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
     let letters = |f: &str| -> String {
         f.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect()
     };
-    let known = |f: &str| CALLED.iter().find(|(other, _)| *other == letters(f)).map(|it| it.1);
+    let known = |f: &str| SYNONYMS.iter().find(|(other, _)| *other == letters(f)).map(|it| it.1);
     let renamed: Vec<&str> = functions.iter().map(|f| known(f).unwrap_or(f)).collect();
     let fits = |checker: &Checker| renamed.iter().all(|f| checker.knows(f));
     let names = functions.iter().filter_map(|f| Some(format!("{} for {f}", known(f)?)));
@@ -300,7 +300,7 @@ fn unread(history: &History) -> Option<String> {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
     let mut fields: BTreeMap<&str, (usize, BTreeSet<&Value>)> = BTreeMap::new();
     for (name, value) in clients().flat_map(|event| &event.other) {
-        let is_read = HARMLESS.contains(&&**name) || is_known_field(name);
+        let is_read = IRRELEVANT_FIELDS.contains(&&**name) || is_known_field(name);
         if !is_read && !checkers::tells_outcome(name, value) {
             let (count, different) = fields.entry(name).or_default();
             *count += 1;

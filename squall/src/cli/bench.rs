@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::{Arg, Args, CommandFactory, Parser};
 
-use super::mistakes::complaint;
+use super::mistakes::parse_error_line;
 use super::{Cli, TestArgs, Verb, unknown};
 use crate::exit::Failure;
 
@@ -24,7 +24,7 @@ determines the exit code.";
 const COMBINATIONS: &str = "Combinations";
 
 /// Hides the flags that request or report multiple runs of a test, which do not apply here.
-pub(super) fn without_many(arg: Arg) -> Arg {
+pub(super) fn hide_multi_run(arg: Arg) -> Arg {
     let is_many =
         ["seeds", "jobs", "test_count", "double", "junit"].contains(&arg.get_id().as_str());
     arg.hide(is_many)
@@ -98,6 +98,6 @@ pub(crate) fn with_values(
     match Cli::try_parse_from(words) {
         Ok(Cli { verb: Some(Verb::Bench(args)) }) => Ok(args.test),
         Ok(_) => unreachable!("the subcommand has not changed"),
-        Err(error) => Err(Failure::usage(complaint(&error))),
+        Err(error) => Err(Failure::usage(parse_error_line(&error))),
     }
 }

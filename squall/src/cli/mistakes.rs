@@ -17,18 +17,18 @@ const REFUSED: &[(&str, &str)] =
 
 /// Reports a usage error in one line and returns exit code 64, overriding clap's default. Help and
 /// version requests return 0.
-pub(crate) fn wrong_usage(error: &clap::Error) -> ExitCode {
+pub(crate) fn report_usage_error(error: &clap::Error) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => match error.print() {
             Err(why) if why.kind() != std::io::ErrorKind::BrokenPipe => Failure::from(why).tell(),
             _ => ExitCode::SUCCESS,
         },
-        _ => Failure::usage(complaint(error)).tell(),
+        _ => Failure::usage(parse_error_line(error)).tell(),
     }
 }
 
 /// Formats a parser error as a single line.
-pub(super) fn complaint(error: &clap::Error) -> String {
+pub(super) fn parse_error_line(error: &clap::Error) -> String {
     let of = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         _ => None,
@@ -63,7 +63,7 @@ pub(super) fn complaint(error: &clap::Error) -> String {
 
 /// Replaces Unicode dashes before a known flag with ASCII hyphens. Such dashes are common in pasted
 /// text.
-pub(crate) fn mend_dashes(args: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn normalize_dashes(args: Vec<OsString>) -> Vec<OsString> {
     let command = Cli::command();
     let mut flags: Vec<String> = Vec::new();
     for verb in command.get_subcommands() {
@@ -104,7 +104,7 @@ const LISTS: &[&str] = &[
 
 /// Removes spaces around the commas in a list, so that `--nemesis partition, kill` is parsed as one
 /// list rather than two arguments.
-pub(crate) fn mend_lists(args: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn normalize_lists(args: Vec<OsString>) -> Vec<OsString> {
     let mut mended: Vec<OsString> = Vec::with_capacity(args.len());
     let (mut is_over, mut is_list) = (false, false);
     for arg in args {
@@ -117,25 +117,25 @@ pub(crate) fn mend_lists(args: Vec<OsString>) -> Vec<OsString> {
         let before = mended.last().and_then(|last| last.to_str()).unwrap_or_default();
         let goes_on = is_list && (before.ends_with(',') || text.starts_with(','));
         if goes_on && !text.starts_with('-') {
-            let whole = format!("{before}{}", without_blanks(text));
+            let whole = format!("{before}{}", trim_items(text));
             mended.pop();
             mended.push(whole.into());
             continue;
         }
         is_list = LISTS.contains(&before) && !text.starts_with('-')
             || text.split_once('=').is_some_and(|(flag, _)| LISTS.contains(&flag));
-        mended.push(if is_list { without_blanks(text).into() } else { arg });
+        mended.push(if is_list { trim_items(text).into() } else { arg });
     }
     mended
 }
 
-fn without_blanks(list: &str) -> String {
+fn trim_items(list: &str) -> String {
     list.split(',').map(str::trim).collect::<Vec<_>>().join(",")
 }
 
 /// Returns an error message if faults are separated by spaces instead of commas. Otherwise the
 /// second fault would be passed to the node as an argument and never injected.
-pub(crate) fn torn_list(args: &[OsString]) -> Option<String> {
+pub(crate) fn space_separated_faults(args: &[OsString]) -> Option<String> {
     let ours = args.iter().take_while(|arg| *arg != "--").filter_map(|arg| arg.to_str());
     let ours: Vec<&str> = ours.collect();
     let at = ours.iter().position(|arg| *arg == "--nemesis")?;

@@ -32,7 +32,7 @@ pub(crate) use self::learn::{
     LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs,
 };
 pub(crate) use self::mistakes::{
-    is_typo, mend_dashes, mend_lists, torn_list, unknown, wrong_usage,
+    is_typo, normalize_dashes, normalize_lists, space_separated_faults, unknown, report_usage_error,
 };
 pub(crate) use self::new::NewArgs;
 pub(crate) use self::node::NodeArgs;
@@ -89,7 +89,7 @@ pub(crate) enum Verb {
         before_help = bench::EXAMPLES,
         after_help = bench::AFTER,
         allow_negative_numbers = true,
-        mut_args = bench::without_many
+        mut_args = bench::hide_multi_run
     )]
     Bench(Box<BenchArgs>),
     /// Watch a cluster in a browser and inject faults interactively.
@@ -97,7 +97,7 @@ pub(crate) enum Verb {
         before_help = play::EXAMPLES,
         after_help = play::AFTER,
         allow_negative_numbers = true,
-        mut_args = play::for_people
+        mut_args = play::for_interactive
     )]
     Play(Box<PlayArgs>),
     /// Demonstrate a buggy service and explain why it fails.

@@ -17,7 +17,7 @@ isolate n2, heal, write x 7 at n3, read x at n3, wait 2s, status, finish.
 Your actions are saved as a plan, so squall replay can reproduce the run.";
 
 /// Defaults that make a run easy to follow: a low request rate and a visible message latency.
-const USUAL: &[(&str, &str, &str)] = &[
+const INTERACTIVE_DEFAULTS: &[(&str, &str, &str)] = &[
     ("rate", "2", "Total requests per second across all clients [default: 2]"),
     ("time_limit", "1h", "How long the run lasts unless you type finish [default: 1h]"),
     (
@@ -27,19 +27,19 @@ const USUAL: &[(&str, &str, &str)] = &[
     ),
 ];
 /// Flags that do not apply to an interactive run.
-const MEANINGLESS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
+const HIDDEN_FLAGS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
 /// Placeholder for a latency that is long enough to make messages visible.
 const SLOW: &str = "visible";
 
 /// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
 /// default.
-pub(super) fn for_people(arg: Arg) -> Arg {
-    let arg = bench::without_many(arg);
+pub(super) fn for_interactive(arg: Arg) -> Arg {
+    let arg = bench::hide_multi_run(arg);
     let id = arg.get_id().as_str().to_owned();
-    match USUAL.iter().find(|(name, ..)| *name == id) {
+    match INTERACTIVE_DEFAULTS.iter().find(|(name, ..)| *name == id) {
         Some((_, value, help)) => arg.default_value(*value).hide_default_value(true).help(*help),
         None => {
-            let is_hidden = arg.is_hide_set() || MEANINGLESS.contains(&id.as_str());
+            let is_hidden = arg.is_hide_set() || HIDDEN_FLAGS.contains(&id.as_str());
             arg.hide(is_hidden)
         }
     }

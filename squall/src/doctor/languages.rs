@@ -6,7 +6,7 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use super::{Found, State};
+use super::{CheckResult, State};
 
 /// A language, with the commands that print its version and where to get it.
 struct Language {
@@ -43,10 +43,10 @@ const LANGUAGES: &[Language] = &[
 ];
 
 /// Timeout for a version command.
-const PATIENCE: Duration = Duration::from_secs(10);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Probes all languages in parallel.
-pub(super) fn find() -> Vec<Found> {
+pub(super) fn find() -> Vec<CheckResult> {
     thread::scope(|scope| {
         let asked: Vec<_> =
             LANGUAGES.iter().map(|language| scope.spawn(|| language.find())).collect();
@@ -55,13 +55,13 @@ pub(super) fn find() -> Vec<Found> {
 }
 
 impl Language {
-    fn find(&self) -> Found {
+    fn find(&self) -> CheckResult {
         match self.commands.iter().find_map(|command| version(command)) {
-            Some(version) => Found::ok(self.name, version),
+            Some(version) => CheckResult::ok(self.name, version),
             None => {
                 let text = "not installed: nodes in this language cannot run here";
                 let help = format!("to install it: {}", self.get);
-                Found::not(State::Without, self.name, text, &help)
+                CheckResult::not(State::Without, self.name, text, &help)
             }
         }
     }
@@ -87,7 +87,7 @@ pub(crate) fn version(command: &[&str]) -> Option<String> {
         err.take(BYTES_MAX).read_to_string(&mut text).ok();
         tell.send(text).ok();
     });
-    let text = told.recv_timeout(PATIENCE);
+    let text = told.recv_timeout(VERSION_TIMEOUT);
     if text.is_err() {
         child.kill().ok();
     }

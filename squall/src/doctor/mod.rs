@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::cli::{DoctorArgs, SERVE_PORT};
 use crate::exit::{ENVIRONMENT, Failure};
-use crate::out::{Paint, is_lively, plain, say};
+use crate::out::{Paint, is_interactive, plain, say};
 
 mod languages;
 
@@ -19,7 +19,7 @@ pub(crate) use self::languages::version;
 
 /// The result of one check.
 #[derive(Clone, Debug)]
-struct Found {
+struct CheckResult {
     name: &'static str,
     state: State,
     /// Description of the result.
@@ -37,7 +37,7 @@ enum State {
     Missing,
 }
 
-impl Found {
+impl CheckResult {
     fn ok(name: &'static str, text: impl Into<String>) -> Self {
         Self { name, state: State::Ok, text: text.into(), help: None }
     }
@@ -58,10 +58,10 @@ pub(crate) fn run(args: &DoctorArgs) -> Result<u8, Failure> {
     Ok(exit)
 }
 
-fn text(all: &[Found], is_able: bool) -> String {
+fn text(all: &[CheckResult], is_able: bool) -> String {
     let paint = Paint::stdout();
     let mut text = String::new();
-    for Found { name, state, text: what, help } in all {
+    for CheckResult { name, state, text: what, help } in all {
         let mark = match state {
             State::Ok => paint.good("✓ ok     "),
             State::Without => paint.doubtful("– absent "),
@@ -80,9 +80,9 @@ fn text(all: &[Found], is_able: bool) -> String {
     format!("{text}\n{last}\n")
 }
 
-fn json_lines(all: &[Found], exit: u8) -> String {
-    let line = |found: &Found| {
-        let Found { name, state, text, help } = found;
+fn json_lines(all: &[CheckResult], exit: u8) -> String {
+    let line = |found: &CheckResult| {
+        let CheckResult { name, state, text, help } = found;
         let state = match state {
             State::Ok => "ok",
             State::Without => "without",
@@ -96,15 +96,15 @@ fn json_lines(all: &[Found], exit: u8) -> String {
 }
 
 /// Checks that runs can be saved. The directory need not exist yet, and is not created.
-fn store(folder: &Path) -> Found {
+fn store(folder: &Path) -> CheckResult {
     let absolute = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let nearest = absolute.ancestors().find(|path| path.exists()).unwrap_or(&absolute);
     let shown = folder.display();
     match write_in(nearest) {
-        Ok(()) => Found::ok("store", format!("runs can be saved in {shown}")),
+        Ok(()) => CheckResult::ok("store", format!("runs can be saved in {shown}")),
         Err(error) => {
             let text = format!("runs cannot be saved in {shown}: {}: {error}", nearest.display());
-            Found::not(
+            CheckResult::not(
                 State::Missing,
                 "store",
                 text,
@@ -115,15 +115,15 @@ fn store(folder: &Path) -> Found {
 }
 
 /// Checks that temporary data directories can be created for node processes.
-fn homes() -> Found {
+fn homes() -> CheckResult {
     let folder = env::temp_dir();
     match write_in(&folder) {
         Ok(()) => {
-            Found::ok("homes", format!("nodes can store their files in {}", folder.display()))
+            CheckResult::ok("homes", format!("nodes can store their files in {}", folder.display()))
         }
         Err(error) => {
             let text = format!("nodes cannot store their files in {}: {error}", folder.display());
-            Found::not(State::Missing, "homes", text, "set TMPDIR to a writable directory")
+            CheckResult::not(State::Missing, "homes", text, "set TMPDIR to a writable directory")
         }
     }
 }
@@ -138,47 +138,47 @@ fn write_in(folder: &Path) -> std::io::Result<()> {
 const OPEN_FILES_MIN: u64 = 1_024;
 
 #[cfg(unix)]
-fn open_files() -> Found {
+fn open_files() -> CheckResult {
     use nix::sys::resource::{Resource, getrlimit};
     let name = "open files";
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) if soft >= OPEN_FILES_MIN => {
-            Found::ok(name, format!("at most {} at a time", crate::out::grouped(soft)))
+            CheckResult::ok(name, format!("at most {} at a time", crate::out::grouped(soft)))
         }
         Ok((soft, _)) => {
             let text = format!("at most {soft} at a time, which is too few for large clusters");
-            Found::not(State::Without, name, text, "ulimit -n 4096")
+            CheckResult::not(State::Without, name, text, "ulimit -n 4096")
         }
         Err(error) => {
-            Found::not(State::Without, name, format!("cannot read the limit: {error}"), "ulimit -n")
+            CheckResult::not(State::Without, name, format!("cannot read the limit: {error}"), "ulimit -n")
         }
     }
 }
 
 #[cfg(not(unix))]
-fn open_files() -> Found {
-    Found::ok("open files", "no known limit")
+fn open_files() -> CheckResult {
+    CheckResult::ok("open files", "no known limit")
 }
 
-fn proc() -> Found {
+fn proc() -> CheckResult {
     if Path::new("/proc/self/stat").is_file() {
-        return Found::ok("/proc", "all processes started by nodes can be tracked");
+        return CheckResult::ok("/proc", "all processes started by nodes can be tracked");
     }
     let text = "processes that leave their node's process group will not be stopped";
-    Found::not(State::Without, "/proc", text, "use Linux, or avoid starting daemons from nodes")
+    CheckResult::not(State::Without, "/proc", text, "use Linux, or avoid starting daemons from nodes")
 }
 
-fn port() -> Found {
+fn port() -> CheckResult {
     let free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     match (free(SERVE_PORT), free(0)) {
-        (Ok(_), _) => Found::ok("port", format!("{SERVE_PORT} is free for squall serve")),
+        (Ok(_), _) => CheckResult::ok("port", format!("{SERVE_PORT} is free for squall serve")),
         (Err(error), Ok(_)) => {
             let text = format!("{SERVE_PORT} cannot be used: {error}");
-            Found::not(State::Without, "port", text, "squall serve -p 0 uses any free port")
+            CheckResult::not(State::Without, "port", text, "squall serve -p 0 uses any free port")
         }
         (Err(error), Err(_)) => {
             let text = format!("this machine cannot listen on 127.0.0.1: {error}");
-            Found::not(
+            CheckResult::not(
                 State::Missing,
                 "port",
                 text,
@@ -188,27 +188,27 @@ fn port() -> Found {
     }
 }
 
-fn terminal() -> Found {
+fn terminal() -> CheckResult {
     let name = "terminal";
-    if is_lively(&std::io::stdout()) {
-        return Found::ok(name, "colors and a progress line are shown");
+    if is_interactive(&std::io::stdout()) {
+        return CheckResult::ok(name, "colors and a progress line are shown");
     }
     let (text, help) = if std::io::stdout().is_terminal() {
         ("plain text: CI, NO_COLOR or TERM=dumb is set", "unset them to enable colors")
     } else {
         ("plain text: the output is not a terminal", "run squall in a terminal to enable colors")
     };
-    Found::not(State::Without, name, text, help)
+    CheckResult::not(State::Without, name, text, help)
 }
 
 /// Checks that the locale can display the symbols used in diagrams and verdicts.
-fn letters() -> Found {
+fn letters() -> CheckResult {
     let set = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(|name| env::var(name).ok());
     let locale = set.into_iter().find(|value| !value.is_empty()).unwrap_or_default();
     let is_utf8 = locale.to_ascii_lowercase().replace('-', "").contains("utf8");
     if is_utf8 {
-        return Found::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
+        return CheckResult::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
     }
     let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
-    Found::not(State::Without, "letters", text, "export LANG=C.UTF-8")
+    CheckResult::not(State::Without, "letters", text, "export LANG=C.UTF-8")
 }

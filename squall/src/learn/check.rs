@@ -8,7 +8,7 @@ use serde_json::json;
 use squall_check::Verdict;
 use squall_workbench::{Judged, Word, figure};
 
-use super::course::{Facts, Star};
+use super::course::{LessonMetadata, Star};
 use super::map::stars_of;
 use super::place::Place;
 use super::progress::{DONE, Progress};
@@ -23,7 +23,7 @@ use crate::test::{Decisive, report};
 
 /// The star and seed that failed last, which are tried first next time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Suspect {
+pub(super) struct LastFailure {
     star: usize,
     seed: u64,
 }
@@ -38,23 +38,23 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if facts.star.is_empty() {
         return questions::ask(&place, &facts);
     }
-    Examiner { place: &place, facts: &facts, args }.judge(&mut None, false)
+    Grader { place: &place, facts: &facts, args }.judge(&mut None, false)
 }
 
 /// Awards stars to a lesson's program.
-pub(super) struct Examiner<'a> {
+pub(super) struct Grader<'a> {
     pub(super) place: &'a Place,
-    pub(super) facts: &'a Facts,
+    pub(super) facts: &'a LessonMetadata,
     pub(super) args: &'a LessonArgs,
 }
 
-impl Examiner<'_> {
+impl Grader<'_> {
     /// Tries each star in turn until one fails. Returns 0 if the lesson is complete, and otherwise
     /// the failed test's exit code. If a watched directory changes, the verdict is discarded,
     /// because nodes that started later ran a different program.
     pub(super) fn judge(
         &self,
-        suspect: &mut Option<Suspect>,
+        suspect: &mut Option<LastFailure>,
         is_watched: bool,
     ) -> Result<u8, Failure> {
         let main = self.main()?;
@@ -86,7 +86,7 @@ impl Examiner<'_> {
             say(&self.line(Some(at), &decisive))?;
             held[at] = decisive.judged.word == Word::Held;
             if !held[at] || stop::is_asked() {
-                *suspect = Some(Suspect { star: at, seed: decisive.plan.seed });
+                *suspect = Some(LastFailure { star: at, seed: decisive.plan.seed });
                 missed = Some(decisive);
                 break;
             }
@@ -135,7 +135,7 @@ impl Examiner<'_> {
     }
 
     /// Returns the indices of the stars to try, in order.
-    fn order(&self, first: Option<Suspect>) -> Vec<usize> {
+    fn order(&self, first: Option<LastFailure>) -> Vec<usize> {
         if let Some(only) = self.args.star {
             return vec![usize::from(only) - 1];
         }
@@ -247,7 +247,7 @@ const FAILED: &str = "A function in your program failed with an error. The lines
 
 /// Returns the lesson's hint for the first problem that has one, preferring a hint specific to a
 /// fault that occurred.
-fn hint<'f>(facts: &'f Facts, judged: &Judged) -> Option<&'f str> {
+fn hint<'f>(facts: &'f LessonMetadata, judged: &Judged) -> Option<&'f str> {
     let of = |name: &String| {
         let mut faults = judged.faults.keys();
         let after = faults.find_map(|it| facts.hints.get(&format!("{name} after {it}")));
@@ -272,7 +272,7 @@ fn signs(judged: &Judged) -> Vec<String> {
 
 impl Star {
     /// Returns the first of the star's runs that does not hold, or else its main run.
-    fn judge(&self, facts: &Facts, program: &Path, seed: Option<u64>) -> Result<Decisive, Failure> {
+    fn judge(&self, facts: &LessonMetadata, program: &Path, seed: Option<u64>) -> Result<Decisive, Failure> {
         let main = Decisive::find(&self.test(&self.flags, facts, program)?, seed)?;
         if main.judged.word == Word::Held {
             for flags in self.also.iter().take_while(|_| !stop::is_asked()) {
@@ -286,7 +286,7 @@ impl Star {
     }
 
     /// Parses the flags of one run as if they had been typed.
-    fn test(&self, flags: &str, facts: &Facts, program: &Path) -> Result<TestArgs, Failure> {
+    fn test(&self, flags: &str, facts: &LessonMetadata, program: &Path) -> Result<TestArgs, Failure> {
         let workload = self.workload.as_deref().unwrap_or(&facts.workload);
         let program = program.to_string_lossy();
         let words = ["squall", "test", "-w", workload, "--bin", &program];

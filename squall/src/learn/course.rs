@@ -123,7 +123,7 @@ static COURSE: &[Lesson] = &[
 /// A lesson's metadata, from `lesson.toml`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(super) struct Facts {
+pub(super) struct LessonMetadata {
     pub(super) title: String,
     /// The estimated duration.
     pub(super) minutes: u32,
@@ -206,7 +206,7 @@ impl Lesson {
         self.name.split_once('-').map_or(self.name, |(_, topic)| topic)
     }
 
-    pub(super) fn facts(&self) -> Facts {
+    pub(super) fn facts(&self) -> LessonMetadata {
         toml::from_str(self.facts).expect("every lesson.toml is tested")
     }
 
@@ -229,7 +229,7 @@ mod tests {
     fn every_lesson_has_readable_facts_and_follows_what_it_builds_on() {
         let mut before: Vec<&str> = Vec::new();
         for lesson in lessons() {
-            let facts: Facts = toml::from_str(lesson.facts)
+            let facts: LessonMetadata = toml::from_str(lesson.facts)
                 .unwrap_or_else(|error| panic!("{}: {error}", lesson.name));
             let number = lesson.number();
             assert!(lesson.text.starts_with(&format!("# {number}. {}\n", facts.title)));

@@ -1,6 +1,6 @@
 //! `squall learn`: lists the lessons, the learner's progress and the next step.
 
-use super::course::{Facts, Lesson, PARTS, Part, lessons};
+use super::course::{LessonMetadata, Lesson, PARTS, Part, lessons};
 use super::here;
 use super::place::home_of;
 use super::progress::{Progress, STARS_MAX};
@@ -205,7 +205,7 @@ const TITLE: usize = 34;
 
 fn row(lesson: &Lesson, progress: &Progress, text: &mut String) {
     let paint = Paint::stdout();
-    let Facts { title, minutes, .. } = lesson.facts();
+    let LessonMetadata { title, minutes, .. } = lesson.facts();
     let mark = if progress.is_done(lesson) { paint.good("✓") } else { " ".to_owned() };
     let reached = match progress.stars(lesson) {
         0 => paint.faint(&format!("{minutes} min")),

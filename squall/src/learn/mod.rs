@@ -11,7 +11,7 @@ mod check;
 mod course;
 mod diagram;
 mod map;
-mod paper;
+mod layout;
 mod place;
 mod progress;
 mod questions;

@@ -2,14 +2,14 @@
 
 use std::io::{self, BufRead};
 
-use super::course::{Facts, Question};
+use super::course::{LessonMetadata, Question};
 use super::place::Place;
 use super::progress::{Progress, STARS_MAX};
 use crate::exit::Failure;
 use crate::out::{Paint, paragraph, say};
 
 /// Asks the questions in order, repeating each until it is answered correctly.
-pub(super) fn ask(place: &Place, facts: &Facts) -> Result<u8, Failure> {
+pub(super) fn ask(place: &Place, facts: &LessonMetadata) -> Result<u8, Failure> {
     let mut answers = io::stdin().lock().lines();
     for (at, question) in facts.question.iter().enumerate() {
         let mut text = String::new();

@@ -6,7 +6,7 @@
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
 use super::diagram::Diagram;
-use super::paper::{Cell, Paper, Style};
+use super::layout::{Cell, TextLayout, Style};
 use crate::out::Paint;
 
 /// The part of a lesson to show.
@@ -27,7 +27,7 @@ pub(super) fn parser(text: &str) -> Parser<'_> {
 /// empty string if the requested section does not exist.
 pub(super) fn in_terminal(text: &str, name: &str, part: Part, paint: Paint) -> String {
     let mut writer = Writer {
-        paper: Paper::new(paint),
+        paper: TextLayout::new(paint),
         name,
         part,
         folds: 0,
@@ -41,7 +41,7 @@ pub(super) fn in_terminal(text: &str, name: &str, part: Part, paint: Paint) -> S
 }
 
 struct Writer<'t> {
-    paper: Paper,
+    paper: TextLayout,
     name: &'t str,
     part: Part,
     /// The number of collapsed sections seen so far.

@@ -5,19 +5,19 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use super::check::Examiner;
+use super::check::Grader;
 use super::place::Place;
 use crate::cli::LessonArgs;
 use crate::exit::{Failure, INTERRUPTED};
-use crate::out::{is_lively, remark, say};
+use crate::out::{is_interactive, remark, say};
 use crate::stop;
 
 /// How often to poll the files for changes.
-const GLANCE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Generated directories, which are not watched.
-const LEFT_OUT: &[&str] = &["store", "node_modules", "target", "__pycache__"];
+const IGNORED_DIRS: &[&str] = &["store", "node_modules", "target", "__pycache__"];
 /// The extensions of the watched source files. Compiled programs do not match.
-const ENDS: &[&str] = &["py", "ts", "js", "go", "rs", "toml", "json"];
+const EXTENSIONS: &[&str] = &["py", "ts", "js", "go", "rs", "toml", "json"];
 
 /// Checks the program after every change, until interrupted.
 pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
@@ -26,11 +26,11 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if facts.star.is_empty() {
         return Err(Failure::usage("this lesson has no program: use squall learn check"));
     }
-    let (examiner, mut suspect) = (Examiner { place: &place, facts: &facts, args }, None);
+    let (examiner, mut suspect) = (Grader { place: &place, facts: &facts, args }, None);
     stop::listen();
     while !stop::is_asked() {
         let seen = newest(&place.folder);
-        if is_lively(&std::io::stdout()) {
+        if is_interactive(&std::io::stdout()) {
             say("\x1b[2J\x1b[H")?;
         }
         // Report the error and keep watching, since the next save may fix it.
@@ -41,7 +41,7 @@ pub(super) fn run(args: &LessonArgs) -> Result<u8, Failure> {
             say("\nSave a file to check again, or press Ctrl-C to stop.")?;
         }
         while newest(&place.folder) == seen && !stop::is_asked() {
-            thread::sleep(GLANCE);
+            thread::sleep(POLL_INTERVAL);
         }
     }
     Ok(INTERRUPTED)
@@ -52,14 +52,14 @@ pub(super) fn newest(folder: &Path) -> Option<SystemTime> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let written = entries.filter_map(|entry| {
         let name = entry.file_name();
-        let is_own = !LEFT_OUT.iter().any(|left| name == *left);
+        let is_own = !IGNORED_DIRS.iter().any(|left| name == *left);
         let kind = entry.file_type().ok().filter(|_| is_own)?;
         if kind.is_dir() {
             return newest(&entry.path());
         }
         let path = entry.path();
         let end = path.extension()?.to_str()?;
-        ENDS.contains(&end).then(|| entry.metadata().ok()?.modified().ok()).flatten()
+        EXTENSIONS.contains(&end).then(|| entry.metadata().ok()?.modified().ok()).flatten()
     });
     written.max()
 }

@@ -8,7 +8,7 @@ use squall_history::trace::Line;
 
 /// A parsed user command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Deed {
+pub(crate) enum Action {
     /// `kill n2`: stops a node abruptly, like `kill -9` or a power loss.
     Kill(String),
     /// `start n2`: starts a node that was killed.
@@ -27,7 +27,7 @@ pub(crate) enum Deed {
     Heal(Vec<String>),
     /// `drop n1 n2 append 5`: acts on one message, here `append` number 5 (counting from 0) from n1
     /// to n2.
-    Message(Fate, Named),
+    Message(MessageAction, MessageId),
     /// `set x 7 at n3`: sends a client request to a node.
     Ask { node: String, f: String, args: Vec<String> },
     /// `put 100`: adds this many tasks to a queue.
@@ -54,7 +54,7 @@ pub(crate) enum Deed {
 
 /// An action on a single message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum MessageAction {
     /// Drops the message.
     Drop,
     /// Holds the message until it is explicitly delivered.
@@ -68,20 +68,20 @@ pub(crate) enum Fate {
 /// Identifies a message by its sender, its receiver, its name and the number of earlier messages
 /// with that name on the link.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Named {
+pub(crate) struct MessageId {
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) name: String,
     pub(crate) link: u64,
 }
 
-impl fmt::Display for Named {
+impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} {} {}", self.from, self.to, self.name, self.link)
     }
 }
 
-impl Named {
+impl MessageId {
     /// Identifies the message sent in a trace line.
     pub(crate) fn of(line: &Line<'_>) -> Self {
         let text = |text: Option<&str>| text.unwrap_or_default().to_owned();
@@ -90,7 +90,7 @@ impl Named {
     }
 }
 
-impl fmt::Display for Deed {
+impl fmt::Display for Action {
     /// Formats the command as a user would type it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -106,10 +106,10 @@ impl fmt::Display for Deed {
             Self::Heal(nodes) => f.write_str(["heal", &nodes.join(" ")].join(" ").trim_end()),
             Self::Message(fate, message) => {
                 let verb = match fate {
-                    Fate::Drop => "drop",
-                    Fate::Hold => "hold",
-                    Fate::Deliver => "deliver",
-                    Fate::Double => "double",
+                    MessageAction::Drop => "drop",
+                    MessageAction::Hold => "hold",
+                    MessageAction::Deliver => "deliver",
+                    MessageAction::Double => "double",
                 };
                 write!(f, "{verb} {message}")
             }
@@ -162,10 +162,10 @@ fn asking(f: &str, args: &[&str], node: &str) -> String {
         _ => "7",
     };
     let args = args.iter().map(value).map(str::to_owned).collect();
-    Deed::Ask { node: node.to_owned(), f: f.to_owned(), args }.to_string()
+    Action::Ask { node: node.to_owned(), f: f.to_owned(), args }.to_string()
 }
 
-impl Deed {
+impl Action {
     /// Parses a command for a cluster of `nodes` that supports the client operations in
     /// `functions`.
     ///
@@ -209,10 +209,10 @@ impl Deed {
             "isolate" => one(|node| Self::Isolate(vec![node])),
             "cut" => cut(rest, node),
             "heal" if rest.len() <= 2 => all(Self::Heal),
-            "drop" => message(Fate::Drop, rest),
-            "hold" => message(Fate::Hold, rest),
-            "deliver" => message(Fate::Deliver, rest),
-            "double" => message(Fate::Double, rest),
+            "drop" => message(MessageAction::Drop, rest),
+            "hold" => message(MessageAction::Hold, rest),
+            "deliver" => message(MessageAction::Deliver, rest),
+            "double" => message(MessageAction::Double, rest),
             "put" if asked("enqueue", functions).is_some() => number(rest)
                 .map(Self::Put)
                 .ok_or_else(|| "expected a number of tasks, as in: put 100".to_owned()),
@@ -239,7 +239,7 @@ impl Deed {
 }
 
 /// Parses the arguments of `cut n1 n3` or `cut n1>n3`.
-fn cut(rest: &[&str], node: impl Fn(&str) -> Result<String, String>) -> Result<Deed, String> {
+fn cut(rest: &[&str], node: impl Fn(&str) -> Result<String, String>) -> Result<Action, String> {
     // `>` is a separator only here; in other commands it may be part of a value.
     let link = rest.join(" ").replace('>', " > ");
     let (from, to, is_one_way) = match *link.split_whitespace().collect::<Vec<_>>() {
@@ -251,7 +251,7 @@ fn cut(rest: &[&str], node: impl Fn(&str) -> Result<String, String>) -> Result<D
             );
         }
     };
-    Ok(Deed::Cut { from: node(from)?, to: node(to)?, is_one_way })
+    Ok(Action::Cut { from: node(from)?, to: node(to)?, is_one_way })
 }
 
 /// Looks up the operation for a verb. `set`/`write` and `get`/`read` are synonyms, since systems
@@ -273,7 +273,7 @@ fn ask(
     (f, names): Function,
     rest: &[&str],
     (nodes, node): (&[String], impl Fn(&str) -> Result<String, String>),
-) -> Result<Deed, String> {
+) -> Result<Action, String> {
     let is_at = |word: &&str| word.eq_ignore_ascii_case("at");
     let first = nodes.first().map_or("n1", String::as_str);
     if rest.len() == names.len() && !rest.iter().any(is_at) {
@@ -299,7 +299,7 @@ fn ask(
     if args.len() > names.len() && names == ["key", "value"] && args[1] == "=" {
         args.remove(1);
     }
-    Ok(Deed::Ask { node: node(at)?, f: f.to_owned(), args })
+    Ok(Action::Ask { node: node(at)?, f: f.to_owned(), args })
 }
 
 /// Returns whether the line is `exit` or `quit`.
@@ -314,7 +314,7 @@ fn number(rest: &[&str]) -> Option<u64> {
     number.parse().ok()
 }
 
-fn message(fate: Fate, rest: &[&str]) -> Result<Deed, String> {
+fn message(fate: MessageAction, rest: &[&str]) -> Result<Action, String> {
     let wrong = || "expected a message, as in: drop n1 n2 append 5".to_owned();
     let [from, to, name @ .., link] = rest else { return Err(wrong()) };
     if name.is_empty() {
@@ -322,7 +322,7 @@ fn message(fate: Fate, rest: &[&str]) -> Result<Deed, String> {
     }
     let link = link.parse().map_err(|_| wrong())?;
     let (from, to, name) = ((*from).to_owned(), (*to).to_owned(), name.join(" "));
-    Ok(Deed::Message(fate, Named { from, to, name, link }))
+    Ok(Action::Message(fate, MessageId { from, to, name, link }))
 }
 
 /// Parses a duration such as `2s` or `2 s`.
@@ -348,10 +348,10 @@ fn duration(words: &[&str]) -> Result<Duration, String> {
 mod tests {
     use super::*;
 
-    fn parse(phrase: &str) -> Result<Deed, String> {
+    fn parse(phrase: &str) -> Result<Action, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
         let functions: [Function; 2] = [("read", &["key"]), ("write", &["key", "value"])];
-        Deed::parse(phrase, &nodes, &functions)
+        Action::parse(phrase, &nodes, &functions)
     }
 
     fn name(name: &str) -> String {
@@ -360,36 +360,36 @@ mod tests {
 
     #[test]
     fn phrases_mean_what_they_say() {
-        let cut = |is_one_way| Deed::Cut { from: name("n1"), to: name("n3"), is_one_way };
+        let cut = |is_one_way| Action::Cut { from: name("n1"), to: name("n3"), is_one_way };
         let set =
-            Deed::Ask { node: name("n3"), f: name("write"), args: vec![name("x"), name("7")] };
+            Action::Ask { node: name("n3"), f: name("write"), args: vec![name("x"), name("7")] };
         let arrow =
-            Deed::Ask { node: name("n1"), f: name("write"), args: vec![name("x"), name("a>b")] };
-        let append = Named { from: name("n1"), to: name("n2"), name: name("append"), link: 5 };
+            Action::Ask { node: name("n1"), f: name("write"), args: vec![name("x"), name("a>b")] };
+        let append = MessageId { from: name("n1"), to: name("n2"), name: name("append"), link: 5 };
         for (phrase, deed) in [
-            ("kill n2", Deed::Kill(name("n2"))),
-            ("  Kill  N2 ", Deed::Kill(name("n2"))),
+            ("kill n2", Action::Kill(name("n2"))),
+            ("  Kill  N2 ", Action::Kill(name("n2"))),
             ("cut n1 n3", cut(false)),
             ("cut n1>n3", cut(true)),
             ("cut n1 > n3", cut(true)),
-            ("/kill n2", Deed::Kill(name("n2"))),
-            ("heal", Deed::Heal(vec![])),
-            ("isolate n1 n2", Deed::Isolate(vec![name("n1"), name("n2")])),
+            ("/kill n2", Action::Kill(name("n2"))),
+            ("heal", Action::Heal(vec![])),
+            ("isolate n1 n2", Action::Isolate(vec![name("n1"), name("n2")])),
             ("write x = 7 to n3", set.clone()),
             ("write x 7 In n3", set.clone()),
-            ("heal n1 n3", Deed::Heal(vec![name("n1"), name("n3")])),
+            ("heal n1 n3", Action::Heal(vec![name("n1"), name("n3")])),
             ("set x 7 at n3", set.clone()),
             ("WRITE x 7 AT N3", set.clone()),
             ("write x 7 n3", set),
             ("set x a>b at n1", arrow),
-            ("get x at n1", Deed::Ask { node: name("n1"), f: name("read"), args: vec![name("x")] }),
-            ("drop n1 n2 append 5", Deed::Message(Fate::Drop, append)),
-            ("step", Deed::Step),
-            ("load off", Deed::Load(0)),
-            ("wait 500ms", Deed::Wait(Duration::from_millis(500))),
-            ("wait 2 S", Deed::Wait(Duration::from_secs(2))),
-            ("back 2s", Deed::Back(Duration::from_secs(2))),
-            ("wait 2m", Deed::Wait(Duration::from_secs(120))),
+            ("get x at n1", Action::Ask { node: name("n1"), f: name("read"), args: vec![name("x")] }),
+            ("drop n1 n2 append 5", Action::Message(MessageAction::Drop, append)),
+            ("step", Action::Step),
+            ("load off", Action::Load(0)),
+            ("wait 500ms", Action::Wait(Duration::from_millis(500))),
+            ("wait 2 S", Action::Wait(Duration::from_secs(2))),
+            ("back 2s", Action::Back(Duration::from_secs(2))),
+            ("wait 2m", Action::Wait(Duration::from_secs(120))),
         ] {
             assert_eq!(parse(&deed.to_string()), Ok(deed.clone()), "{deed}");
             assert_eq!(parse(phrase), Ok(deed), "{phrase}");
@@ -399,7 +399,7 @@ mod tests {
     #[test]
     fn help_is_an_answer() {
         let help = parse("/help");
-        assert!(matches!(&help, Ok(Deed::Help(text)) if text.contains("kill n2")), "{help:?}");
+        assert!(matches!(&help, Ok(Action::Help(text)) if text.contains("kill n2")), "{help:?}");
     }
 
     #[test]

@@ -25,7 +25,7 @@ const READY_MAX: Duration = Duration::from_secs(10);
 /// How long to wait for the first leader, which is needed only for the startup message.
 const LEADER_MAX: Duration = Duration::from_secs(3);
 /// How often to retry reading from the terminal, which fails in a background job.
-const TYPED_EVERY: Duration = Duration::from_secs(1);
+const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Starts all members and supervises them until they exit.
 pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
@@ -68,9 +68,9 @@ pub(super) fn run(system: &System, args: &RunArgs) -> Result<u8, Failure> {
         system.talk.example
     ));
     say(&text)?;
-    members.employ(workers);
+    members.set_workers(workers);
     members.skip_news();
-    read_words(members);
+    read_commands(members);
     let code = watch.until_over();
     args.trace.as_deref().map_or(Ok(()), merge_traces)?;
     Ok(code)
@@ -138,7 +138,7 @@ fn listed(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
 }
 
 /// Executes typed commands on a new thread until end of file.
-fn read_words(members: Members) {
+fn read_commands(members: Members) {
     thread::spawn(move || {
         // A background job that reads from the terminal is stopped by SIGTTIN. With the signal
         // blocked, the read fails instead.
@@ -156,7 +156,7 @@ fn read_words(members: Members) {
                         return;
                     }
                 }
-                Err(_) => thread::sleep(TYPED_EVERY),
+                Err(_) => thread::sleep(STDIN_RETRY_DELAY),
             }
         }
     });

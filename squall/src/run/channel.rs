@@ -41,7 +41,7 @@ pub(crate) fn deafen(to: &[String]) -> String {
 
 /// Executes the parent's commands until standard input closes, then shuts this process down.
 /// `names` lists all members.
-pub(super) fn obey(handle: Handle, names: Vec<String>) {
+pub(super) fn serve_parent(handle: Handle, names: Vec<String>) {
     thread::spawn(move || {
         for line in BufReader::new(io::stdin()).split(b'\n').map_while(Result::ok) {
             let line = String::from_utf8_lossy(&line);

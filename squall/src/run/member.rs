@@ -8,7 +8,7 @@ use squall_tcp::{Handle, Options, ServeError};
 
 use super::addresses::{address, listen, peers};
 use super::entry::{check, entry, security};
-use super::metrics::Figures;
+use super::metrics::MetricsServer;
 use super::{Door, Start, System, channel, is_among};
 use crate::cli::RunArgs;
 use crate::exit::Failure;
@@ -37,7 +37,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let mut figures = match metrics {
         Some(address) => {
             let (listener, members) = (listen(address)?, names.clone());
-            Some(Figures { listener, entry: entry.clone(), members })
+            Some(MetricsServer { listener, entry: entry.clone(), members })
         }
         None => None,
     };
@@ -75,7 +75,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
             handle.follow();
         }
         if args.with_parent {
-            channel::obey(handle, names.clone());
+            channel::serve_parent(handle, names.clone());
         }
     };
     let founders = args.founders.map_or(names.len(), usize::from);

@@ -14,7 +14,7 @@ use squall_web::{Entry, Limits, Running, start_api};
 use tokio::task::spawn_blocking;
 
 /// The listener and settings of the metrics endpoint.
-pub(super) struct Figures {
+pub(super) struct MetricsServer {
     pub(super) listener: TcpListener,
     pub(super) entry: Entry,
     /// The names of all members.
@@ -27,7 +27,7 @@ struct Watched {
     members: Arc<[String]>,
 }
 
-impl Figures {
+impl MetricsServer {
     /// Serves a member's metrics until the returned value is dropped.
     pub(super) fn serve(self, handle: Handle) -> std::io::Result<Running> {
         let watched = Watched { handle, members: self.members.into() };

@@ -32,7 +32,7 @@ use squall_web::Entry;
 use crate::cli::{RunArgs, unknown};
 use crate::exit::Failure;
 use crate::out::say;
-use crate::page::members::{KEYS, LEVELS, ROOMS, TASKS, Talk};
+use crate::page::members::{KEYS, LEVELS, ROOMS, TASKS, ClientProfile};
 use crate::stop;
 
 /// Describes a system that can run on real machines.
@@ -42,7 +42,7 @@ struct System {
     doors: &'static [Door],
     serve: Serve,
     /// The operations that the system's clients support.
-    talk: &'static Talk,
+    talk: &'static ClientProfile,
     /// Whether the system has tasks for workers.
     has_workers: bool,
     /// Whether the system advertises its members' addresses to clients.
@@ -155,7 +155,7 @@ const PROBE_MAX: Duration = Duration::from_secs(2);
 /// Returns the default data directory, which is named after the system unless that directory holds
 /// a program. `squall new` uses the same name, so resetting the data would otherwise delete the
 /// program. A data directory contains only member directories, with arbitrary names.
-fn usual_data(at: &Path, system: &str) -> PathBuf {
+fn default_data_dir(at: &Path, system: &str) -> PathBuf {
     let inside = at.join(system).read_dir().into_iter().flatten().flatten();
     let inside: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     let has_program = inside.iter().any(|path| path.is_file());
@@ -171,7 +171,7 @@ fn usual_data(at: &Path, system: &str) -> PathBuf {
 impl System {
     /// Returns the directory that holds the members' data.
     fn data(&self, args: &RunArgs) -> PathBuf {
-        args.data.clone().unwrap_or_else(|| usual_data(Path::new("."), self.name))
+        args.data.clone().unwrap_or_else(|| default_data_dir(Path::new("."), self.name))
     }
 
     /// Returns the first member's ports, using defaults for those not given. 0 means any free port.
@@ -278,17 +278,17 @@ mod tests {
     fn data_do_not_go_into_the_folder_of_a_program() {
         let at = std::env::temp_dir().join(format!("squall-usual-data-{}", std::process::id()));
         let folder = at.join("chat");
-        assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
+        assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
         std::fs::create_dir_all(&folder).expect("the directory is created");
         std::fs::write(folder.join("chat.py"), "").expect("the file is written");
-        assert_eq!(usual_data(&at, "chat"), Path::new("chat-data"));
+        assert_eq!(default_data_dir(&at, "chat"), Path::new("chat-data"));
         std::fs::create_dir(folder.join("anna")).expect("the directory is created");
-        assert_eq!(usual_data(&at, "chat"), Path::new("chat-data"));
+        assert_eq!(default_data_dir(&at, "chat"), Path::new("chat-data"));
         std::fs::write(folder.join("anna/LOCK"), "").expect("the file is written");
-        assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
+        assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
         std::fs::remove_file(folder.join("chat.py")).expect("the path exists");
         std::fs::remove_file(folder.join("anna/LOCK")).expect("the path exists");
-        assert_eq!(usual_data(&at, "chat"), Path::new("chat"));
+        assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
         std::fs::remove_dir_all(&at).expect("the path exists");
     }
 }

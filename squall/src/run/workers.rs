@@ -20,14 +20,14 @@ pub(super) const COUNT: usize = 3;
 const LEASE: Duration = Duration::from_secs(5);
 /// How long a dequeue request waits for a task, and the timeout for that request.
 const WAIT: Duration = Duration::from_secs(20);
-const WAIT_PATIENCE: Duration = Duration::from_secs(25);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(25);
 /// The timeout for all other requests.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// Upper bound on the working time that a payload requests with `takesMs`, so that the lease does
 /// not expire.
 const BUSY_MAX: Duration = Duration::from_secs(3);
 /// The delay before retrying with the next member.
-const REST: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Starts the workers for the queue members that listen on `ports`.
 pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failure> {
@@ -74,11 +74,11 @@ pub(super) fn work(name: &str, members: &[String], has_parent: bool) -> Result<u
         "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": WAIT.as_millis(),
     });
     loop {
-        match client.ask("/dequeue", Some(&wanted), WAIT_PATIENCE) {
+        match client.ask("/dequeue", Some(&wanted), WAIT_TIMEOUT) {
             Ok(Reply { status: 200, body: task }) => finish(&mut client, &task),
             Ok(Reply { status: 204, .. }) => {}
             // Retry with the next member.
-            _ => thread::sleep(REST),
+            _ => thread::sleep(RETRY_DELAY),
         }
     }
 }
@@ -90,8 +90,8 @@ fn finish(client: &mut Client, task: &Value) {
     let (end, mut report) = outcome(task);
     report["lease"] = task["lease"]["token"].clone();
     let path = format!("/{end}/{}", task["id"].as_str().unwrap_or_default());
-    while !matches!(client.ask(&path, Some(&report), PATIENCE), Ok(reply) if reply.status < 500) {
-        thread::sleep(REST);
+    while !matches!(client.ask(&path, Some(&report), TIMEOUT), Ok(reply) if reply.status < 500) {
+        thread::sleep(RETRY_DELAY);
     }
 }
 

@@ -8,7 +8,7 @@ use axum::body::Body;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 
-use super::flowing;
+use super::stream_body;
 
 /// An open file that is ready to be sent.
 #[derive(Debug)]
@@ -51,9 +51,9 @@ impl Opened {
     /// opened.
     pub(super) fn respond(self) -> Response {
         let Some(size) = self.size else {
-            return ([(CONTENT_TYPE, self.kind)], flowing(self.file, u64::MAX)).into_response();
+            return ([(CONTENT_TYPE, self.kind)], stream_body(self.file, u64::MAX)).into_response();
         };
-        let body = if size == 0 { Body::empty() } else { flowing(self.file, size) };
+        let body = if size == 0 { Body::empty() } else { stream_body(self.file, size) };
         let headers = [
             (CONTENT_TYPE, self.kind.to_owned()),
             (CONTENT_LENGTH, size.to_string()),

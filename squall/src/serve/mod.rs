@@ -170,7 +170,7 @@ async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
 }
 
 /// Streams up to `size` bytes from a file or pipe as a response body.
-fn flowing(file: std::fs::File, size: u64) -> Body {
+fn stream_body(file: std::fs::File, size: u64) -> Body {
     let file = tokio::fs::File::from_std(file).take(size);
     Body::from_stream(ReaderStream::with_capacity(file, 1 << 16))
 }

@@ -9,7 +9,7 @@ use squall_workbench::{
 };
 use squall_world::{End, Finding, OWN_TIME, ProcessSpec};
 
-use super::running::passing_folder;
+use super::running::create_temp_dir;
 use crate::cli::unknown;
 use crate::exit::Failure;
 
@@ -39,10 +39,10 @@ impl Timing {
     pub(super) fn of(word: &str, settings: &Settings) -> Result<Self, Failure> {
         match word {
             "wall" => Ok(Self::default()),
-            "virtual" | "auto" if !settings.has_program() => Self::of_embedded(settings),
+            "virtual" | "auto" if !settings.has_program() => Self::for_built_in(settings),
             "virtual" => Self::listening(Clock::Vouched, settings),
             "auto" => {
-                let folder = passing_folder()?;
+                let folder = create_temp_dir()?;
                 let mut programs = programs(settings).into_iter();
                 let other = programs.find(|program| !speaks_in_turns(settings, program, &folder));
                 std::fs::remove_dir_all(&folder).ok();
@@ -72,7 +72,7 @@ impl Timing {
 
     /// Selects virtual time for built-in nodes. Faults target their leaders, if any. Their other
     /// guarantees to each other are known without a trial run.
-    fn of_embedded(settings: &Settings) -> Result<Self, Failure> {
+    fn for_built_in(settings: &Settings) -> Result<Self, Failure> {
         let timing = Self { clock: Clock::Virtual, ..Self::default() };
         let is_aimed = settings.fault_interval_ms == Settings::NO_FAULT_INTERVAL;
         match &settings.node {

@@ -9,7 +9,7 @@ use squall_workbench::{Judged, Store, Word, judge};
 use squall_world::{ClockKind, Plan};
 
 use super::clock::Timing;
-use super::{Request, Shown, drawn_seed, in_virtual_time, perform, stamp};
+use super::{Request, Shown, random_seed, in_virtual_time, perform, stamp};
 use crate::cli::TestArgs;
 use crate::exit::Failure;
 use crate::stop;
@@ -34,7 +34,7 @@ impl Decisive {
         let mut request = Request::of(args)?;
         stop::listen();
         request.timing = Timing::of(&args.clock, &request.settings)?;
-        let one = request.seed.unwrap_or_else(drawn_seed);
+        let one = request.seed.unwrap_or_else(random_seed);
         let seeds = request.seeds.clone().unwrap_or(one..one.saturating_add(1));
         let suspect = suspect.filter(|seed| seeds.contains(seed));
         let order: Vec<u64> =

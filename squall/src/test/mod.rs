@@ -5,7 +5,7 @@ mod decisive;
 mod junit;
 mod nearby;
 mod next;
-mod overheard;
+mod message_log;
 mod program;
 pub(crate) mod report;
 mod running;
@@ -27,18 +27,18 @@ pub(crate) use self::clock::Timing;
 pub(crate) use self::decisive::Decisive;
 use self::junit::{Case, Junit};
 use self::next::Next;
-pub(crate) use self::overheard::Loud;
-use self::overheard::Overheard;
+pub(crate) use self::message_log::LogOptions;
+use self::message_log::MessageLogger;
 pub(crate) use self::program::{find_program, node_without_typescript};
 pub(crate) use self::report::Shown;
 use self::running::with_programs;
-pub(crate) use self::running::{Homes, guard, in_virtual_time, with_processes};
+pub(crate) use self::running::{DataDirs, guard, in_virtual_time, with_processes};
 pub(crate) use self::settings::{Request, check_memory};
-use self::typed::Typed;
+use self::typed::CommandLine;
 pub(crate) use self::values::millionths;
 use crate::cli::TestArgs;
 use crate::exit::{Failure, INTERRUPTED};
-use crate::needed::Smallest;
+use crate::needed::MinimalPlan;
 use crate::out::{self, Paint, remark, say, shell_word};
 use crate::stop;
 
@@ -81,7 +81,7 @@ pub(crate) fn run(args: &TestArgs) -> Result<u8, Failure> {
     }
     let mut last = Word::Held;
     for _ in 0..request.test_count {
-        let seed = request.seed.unwrap_or_else(drawn_seed);
+        let seed = request.seed.unwrap_or_else(random_seed);
         (last, _) = once(&mut request, seed, junit.as_mut())?;
         if stop::is_asked() || last != Word::Held {
             break;
@@ -129,10 +129,10 @@ fn once(
         return once(request, seed, junit);
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
-    let next = Typed::now()
+    let next = CommandLine::now()
         .filter(|_| is_only)
         .and_then(|typed| Next::after(&typed, request, &plan, &judged));
-    let smallest = Smallest::find(&plan, &judged, &kept.path, Effort::BRIEF)?;
+    let smallest = MinimalPlan::find(&plan, &judged, &kept.path, Effort::BRIEF)?;
     let shown = Shown {
         plan: &plan,
         judged: &judged,
@@ -167,13 +167,13 @@ fn once(
 pub(crate) fn perform(
     plan: &Arc<Plan>,
     kept: &Kept,
-    loud: Loud,
+    loud: LogOptions,
 ) -> Result<(Judged, Duration), Failure> {
     let begun = now();
     kept.plan(plan)?;
-    let trace = Some(Overheard::of(kept.trace()?, loud));
+    let trace = Some(MessageLogger::of(kept.trace()?, loud));
     let report = if has_program(plan) {
-        let homes = Homes::new(kept.node_logs()?, loud.stderr)?;
+        let homes = DataDirs::new(kept.node_logs()?, loud.stderr)?;
         with_programs(plan, trace, &homes)?
     } else {
         in_virtual_time(plan, trace)?
@@ -186,7 +186,7 @@ pub(crate) fn perform(
     }
     let judged = judge(plan, report);
     kept.finish(&judged)?;
-    if let Some(typed) = Typed::now() {
+    if let Some(typed) = CommandLine::now() {
         let line = typed.with("--seed", &format!("0x{:x}", plan.seed)).line();
         // Failing to record the command is no reason to discard the run.
         fs::write(kept.path.join(COMMAND_FILE), line + "\n").ok();
@@ -204,7 +204,7 @@ pub(crate) fn now() -> Duration {
 }
 
 /// Returns a random seed, for when none was given. The seed is always printed.
-pub(crate) fn drawn_seed() -> u64 {
+pub(crate) fn random_seed() -> u64 {
     let nanos = u64::try_from(now().as_nanos()).unwrap_or(u64::MAX);
     squall_workbench::mix(nanos ^ u64::from(std::process::id()) << 40) >> 32
 }

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::Path;
 
 use super::program::{INTERPRETERS, is_executable};
-use super::typed::Typed;
+use super::typed::CommandLine;
 use crate::cli::TestArgs;
 use crate::out::{remark, shell_word};
 
@@ -33,7 +33,7 @@ impl Nearby {
     }
 
     /// Returns the command that tests this program instead of the built-in node.
-    pub(super) fn command(&self, typed: &Typed) -> Typed {
+    pub(super) fn command(&self, typed: &CommandLine) -> CommandLine {
         let typed = typed.clone().with("--bin", &self.0);
         if typed.has("--time-limit") { typed } else { typed.with("--time-limit", TIME_LIMIT_S) }
     }

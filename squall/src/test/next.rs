@@ -6,7 +6,7 @@ use squall_world::{End, Plan};
 
 use super::report::{explains, is_flawed};
 use super::settings::Request;
-use super::typed::Typed;
+use super::typed::CommandLine;
 
 /// Suggested seed ranges for programs, which may run sequentially in real time, and for built-in
 /// nodes.
@@ -21,7 +21,7 @@ const LONGER_MIN_S: u64 = 20;
 pub(crate) struct Next {
     /// Short description of the command's purpose.
     pub(super) why: &'static str,
-    pub(super) command: Typed,
+    pub(super) command: CommandLine,
     pub(super) aim: Aim,
 }
 
@@ -40,7 +40,7 @@ impl Next {
     /// Returns the suggestion after a single run, or `None` if the same run should be replayed,
     /// with or without a fix.
     pub(super) fn after(
-        typed: &Typed,
+        typed: &CommandLine,
         request: &Request,
         plan: &Plan,
         judged: &Judged,
@@ -81,10 +81,10 @@ impl Next {
 }
 
 /// Suggests a harder test after a pass: first more nodes, then faults, then more seeds.
-fn harder(typed: &Typed, settings: &Settings) -> (&'static str, Typed) {
+fn harder(typed: &CommandLine, settings: &Settings) -> (&'static str, CommandLine) {
     let enough_s = recovery_for(settings.time_limit_ms);
     let is_enough = settings.recovery_ms >= enough_s * 1_000;
-    let recovering = |typed: Typed| {
+    let recovering = |typed: CommandLine| {
         if is_enough { typed } else { typed.with("--recovery", &enough_s.to_string()) }
     };
     let typed = typed.clone();
@@ -108,11 +108,11 @@ fn harder(typed: &Typed, settings: &Settings) -> (&'static str, Typed) {
 
 /// Suggests a command that should yield a definite verdict.
 fn decisive(
-    typed: &Typed,
+    typed: &CommandLine,
     settings: &Settings,
     plan: &Plan,
     reason: &Reason,
-) -> Option<(&'static str, Typed)> {
+) -> Option<(&'static str, CommandLine)> {
     let typed = typed.clone();
     let remedy = reason.remedy();
     if let Some(seconds) = enough_recovery(reason) {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use squall_world::ProcessSpec;
 
-use super::typed::Typed;
+use super::typed::CommandLine;
 use crate::doctor;
 use crate::exit::Failure;
 use crate::out::shell_word;
@@ -51,7 +51,7 @@ fn with_words(name: &str) -> Option<String> {
     let (program, words) = name.split_once(' ')?;
     find_program(program).ok()?;
     let words: Vec<_> = words.split_whitespace().map(str::to_owned).collect();
-    let right = match Typed::now().filter(|typed| typed.has_only("--bin", name)) {
+    let right = match CommandLine::now().filter(|typed| typed.has_only("--bin", name)) {
         Some(typed) => typed.with("--bin", program).with_arguments(words).line(),
         None => {
             let words: Vec<_> = words.iter().map(|word| shell_word(word)).collect();

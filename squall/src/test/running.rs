@@ -19,26 +19,26 @@ use crate::stop;
 
 /// Temporary data directories for a run's processes, removed when the run ends.
 #[derive(Debug)]
-pub(crate) struct Homes {
+pub(crate) struct DataDirs {
     root: PathBuf,
     logs: PathBuf,
     shows_stderr: bool,
 }
 
-impl Homes {
+impl DataDirs {
     /// Creates the temporary directory for a run that writes its logs to `logs`.
     pub(crate) fn new(logs: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
-        Ok(Self { root: passing_folder()?, logs, shows_stderr })
+        Ok(Self { root: create_temp_dir()?, logs, shows_stderr })
     }
 }
 
-impl Drop for Homes {
+impl Drop for DataDirs {
     fn drop(&mut self) {
         fs::remove_dir_all(&self.root).ok();
     }
 }
 
-pub(super) fn passing_folder() -> Result<PathBuf, Failure> {
+pub(super) fn create_temp_dir() -> Result<PathBuf, Failure> {
     let name = format!("squall-{}-{}", std::process::id(), now().as_nanos());
     let path = std::env::temp_dir().join(name);
     make(&std::env::temp_dir())?;
@@ -71,7 +71,7 @@ pub(crate) fn in_virtual_time(
 /// Builds the World for a plan whose nodes are processes.
 pub(crate) fn with_processes(
     plan: &Arc<Plan>,
-    homes: &Homes,
+    homes: &DataDirs,
 ) -> Result<(World, Processes), Failure> {
     let mut guard = guard()?;
     guard.owns(&homes.root);
@@ -90,7 +90,7 @@ pub(crate) fn with_processes(
 pub(super) fn with_programs(
     plan: &Arc<Plan>,
     trace: Option<Box<dyn Write>>,
-    homes: &Homes,
+    homes: &DataDirs,
 ) -> Result<Report, Failure> {
     let (mut world, processes) = with_processes(plan, homes)?;
     if let Some(trace) = trace {

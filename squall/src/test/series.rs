@@ -7,7 +7,7 @@ use squall_workbench::Word;
 
 use super::junit::Junit;
 use super::report::{MARGIN, meaning};
-use super::typed::Typed;
+use super::typed::CommandLine;
 use super::{Request, once};
 use crate::exit::{Failure, INTERRUPTED};
 use crate::out::{Paint, grouped, paragraph, plain, remark, say};
@@ -47,7 +47,7 @@ pub(super) fn run(
     }
     if !request.is_json {
         let more = || {
-            let command = more_seeds(&Typed::now()?, &seeds)?.lines(MARGIN);
+            let command = more_seeds(&CommandLine::now()?, &seeds)?.lines(MARGIN);
             Some([vec!["for more confidence, try the next seeds:".to_owned()], command].concat())
         };
         let next = again.map(|again| vec![again]).or_else(more).unwrap_or_default();
@@ -57,7 +57,7 @@ pub(super) fn run(
 }
 
 /// Returns the command that tests the next range of seeds of the same size.
-pub(super) fn more_seeds(typed: &Typed, seeds: &Range<u64>) -> Option<Typed> {
+pub(super) fn more_seeds(typed: &CommandLine, seeds: &Range<u64>) -> Option<CommandLine> {
     let end = seeds.end.checked_add(seeds.end - seeds.start)?;
     Some(typed.clone().with("--seeds", &format!("{}..{end}", seeds.end)))
 }

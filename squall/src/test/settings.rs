@@ -19,9 +19,9 @@ use squall_world::{Plan, Shape, check_node_name};
 
 use super::clock::Timing;
 use super::nearby::Nearby;
-use super::overheard::Loud;
+use super::message_log::LogOptions;
 use super::program::{find_program, find_script};
-use super::typed::Typed;
+use super::typed::CommandLine;
 use super::values::{MANY, millionths, milliseconds, seconds, seed, seeds, whole};
 use crate::check;
 use crate::cli::{TestArgs, unknown};
@@ -45,7 +45,7 @@ pub(crate) struct Request {
     pub(crate) store: PathBuf,
     pub(crate) is_json: bool,
     pub(crate) junit: Option<PathBuf>,
-    pub(crate) loud: Loud,
+    pub(crate) loud: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
     pub(crate) nearby: Option<Nearby>,
 }
@@ -64,7 +64,7 @@ impl Request {
         };
         let seeds = args.seeds.as_deref().map(seeds).transpose()?;
         contradictions(args, &settings)?;
-        let nearby = Typed::now().and_then(|_| Nearby::find(args, settings.workload.name));
+        let nearby = CommandLine::now().and_then(|_| Nearby::find(args, settings.workload.name));
         Ok(Self {
             nearby,
             is_workload_guessed: args.workload.is_none()
@@ -80,7 +80,7 @@ impl Request {
             store: PathBuf::from(&args.store),
             is_json: args.json,
             junit: args.junit.clone(),
-            loud: Loud {
+            loud: LogOptions {
                 stderr: args.log_stderr,
                 sent: args.log_net_send,
                 received: args.log_net_recv,

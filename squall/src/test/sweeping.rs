@@ -15,18 +15,18 @@ use squall_workbench::{
 use super::junit::{Case, Junit};
 use super::report::meaning;
 use super::series::{self, more_seeds};
-use super::typed::Typed;
+use super::typed::CommandLine;
 use super::{Request, Timing, perform, real_time_of, stamp};
 use crate::exit::{Failure, INTERRUPTED};
-use crate::needed::Smallest;
+use crate::needed::MinimalPlan;
 use crate::out::{COLUMNS, Paint, Status, grouped, paragraph, plain, say, shell_word};
 use crate::stop;
 
 /// Maximum number of failing seeds to save in full, ordered by severity and then by seed.
-const KEPT_MAX: usize = 10;
+const SAVED_MAX: usize = 10;
 
 /// The directories of the saved runs, and the minimal plan for the first of them.
-type Runs<'a> = (&'a [String], Option<&'a Smallest>);
+type Runs<'a> = (&'a [String], Option<&'a MinimalPlan>);
 
 /// The results accumulated during a sweep.
 struct Sweep<'a> {
@@ -121,7 +121,7 @@ impl Sweep<'_> {
             return Ok(None);
         }
         let unknown = self.bad.iter().filter(|(_, word, _)| *word == Word::Unknown);
-        let mut tried = unknown.take(KEPT_MAX).map(|(seed, ..)| real_time_of(self.request, *seed));
+        let mut tried = unknown.take(SAVED_MAX).map(|(seed, ..)| real_time_of(self.request, *seed));
         tried.find_map(Result::transpose).transpose()
     }
 
@@ -149,7 +149,7 @@ impl Sweep<'_> {
             self.bad.push((row.seed, row.word, row.why));
         }
         if let Some(Err(divergence)) = row.twin
-            && self.different.len() < KEPT_MAX
+            && self.different.len() < SAVED_MAX
         {
             self.different.push((row.seed, divergence));
         }
@@ -180,9 +180,9 @@ impl Sweep<'_> {
 
     /// Reruns the worst seeds and saves them in full. The first is also shrunk to a minimal plan,
     /// and becomes `latest`.
-    fn keep(&self, store: &Store) -> Result<(Vec<String>, Option<Smallest>), Failure> {
+    fn keep(&self, store: &Store) -> Result<(Vec<String>, Option<MinimalPlan>), Failure> {
         let (mut folders, mut smallest, mut worst) = (Vec::new(), None, None);
-        for (seed, ..) in self.bad.iter().take(KEPT_MAX) {
+        for (seed, ..) in self.bad.iter().take(SAVED_MAX) {
             if stop::is_asked() {
                 break;
             }
@@ -191,7 +191,7 @@ impl Sweep<'_> {
             let (judged, _) =
                 perform(&plan, &kept, self.request.loud).inspect_err(|_| kept.abandon())?;
             if folders.is_empty() {
-                smallest = Some(Smallest::find(&plan, &judged, &kept.path, Effort::BRIEF)?);
+                smallest = Some(MinimalPlan::find(&plan, &judged, &kept.path, Effort::BRIEF)?);
             }
             folders.push(kept.path.display().to_string());
             worst.get_or_insert(kept);
@@ -202,11 +202,11 @@ impl Sweep<'_> {
 
     fn json(&self, word: Word, exit: u8, (folders, smallest): Runs<'_>, path: &str) -> String {
         let mut lines = String::new();
-        for (at, (seed, word, why)) in self.bad.iter().take(KEPT_MAX).enumerate() {
+        for (at, (seed, word, why)) in self.bad.iter().take(SAVED_MAX).enumerate() {
             let line = serde_json::json!({
                 "v": 1, "type": "counterexample", "seed": format!("0x{seed:x}"),
                 "verdict": word.as_str(), "why": why, "run": folders.get(at),
-                "needed": smallest.filter(|_| at == 0).map(Smallest::json),
+                "needed": smallest.filter(|_| at == 0).map(MinimalPlan::json),
             });
             lines.push_str(&format!("{line}\n"));
         }
@@ -257,12 +257,12 @@ impl Sweep<'_> {
                 "  interrupted after {total} of {asked} seeds; the others were not run\n"
             ));
         }
-        for (seed, word, why) in self.bad.iter().take(KEPT_MAX) {
+        for (seed, word, why) in self.bad.iter().take(SAVED_MAX) {
             let why = plain(why.as_deref().unwrap_or(""));
             let line = format!("  seed 0x{seed:x}  {}  {why}", word.as_str());
             text.push_str(&format!("{}\n", cut(&line)));
         }
-        let more = self.bad.len().saturating_sub(KEPT_MAX) as u64;
+        let more = self.bad.len().saturating_sub(SAVED_MAX) as u64;
         if more > 0 {
             let more = grouped(more);
             text.push_str(&format!("  … and {more} more seeds in sweep.jsonl\n"));
@@ -309,12 +309,12 @@ impl Sweep<'_> {
                 others => format!("  also saved       {others} runs: squall serve lists them\n"),
             };
             text.push_str(&format!("  again            squall replay {}\n", shell_word(folder)));
-            text.push_str(&smallest.map_or_else(String::new, Smallest::text_of_sweep));
-            let alone = Typed::now().map(|it| it.with("--seed", &format!("0x{seed:x}")).line());
+            text.push_str(&smallest.map_or_else(String::new, MinimalPlan::text_of_sweep));
+            let alone = CommandLine::now().map(|it| it.with("--seed", &format!("0x{seed:x}")).line());
             let alone = alone.unwrap_or_default();
             text.push_str(&format!("  seed 0x{seed:x} alone   {alone}\n{others}"));
         } else if let Some(seeds) = self.request.seeds.as_ref().filter(|_| !is_cut)
-            && let Some(more) = Typed::now().and_then(|typed| more_seeds(&typed, seeds))
+            && let Some(more) = CommandLine::now().and_then(|typed| more_seeds(&typed, seeds))
         {
             text.push_str(&format!("  more seeds       {}\n", more.line()));
         }
@@ -382,7 +382,7 @@ fn twice(request: &Request) -> Result<u8, Failure> {
         (false, _) => 1,
     };
     let mut text = String::new();
-    for (seed, divergence) in different.iter().take(KEPT_MAX) {
+    for (seed, divergence) in different.iter().take(SAVED_MAX) {
         if request.is_json {
             let line = serde_json::json!({
                 "v": 1, "type": "node_error", "code": "SQ08", "seed": format!("0x{seed:x}"),

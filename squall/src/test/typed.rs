@@ -13,13 +13,13 @@ const GROUPS: &[&[&str]] = &[
 
 /// A `squall test` command line, split into arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Typed {
+pub(crate) struct CommandLine {
     words: Vec<String>,
     /// The `--` separator and the node arguments that follow it.
     rest: Vec<String>,
 }
 
-impl Typed {
+impl CommandLine {
     /// Returns the current command line, or `None` if it is not `squall test`, as in a demo.
     pub(super) fn now() -> Option<Self> {
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
@@ -124,10 +124,10 @@ impl Typed {
 
 #[cfg(test)]
 mod tests {
-    use super::Typed;
+    use super::CommandLine;
 
-    fn typed(line: &str) -> Typed {
-        Typed::of(line.split(' ').map(str::to_owned))
+    fn typed(line: &str) -> CommandLine {
+        CommandLine::of(line.split(' ').map(str::to_owned))
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(crate) const HAS_DIGEST: u64 = u64::MAX;
 /// How long a guest can be absent before its name and private messages expire.
 pub const GUEST_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Interval between scans that check which guests are present.
-const LOOKED_EVERY_MS: u64 = 60 * 60 * 1_000;
+const SCAN_INTERVAL_MS: u64 = 60 * 60 * 1_000;
 
 /// The registry of claimed names.
 ///
@@ -77,7 +77,7 @@ impl Names {
     /// Records that a guest is present.
     pub(crate) fn meet(&mut self, name: &Arc<str>, now_ms: u64) {
         if self.guests.is_empty() {
-            self.look_ms = now_ms + LOOKED_EVERY_MS;
+            self.look_ms = now_ms + SCAN_INTERVAL_MS;
         }
         self.guests.insert(Arc::clone(name), now_ms);
     }
@@ -91,7 +91,7 @@ impl Names {
         if self.deadline().is_none_or(|look_ms| now_ms < look_ms) {
             return Vec::new();
         }
-        self.look_ms = now_ms + LOOKED_EVERY_MS;
+        self.look_ms = now_ms + SCAN_INTERVAL_MS;
         let here = self.guests.iter().filter(|(name, _)| is_here(name));
         let here: Vec<_> = here.map(|(name, _)| Arc::clone(name)).collect();
         for name in here {

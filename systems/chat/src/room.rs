@@ -42,14 +42,14 @@ pub(crate) struct Room {
 
 /// Settings that govern how rooms behave. They are identical on all members.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Manner {
+pub(crate) struct Behavior {
     /// See [`EDITION`](crate::EDITION).
     pub(crate) edition: u64,
     /// The disabled rule, if any; see [`Rule`].
     pub(crate) without: Option<Rule>,
 }
 
-impl Manner {
+impl Behavior {
     /// Returns the deduplication key of a message. Names and ids may contain any character, so the
     /// key starts with the length of the name.
     fn key(self, user: &str, id: &str) -> String {
@@ -75,7 +75,7 @@ impl Room {
 
     /// Appends a message and returns its sequence number. `others` is the message count of the
     /// other rooms if they share a counter, and 0 otherwise.
-    pub(crate) fn say(&mut self, say: &Say, others: u64, manner: Manner) -> u64 {
+    pub(crate) fn say(&mut self, say: &Say, others: u64, manner: Behavior) -> u64 {
         let (key, without) = (manner.key(&say.user, &say.id), manner.without);
         if !say.id.is_empty()
             && without != Some(Rule::Ids)
@@ -125,7 +125,7 @@ impl Room {
         }
     }
 
-    fn drop_oldest(&mut self, manner: Manner) {
+    fn drop_oldest(&mut self, manner: Behavior) {
         if let Some((_, message)) = self.messages.remove(&self.oldest) {
             self.bytes -= weight(&message.content, &message.id);
             self.ids.remove(&manner.key(&message.user, &message.id)[..]);
@@ -134,14 +134,14 @@ impl Room {
     }
 
     /// Evicts the oldest messages until the rest fit in `bytes`.
-    pub(crate) fn shrink(&mut self, bytes: u64, manner: Manner) {
+    pub(crate) fn shrink(&mut self, bytes: u64, manner: Behavior) {
         while self.bytes > bytes && self.oldest <= self.last {
             self.drop_oldest(manner);
         }
     }
 
     /// Rebuilds the deduplication index with the key format of `manner`.
-    pub(crate) fn know_again(&mut self, manner: Manner) {
+    pub(crate) fn rebuild_ids(&mut self, manner: Behavior) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
             self.ids.insert(manner.key(&message.user, &message.id).into(), message.sequence);
@@ -243,7 +243,7 @@ impl Room {
 
 /// The snapshot form of a room. Snapshots from older versions lack the newer fields.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct KeptRoom {
+pub(crate) struct RoomSnapshot {
     name: Arc<str>,
     oldest: u64,
     pub(crate) last: u64,
@@ -266,7 +266,7 @@ pub(crate) fn seats(room: &Room) -> Vec<(Arc<str>, Arc<str>)> {
     seats.collect()
 }
 
-impl KeptRoom {
+impl RoomSnapshot {
     pub(crate) fn new(name: &Arc<str>, room: &Room) -> Self {
         Self {
             name: Arc::clone(name),
@@ -281,7 +281,7 @@ impl KeptRoom {
         }
     }
 
-    pub(crate) fn room(self, manner: Manner) -> (Arc<str>, Room) {
+    pub(crate) fn room(self, manner: Behavior) -> (Arc<str>, Room) {
         let Self { name, oldest, last, messages, people, typing, changes, seen, founder } = self;
         let mut room = Room { oldest, last, people, typing, changes, founder, ..Room::default() };
         for (user, at_ms) in seen {
@@ -290,7 +290,7 @@ impl KeptRoom {
         for message in messages {
             room.keep(message.sequence, message);
         }
-        room.know_again(manner);
+        room.rebuild_ids(manner);
         (name, room)
     }
 }

@@ -9,7 +9,7 @@ use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{Applied, Source, State, Table, not_yet};
 
 use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, Names, PRIVATE};
-use crate::room::{KeptRoom, Manner, Room, seats, weight};
+use crate::room::{RoomSnapshot, Behavior, Room, seats, weight};
 use crate::rules::Rule;
 use crate::space::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, share};
 use crate::words::{Answer, Command, Part, Query, Say};
@@ -54,7 +54,7 @@ pub struct Chat {
     servers: BTreeMap<Arc<str>, Server>,
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
-    manner: Manner,
+    manner: Behavior,
     /// The message counter shared by all rooms when [`Rule::OwnCount`] is disabled.
     count: u64,
     /// Total number of messages posted.
@@ -96,13 +96,13 @@ fn refused(code: u64, text: &str) -> Refusal {
 impl Chat {
     /// Creates an empty chat at the latest edition.
     pub(crate) fn newest() -> Self {
-        let manner = Manner { edition: EDITION, without: None };
+        let manner = Behavior { edition: EDITION, without: None };
         Self { manner, ..Self::default() }
     }
 
     /// Creates an empty chat with one rule disabled.
     pub(crate) fn without(rule: Rule) -> Self {
-        let manner = Manner { edition: EDITION, without: Some(rule) };
+        let manner = Behavior { edition: EDITION, without: Some(rule) };
         Self { manner, ..Self::default() }
     }
 
@@ -165,7 +165,7 @@ impl Chat {
                 if before == 0 {
                     room.founder = room.messages.get(&1).map(|(_, first)| Arc::clone(&first.user));
                 }
-                room.know_again(manner);
+                room.rebuild_ids(manner);
             };
             self.with(&name, adopt).expect("the room exists");
         }
@@ -179,7 +179,7 @@ impl Chat {
     }
 
     /// Evicts old messages if there is no space for a new one.
-    fn make_place(&mut self, bytes: u64) {
+    fn make_space(&mut self, bytes: u64) {
         if self.manner.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
             return;
         }
@@ -199,7 +199,7 @@ impl Chat {
         if manner.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
             return Err(refused(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
-        self.make_place(weight(&say.content, &say.id));
+        self.make_space(weight(&say.content, &say.id));
         let others = if manner.without == Some(Rule::OwnCount) { self.count } else { 0 };
         let (sequence, is_new) = self.with(&say.room, |room| {
             let before = room.last;
@@ -442,7 +442,7 @@ impl State for Chat {
             write_bytes(&[], sink);
             return None;
         };
-        let mut kept = KeptRoom::new(name, room);
+        let mut kept = RoomSnapshot::new(name, room);
         if view.manner.without == Some(Rule::KeepLast) {
             kept.messages.pop();
         }
@@ -475,7 +475,7 @@ impl State for Chat {
         } else if piece.is_empty() {
             return Ok(None);
         } else {
-            let kept: KeptRoom = serde_json::from_slice(&piece).map_err(malformed)?;
+            let kept: RoomSnapshot = serde_json::from_slice(&piece).map_err(malformed)?;
             let (name, room) = kept.room(state.manner);
             for (user, server) in seats(&room) {
                 state.count_in(&user, &server, true);

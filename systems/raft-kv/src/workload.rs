@@ -45,7 +45,7 @@ struct Shared {
 
 const DOMAIN: u64 = 0x6c6f_6164;
 /// Delay after a failed request, so that a client does not spin.
-const REST: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 impl Load {
     /// Starts the clients.
@@ -166,7 +166,7 @@ impl User {
         let open = open.or_else(|| Client::connect(address, self.load.patience).ok());
         let Some(mut connection) = open else {
             self.leave();
-            thread::sleep(REST);
+            thread::sleep(RETRY_DELAY);
             return None;
         };
         let of_key = |value: &Value| Value::list([Value::uint(key), value.clone()]);
@@ -194,7 +194,7 @@ impl User {
             self.process += self.load.clients + 1;
         }
         self.leave();
-        thread::sleep(REST);
+        thread::sleep(RETRY_DELAY);
         None
     }
 }

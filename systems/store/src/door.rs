@@ -11,13 +11,13 @@ use crate::cluster;
 
 /// The cluster's protocol adapter, which wraps that of a single-group member.
 #[derive(Clone, Debug)]
-pub(crate) struct Spread<D> {
+pub(crate) struct ClusterDoor<D> {
     pub(crate) door: D,
     /// The address at which clients reach this member.
     pub(crate) address: String,
 }
 
-impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door for Spread<D> {
+impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door for ClusterDoor<D> {
     type Message = Message<Word>;
     type Client = Dialect;
 

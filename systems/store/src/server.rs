@@ -10,7 +10,7 @@ use squall_replica::groups::Layout;
 pub use squall_replica::groups::{Level, Levels};
 use squall_tcp::{Door, Handle, Member, Options, ServeError};
 
-use crate::door::Spread;
+use crate::door::ClusterDoor;
 use crate::node::Node;
 
 /// The system name recorded in the member's data files.
@@ -42,15 +42,15 @@ pub fn serve(
     let address = cluster.address.clone();
     match knows {
         Some(knows) => {
-            run((options, cluster), Spread { door: Guarded { knows }, address }, stop, ready)
+            run((options, cluster), ClusterDoor { door: Guarded { knows }, address }, stop, ready)
         }
-        None => run((options, cluster), Spread { door: Redis, address }, stop, ready),
+        None => run((options, cluster), ClusterDoor { door: Redis, address }, stop, ready),
     }
 }
 
 fn run<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>>(
     (options, Cluster { founders, address, levels }): (Options, Cluster),
-    door: Spread<D>,
+    door: ClusterDoor<D>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {

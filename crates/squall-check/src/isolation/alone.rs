@@ -3,7 +3,7 @@
 
 use squall_history::Value;
 
-use super::evidence::Words;
+use super::evidence::Vocabulary;
 use super::transactions::{Access, Element, INITIAL, NONE, Transactions, number};
 use crate::anomaly::{
     Anomalies, Anomaly, Class, FUTURE_READ, G1A, G1B, INTERNAL, LOST_UPDATE, OpRef,
@@ -11,7 +11,7 @@ use crate::anomaly::{
 };
 
 /// Maximum number of operations listed for one lost update.
-const LOSERS_MAX: usize = 64;
+const LOST_UPDATE_OPS_MAX: usize = 64;
 
 /// Returns a reference to a transaction's operation, for use in an anomaly.
 pub(super) fn op_of(txns: &Transactions<'_>, txn: u32) -> OpRef {
@@ -22,7 +22,7 @@ pub(super) fn op_of(txns: &Transactions<'_>, txn: u32) -> OpRef {
 #[derive(Clone, Copy)]
 pub(super) struct Finder<'a, 'h> {
     pub txns: &'a Transactions<'h>,
-    pub words: &'static Words,
+    pub words: &'static Vocabulary,
 }
 
 impl Finder<'_, '_> {
@@ -30,7 +30,7 @@ impl Finder<'_, '_> {
     /// values that were never written.
     pub(super) fn find(&self, is_strict: bool, found: &mut Anomalies) {
         self.mismatches(found);
-        self.strange_elements(found, is_strict);
+        self.aborted_and_thin_air_reads(found, is_strict);
         self.intermediate_reads(found);
         self.lost_updates(found);
     }
@@ -113,7 +113,7 @@ impl Finder<'_, '_> {
 
     /// Reports reads of elements that were never written or whose writer failed, each with its
     /// first reader.
-    fn strange_elements(&self, found: &mut Anomalies, is_strict: bool) {
+    fn aborted_and_thin_air_reads(&self, found: &mut Anomalies, is_strict: bool) {
         let wrote = self.words.wrote;
         let has_failed = |element: &Element<'_>| self.txns.has_failed(element.writer);
         let is_unwritten = is_strict && !self.txns.is_unreadable;
@@ -226,7 +226,7 @@ impl Finder<'_, '_> {
             key.to_edn(),
             self.words.wrote
         );
-        let parties = group.iter().take(LOSERS_MAX).map(|&mop| self.txns.txn_of(mop));
+        let parties = group.iter().take(LOST_UPDATE_OPS_MAX).map(|&mop| self.txns.txn_of(mop));
         let details = [("key", key.clone()), ("value", self.result(group[0]))];
         self.about(&LOST_UPDATE, title, parties, &details)
     }

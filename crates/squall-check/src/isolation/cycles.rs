@@ -363,7 +363,7 @@ impl Part {
                     true => (2 * arc.to + 1, 2 * from),
                     false => (arc.to, from),
                 };
-                let way = Way { allowed, rank, circles, is_layered: search.is_layered, bound };
+                let way = PathConstraints { allowed, rank, circles, is_layered: search.is_layered, bound };
                 let Some(back) = paths.back(begin, end, &way) else { continue };
                 is_sure = false;
                 let mut cycle = vec![(from, kind_of(search.anchor))];
@@ -404,7 +404,7 @@ impl Part {
 }
 
 /// Constraints on a path search.
-struct Way<'r> {
+struct PathConstraints<'r> {
     allowed: u8,
     /// The component of each state. Arcs never lead to a higher-numbered component.
     rank: &'r [u32],
@@ -443,7 +443,7 @@ impl<'p> Paths<'p> {
 
     /// Returns the transactions on the shortest path, excluding `end`, each with the kind of its
     /// outgoing edge.
-    fn back(&mut self, begin: u32, end: u32, way: &Way<'_>) -> Option<Vec<(u32, EdgeKind)>> {
+    fn back(&mut self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Option<Vec<(u32, EdgeKind)>> {
         for state in self.touched.drain(..) {
             self.distance[state as usize] = NONE;
         }
@@ -482,7 +482,7 @@ impl<'p> Paths<'p> {
         from: u32,
         to: u32,
         kinds: u8,
-        (floor, way): (u32, &Way<'_>),
+        (floor, way): (u32, &PathConstraints<'_>),
         queue: &mut VecDeque<u32>,
     ) {
         let vertex = if way.is_layered { from / 2 } else { from };
@@ -509,7 +509,7 @@ impl<'p> Paths<'p> {
         }
     }
 
-    fn told(&self, begin: u32, end: u32, way: &Way<'_>) -> Vec<(u32, EdgeKind)> {
+    fn told(&self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Vec<(u32, EdgeKind)> {
         let mut steps = Vec::new();
         let mut state = end;
         while state != begin {

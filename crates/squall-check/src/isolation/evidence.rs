@@ -12,13 +12,13 @@ pub(super) trait Evidence<'h> {
     fn txns(&self) -> &Transactions<'h>;
 
     /// Returns this family's vocabulary for reports.
-    fn words(&self) -> &'static Words;
+    fn words(&self) -> &'static Vocabulary;
 
     /// Returns a cheap lower bound on the number of edges, before duplicates are merged.
     fn edges_count_min(&self) -> u64;
 
     /// Emits every edge, with the key that it comes from.
-    fn each(&self, tell: &mut dyn FnMut(Told));
+    fn each(&self, tell: &mut dyn FnMut(CandidateEdge));
 
     /// Returns whether the version order of a key is unreliable.
     fn is_tainted(&self, key: u32) -> bool;
@@ -61,7 +61,7 @@ pub(super) trait Evidence<'h> {
 
     /// Emits the edges as graph arcs.
     fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
-        self.each(&mut |Told { from, to, kind, key }| {
+        self.each(&mut |CandidateEdge { from, to, kind, key }| {
             if let (Some(from), Some(to)) = (from, to)
                 && from != to
             {
@@ -87,7 +87,7 @@ pub(super) trait Evidence<'h> {
 }
 
 /// A candidate edge. It is used only if both ends are transactions that may have committed.
-pub(super) struct Told {
+pub(super) struct CandidateEdge {
     pub from: Option<u32>,
     pub to: Option<u32>,
     pub kind: u8,
@@ -107,7 +107,7 @@ pub(super) struct Proof {
 }
 
 /// The vocabulary that reports use for a family's operations.
-pub(super) struct Words {
+pub(super) struct Vocabulary {
     /// The verb for a write, in the past tense: `appended`.
     pub wrote: &'static str,
     /// The noun for a write, without and with an article: `append`, `an append`.
@@ -117,7 +117,7 @@ pub(super) struct Words {
     pub saw: fn(&str, &str) -> String,
 }
 
-impl Words {
+impl Vocabulary {
     pub(super) const APPEND: Self = Self {
         wrote: "appended",
         write: "append",

@@ -95,9 +95,9 @@ use transactions::{Family, Transactions, Twice};
 pub(crate) use transactions::{Fate, NONE, number};
 
 /// See [`Options::steps_max`].
-const STEPS_USUAL: u64 = 50_000_000;
+const STEPS_DEFAULT: u64 = 50_000_000;
 /// See [`Options::edges_max`].
-const EDGES_USUAL: usize = 50_000_000;
+const EDGES_DEFAULT: usize = 50_000_000;
 
 /// The consistency models to check, and the budget for checking them.
 #[derive(Clone, Debug)]
@@ -131,8 +131,8 @@ impl Options {
         Self {
             models: models.into_iter().collect(),
             has_real_time: true,
-            steps_max: STEPS_USUAL,
-            edges_max: EDGES_USUAL,
+            steps_max: STEPS_DEFAULT,
+            edges_max: EDGES_DEFAULT,
         }
     }
 

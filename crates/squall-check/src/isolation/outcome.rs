@@ -8,7 +8,7 @@ use super::Options;
 use super::cycles::{self, Cycle};
 use super::evidence::Evidence;
 use super::graph::{self, Clock, Graph};
-use super::report::{Coverage, Teller};
+use super::report::{Coverage, Reporter};
 use crate::anomaly::{Anomalies, Anomaly};
 use crate::consistency::{self, Model};
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -167,7 +167,7 @@ impl Found {
             let key = |cycle: &Cycle| (cycle.is_tainted, cycle.steps.len());
             key(a).cmp(&key(b)).then_with(|| a.steps.cmp(&b.steps))
         });
-        let teller = Teller { evidence };
+        let teller = Reporter { evidence };
         let mut all = Anomalies::default();
         for cycle in &cycles.list {
             let class = evidence.class(cycle.class);

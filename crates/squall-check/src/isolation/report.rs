@@ -4,7 +4,7 @@ use squall_history::Value;
 
 use super::alone::op_of;
 use super::cycles::Cycle;
-use super::evidence::{Evidence, Proof, Words};
+use super::evidence::{Evidence, Proof, Vocabulary};
 use super::graph::{Graph, PROCESS, REALTIME};
 use super::transactions::{Fate, number};
 use crate::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
@@ -13,11 +13,11 @@ use crate::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 const NAMED_MAX: usize = 4;
 
 /// Describes cycles for reports.
-pub(super) struct Teller<'a, E> {
+pub(super) struct Reporter<'a, E> {
     pub evidence: &'a E,
 }
 
-impl<'h, E: Evidence<'h>> Teller<'_, E> {
+impl<'h, E: Evidence<'h>> Reporter<'_, E> {
     /// Builds the anomaly for a cycle. Its details use Elle's format: `:type`, `:cycle`, `:steps`.
     pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
         let ops =
@@ -101,8 +101,8 @@ impl<'h, E: Evidence<'h>> Teller<'_, E> {
 
 /// Summarizes a cycle in one sentence. All edges but the last form a path from the first
 /// transaction to the last, so the first must precede the last.
-fn title(cycle: &Cycle, edges: &[Edge], words: &Words) -> String {
-    let Words { wrote, write, a_write, .. } = words;
+fn title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
+    let Vocabulary { wrote, write, a_write, .. } = words;
     let names = names(cycle.steps.len());
     let count = |kind: EdgeKind| edges.iter().filter(|edge| edge.kind == kind).count();
     let clock = |edge: &Edge| {

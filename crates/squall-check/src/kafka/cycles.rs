@@ -8,7 +8,7 @@ use squall_history::Value;
 use super::Options;
 use super::columns::Columns;
 use super::orders::Orders;
-use super::report::Teller;
+use super::report::Reporter;
 use crate::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 use crate::isolation::cycles::{self, Cycle, Cycles};
 use crate::isolation::graph::{Arc, Clock, Graph, Times, WR, WW};
@@ -63,7 +63,7 @@ fn possible_writer(columns: &Columns<'_>, message: u32) -> Option<u32> {
     (writer != NONE && columns.fates[writer as usize] != Fate::Failed).then_some(writer)
 }
 
-impl Teller<'_, '_> {
+impl Reporter<'_, '_> {
     /// Builds the anomaly for a cycle.
     pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
         let next = cycle.steps.iter().cycle().skip(1);

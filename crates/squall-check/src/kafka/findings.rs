@@ -5,7 +5,7 @@ use squall_history::Value;
 use super::columns::{Columns, Step};
 use super::committed;
 use super::orders::{Entry, Orders};
-use super::report::{Findings, Teller};
+use super::report::{Findings, Reporter};
 use super::walks::{self, Along, Jump, Jumps};
 use crate::anomaly::{
     Anomaly, COMMITTED_PHANTOM, COMMITTED_REGRESSION, Class, DUPLICATE, G1A, INCONSISTENT_OFFSETS,
@@ -25,13 +25,13 @@ const SKIPPED_MAX: usize = 8;
 
 /// Runs all the checks in this module.
 pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings) {
-    let teller = Teller { columns, orders };
+    let teller = Reporter { columns, orders };
     found.tell(&REQUEST_MISMATCH, &columns.mismatches, |&op| {
         requests::mismatch(&columns.ops[op as usize])
     });
     teller.inconsistent_offsets(found);
     teller.duplicates(found);
-    teller.strange_reads(found);
+    teller.aborted_and_phantom_reads(found);
     teller.own_reads(found);
     teller.lost_writes(found);
     teller.movements(found);
@@ -40,7 +40,7 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings)
     teller.phantom_commits(found);
 }
 
-impl Teller<'_, '_> {
+impl Reporter<'_, '_> {
     /// Reports offsets that hold more than one message.
     fn inconsistent_offsets(&self, found: &mut Findings) {
         let keys = 0..number(self.columns.keys_count());
@@ -95,7 +95,7 @@ impl Teller<'_, '_> {
     }
 
     /// Reports polled messages whose send failed or that were never sent.
-    fn strange_reads(&self, found: &mut Findings) {
+    fn aborted_and_phantom_reads(&self, found: &mut Findings) {
         let message = |message: u32| &self.columns.messages[message as usize];
         let is_aborted = |&m: &u32| {
             self.columns.writer_fate(m) == Some(Fate::Failed) && message(m).reader != NONE

@@ -75,7 +75,7 @@ use crate::isolation::Fate;
 use crate::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use columns::{Act, Columns, Twice};
 use orders::Orders;
-use report::{Findings, Teller};
+use report::{Findings, Reporter};
 pub(crate) use ties::traffic;
 
 pub use course::{Behind, Course, Log, Sight, course, logs, suspects};
@@ -127,7 +127,7 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     let Some(cycles) = cycles::find(columns, &orders, options) else {
         return undecided(too_many_edges(options));
     };
-    let teller = Teller { columns, orders: &orders };
+    let teller = Reporter { columns, orders: &orders };
     let classes: BTreeSet<&str> = cycles.list.iter().map(|cycle| cycle.class.name).collect();
     for name in classes {
         let list: Vec<_> = cycles.list.iter().filter(|cycle| cycle.class.name == name).collect();

@@ -13,12 +13,12 @@ const SHOWN_MAX: usize = 8;
 
 /// Describes log operations for reports.
 #[derive(Clone, Copy)]
-pub(super) struct Teller<'a, 'h> {
+pub(super) struct Reporter<'a, 'h> {
     pub columns: &'a Columns<'h>,
     pub orders: &'a Orders,
 }
 
-impl Teller<'_, '_> {
+impl Reporter<'_, '_> {
     pub(super) fn op(&self, op: u32) -> OpRef {
         OpRef::of(&self.columns.ops[op as usize])
     }

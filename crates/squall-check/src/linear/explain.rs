@@ -9,7 +9,7 @@ use super::model::Model;
 use super::op::Op;
 use super::prepare::Prepared;
 use super::register::Part;
-use super::search::{Config, Deadlock, Spent, Taken};
+use super::search::{Config, DeadEnd, Progress, Taken};
 use super::sources::Impossible;
 use crate::anomaly::{
     Anomaly, DOUBLE_CAS, NOT_LINEARIZABLE, OPS_MAX, OpRef, REQUEST_MISMATCH, client,
@@ -205,7 +205,7 @@ pub(super) fn deadlock<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
     prepared: &Prepared<M::Action>,
-    found: &Deadlock,
+    found: &DeadEnd,
     options: &Options,
 ) -> Anomaly {
     let blocking = &prepared.closed[found.blocking];
@@ -289,7 +289,7 @@ fn candidates<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
     prepared: &Prepared<M::Action>,
-    found: &Deadlock,
+    found: &DeadEnd,
 ) -> Value {
     let Some(config) = found.configs.first() else { return Value::list([]) };
     let blocked = prepared.closed[found.blocking].action;
@@ -319,7 +319,7 @@ pub(super) fn deadlock_result<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &M,
     prepared: &Prepared<M::Action>,
-    found: &Deadlock,
+    found: &DeadEnd,
 ) -> Value {
     let blocking = &prepared.closed[found.blocking];
     let first_path = found.configs.first().map_or(&[][..], |config| &config.path);
@@ -386,7 +386,7 @@ fn previous_ok<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
 pub(super) fn exhausted<'h, M: Model>(
     part: &impl Subject<'h, M>,
     prepared: &Prepared<M::Action>,
-    spent: &Spent,
+    spent: &Progress,
 ) -> Reason {
     let (code, budget) = if spent.is_memory {
         (ReasonCode::BudgetMemory, "memory")

@@ -3,7 +3,7 @@
 /// A direct-mapped cache of transitions, keyed by state and action. A search repeats the same few
 /// transitions many times.
 #[derive(Default)]
-pub(super) struct Lately {
+pub(super) struct StepCache {
     steps: Vec<KnownStep>,
     /// Number of insertions since the last resize.
     kept_count: usize,
@@ -20,7 +20,7 @@ impl KnownStep {
     const NONE: Self = Self { state: u32::MAX, action: u32::MAX, after: None };
 }
 
-impl Lately {
+impl StepCache {
     const PLACES_MIN: usize = 1 << 6;
     const PLACES_MAX: usize = 1 << 20;
 
@@ -67,7 +67,7 @@ mod tests {
     /// Cached steps are found again, except for the few that collide.
     #[test]
     fn most_steps_are_known_again() {
-        let mut lately = Lately::default();
+        let mut lately = StepCache::default();
         let steps = (0..1000).flat_map(|state| [1, 2].map(|action| (state, action)));
         for (state, action) in steps.clone() {
             lately.keep(KnownStep { state, action, after: Some(state + action) });

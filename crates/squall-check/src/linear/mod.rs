@@ -80,7 +80,7 @@ use op::Op;
 use prepare::Prepared;
 use register::{Part, Parts, Register, Registers};
 pub(crate) use register::{met_no_key, says_no_key, says_precondition};
-use search::{Answer, Deadlock, Limits, Search};
+use search::{Answer, DeadEnd, Limits, Search};
 pub use spec::{Call, Misfit, OnText, Pattern, Spec, Special, Timed};
 pub use specs::{Named, SPECS, named};
 
@@ -329,7 +329,7 @@ fn judge(part: &Part<'_>, options: &Options) -> Judged {
         reason: None,
         is_exercised: part.is_exercised(),
     };
-    let linearizable = if part.is_surely_right() {
+    let linearizable = if part.is_known_linearizable() {
         Value::record([("valid?", true.into())])
     } else if let Some(finding) = sources::first_impossible(part) {
         judged.anomalies.push(explain::impossible(part, &finding));
@@ -406,7 +406,7 @@ fn shortest_broken<'h, M: Model>(
     prepared: &Prepared<M::Action>,
     options: &Options,
     limits: Limits,
-) -> (Prepared<M::Action>, Deadlock) {
+) -> (Prepared<M::Action>, DeadEnd) {
     let ends = || part.ops().iter().filter_map(Op::end);
     let farthest = Limits { looks_ahead: false, ..limits };
     let known = part.first_broken_end(prepared, options);
@@ -423,7 +423,7 @@ fn shortest_broken<'h, M: Model>(
         None => {
             let mut ends: Vec<usize> = ends().collect();
             ends.sort_unstable();
-            by_halving(part, model, &ends, options, limits)
+            bisect_broken_end(part, model, &ends, options, limits)
         }
     };
     let prefix = part.prepared(model, Some(end), options);
@@ -436,13 +436,13 @@ fn shortest_broken<'h, M: Model>(
         // Unreachable unless the specification violates its contract.
         Answer::Linearizable => None,
     };
-    let nothing = Deadlock { blocking: last, configs: Vec::new(), has_more: false };
+    let nothing = DeadEnd { blocking: last, configs: Vec::new(), has_more: false };
     (prefix, deadlock.filter(|found| found.blocking == last).unwrap_or(nothing))
 }
 
 /// Finds the end of the shortest broken prefix by binary search, which works because every prefix
 /// of a linearizable history is linearizable. An undecided prefix counts as not broken.
-fn by_halving<'h, M: Model>(
+fn bisect_broken_end<'h, M: Model>(
     part: &impl Subject<'h, M>,
     model: &mut M,
     ends: &[usize],

@@ -9,7 +9,7 @@ use std::hash::BuildHasherDefault;
 use indexmap::IndexSet;
 
 use super::Options;
-use super::lately::{KnownStep, Lately};
+use super::lately::{KnownStep, StepCache};
 use super::op::Op;
 use super::prepare::Prepared;
 use super::search::{Answer, Limits, Search};
@@ -132,7 +132,7 @@ impl<'s, S: Spec> Numbered<'s, S> {
         Table {
             is_observer: self.ops.iter().map(|op| self.spec.is_observer(op)).collect(),
             is_total: self.ops.iter().map(|op| self.spec.is_total(op)).collect(),
-            lately: Lately::default(),
+            lately: StepCache::default(),
             object: self,
         }
     }
@@ -171,7 +171,7 @@ pub(super) struct Table<'o> {
     pub object: &'o mut dyn Object,
     is_observer: Vec<bool>,
     is_total: Vec<bool>,
-    lately: Lately,
+    lately: StepCache,
 }
 
 impl Model for Table<'_> {

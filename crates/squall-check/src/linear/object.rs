@@ -68,7 +68,7 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
 }
 
 /// Initial capacity of an object's operation list.
-const OPS_USUAL: usize = 1 << 8;
+const OPS_CAPACITY: usize = 1 << 8;
 
 /// A parsed operation.
 struct Read<O> {
@@ -136,7 +136,7 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
         if of_key == self.list.len() {
             self.list.push(Object {
                 key,
-                ops: Vec::with_capacity(OPS_USUAL),
+                ops: Vec::with_capacity(OPS_CAPACITY),
                 mismatches: Vec::new(),
                 is_unreadable: false,
                 problems: Vec::new(),

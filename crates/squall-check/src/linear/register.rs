@@ -10,7 +10,7 @@ use super::explain::{self, STATE_TEXT_MAX, Subject};
 use super::model::Model;
 use super::op::Op;
 use super::prepare::Prepared;
-use super::search::{Answer, Deadlock, Limits, Search};
+use super::search::{Answer, DeadEnd, Limits, Search};
 use super::zones::{self, Clusters, Zones};
 use super::{FailedCas, NilRead, Options, direct, stale};
 use crate::anomaly::Anomaly;
@@ -125,7 +125,7 @@ impl Model for Register {
 
     fn decide(&mut self, prepared: &Prepared, limits: &Limits, options: &Options) -> Answer {
         let broken =
-            Answer::NotLinearizable(Deadlock { blocking: 0, configs: Vec::new(), has_more: false });
+            Answer::NotLinearizable(DeadEnd { blocking: 0, configs: Vec::new(), has_more: false });
         if !options.uses_special_cases {
             return Search::of(self, prepared, limits).run();
         }
@@ -183,7 +183,7 @@ impl<'h> Part<'h> {
 
     /// Returns whether the part was found linearizable during parsing. If so, its operations were
     /// not stored, which saves much memory for large histories.
-    pub(super) fn is_surely_right(&self) -> bool {
+    pub(super) fn is_known_linearizable(&self) -> bool {
         matches!(self.without_ops, WithoutOps::Yes { .. })
     }
 
@@ -406,7 +406,7 @@ impl<'h> Parts<'h> {
             part.without_ops = WithoutOps::Perhaps(Clusters::of(1));
             self.fill(&mut part, places, options);
             part.decide();
-            if part.is_surely_right() {
+            if part.is_known_linearizable() {
                 return Some(part);
             }
         }
@@ -425,8 +425,8 @@ impl<'h> Parts<'h> {
             all.all(|(number, op)| part.takes((number, op), &op.invocation.value, options));
             return;
         }
-        let mut next = Vec::with_capacity(AT_ONCE);
-        for places in places.chunks(AT_ONCE) {
+        let mut next = Vec::with_capacity(PREFETCH_BATCH);
+        for places in places.chunks(PREFETCH_BATCH) {
             next.clear();
             next.extend(places.iter().map(|&number| {
                 let operation = self.operations.get(number as usize);
@@ -450,7 +450,7 @@ pub(super) static NIL: Value = Value::Nil;
 type Numbered<'h> = (u32, Operation<'h>);
 
 /// Number of operations prefetched together.
-const AT_ONCE: usize = 32;
+const PREFETCH_BATCH: usize = 32;
 
 /// Prefetches the data of these operations. The operations of one key are scattered across the
 /// history, and independent memory loads can overlap.

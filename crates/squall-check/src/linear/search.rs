@@ -33,7 +33,7 @@ const STEPS_FOR_CONFIGS: u64 = 500;
 /// Number of final steps kept of the path to each configuration.
 const PATH_STEPS_MAX: usize = 1000;
 /// Initial capacity for concurrent operations; rarely exceeded.
-const PENDING_USUAL: usize = 16;
+const PENDING_CAPACITY: usize = 16;
 /// The sentinel entry of the circular list.
 const HEAD: u32 = 0;
 
@@ -66,12 +66,12 @@ impl Limits {
 /// The result of a search.
 pub(super) enum Answer {
     Linearizable,
-    NotLinearizable(Deadlock),
-    Exhausted(Spent),
+    NotLinearizable(DeadEnd),
+    Exhausted(Progress),
 }
 
 /// The point at which every order gets stuck.
-pub(super) struct Deadlock {
+pub(super) struct DeadEnd {
     /// The index in `closed` of the operation that no order gets past: the blocking operation that
     /// completes last.
     pub blocking: usize,
@@ -103,13 +103,13 @@ pub(super) enum Taken {
 }
 
 /// The progress of a search that ran out of budget.
-pub(super) struct Spent {
+pub(super) struct Progress {
     pub is_memory: bool,
     pub configurations: u64,
     /// The maximum number of concurrent operations, excluding open ones.
     pub concurrency: u64,
     /// The furthest point that any order reached, if the search had to backtrack.
-    pub deepest: Option<Deadlock>,
+    pub deepest: Option<DeadEnd>,
 }
 
 /// A linearized candidate, with the information needed to undo it.
@@ -168,7 +168,7 @@ struct Place {
 
 /// Counts of the remaining operations that involve a value.
 #[derive(Clone, Copy)]
-struct Left {
+struct Remaining {
     /// Closed operations that expect the value.
     must_expect: u32,
     /// Open operations that expect the value.
@@ -179,7 +179,7 @@ struct Left {
     deadline: u32,
 }
 
-impl Left {
+impl Remaining {
     const NOTHING: Self = Self { must_expect: 0, may_expect: 0, producers: 0, deadline: u32::MAX };
 }
 
@@ -210,7 +210,7 @@ pub(super) struct Search<'p, M: Model> {
     used_bits: Option<Vec<u32>>,
 
     /// Indexed by value.
-    left: Vec<Left>,
+    left: Vec<Remaining>,
 
     /// Scratch space for `find_candidates`; empty at all other times.
     legal: Vec<(M::Action, u32, u32)>,
@@ -248,10 +248,10 @@ impl<'p, M: Model> Search<'p, M> {
             used: vec![0; prepared.classes.len()],
             used_id: 0,
             used_bits: places_of_counts(prepared.classes.iter().map(|class| class.members.len())),
-            left: vec![Left::NOTHING; prepared.values_count],
-            legal: Vec::with_capacity(PENDING_USUAL),
-            wanted: Vec::with_capacity(PENDING_USUAL),
-            found: Vec::with_capacity(PENDING_USUAL),
+            left: vec![Remaining::NOTHING; prepared.values_count],
+            legal: Vec::with_capacity(PENDING_CAPACITY),
+            wanted: Vec::with_capacity(PENDING_CAPACITY),
+            found: Vec::with_capacity(PENDING_CAPACITY),
             trail: Vec::with_capacity(prepared.closed.len()),
             frames: Vec::with_capacity(prepared.closed.len()),
             candidates: Vec::with_capacity(prepared.closed.len()),
@@ -269,7 +269,7 @@ impl<'p, M: Model> Search<'p, M> {
         let closed = &self.prepared.closed;
         let end = |op: &Op<M::Action>| op.end().expect("closed operations have an end");
         // Operations in progress, ordered by end.
-        let mut ends: BinaryHeap<Reverse<(usize, u32)>> = BinaryHeap::with_capacity(PENDING_USUAL);
+        let mut ends: BinaryHeap<Reverse<(usize, u32)>> = BinaryHeap::with_capacity(PENDING_CAPACITY);
         let mut free = FreeSlots::default();
         let last = u32::try_from(2 * closed.len()).expect("fewer than 2^32 entries");
         self.entries.push(Entry { op: 0, is_completion: false, next: HEAD + 1, prev: last });
@@ -338,11 +338,11 @@ impl<'p, M: Model> Search<'p, M> {
         let found = self.explore();
         let blocking = self.entries[self.deepest as usize].op;
         let configs = std::mem::take(&mut self.configs);
-        let deadlock = Deadlock { blocking: blocking as usize, configs, has_more: self.has_more };
+        let deadlock = DeadEnd { blocking: blocking as usize, configs, has_more: self.has_more };
         match found {
             Ok(true) => Answer::Linearizable,
             Ok(false) => Answer::NotLinearizable(deadlock),
-            Err(GivenUp { is_memory }) => Answer::Exhausted(Spent {
+            Err(OutOfBudget { is_memory }) => Answer::Exhausted(Progress {
                 is_memory,
                 configurations: self.memo.count() as u64,
                 concurrency: self.slots_count as u64,
@@ -352,7 +352,7 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Returns whether a valid order exists.
-    fn explore(&mut self) -> Result<bool, GivenUp> {
+    fn explore(&mut self) -> Result<bool, OutOfBudget> {
         if self.used_bits.is_none() {
             self.used_id = self.memo.intern(&self.used)?;
         }
@@ -396,13 +396,13 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Linearizes all legal observers, then looks up the configuration in the memo table.
-    fn arrive(&mut self) -> Result<Arrival, GivenUp> {
+    fn arrive(&mut self) -> Result<Arrival, OutOfBudget> {
         self.steps += 1;
         if self.steps > self.steps_max {
-            return Err(GivenUp { is_memory: false });
+            return Err(OutOfBudget { is_memory: false });
         }
         if self.memo.size() + self.model.size() > self.memo_bytes_max {
-            return Err(GivenUp { is_memory: true });
+            return Err(OutOfBudget { is_memory: true });
         }
         let mut entry = self.entries[HEAD as usize].next;
         while entry != HEAD {
@@ -544,7 +544,7 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Linearizes a legal candidate.
-    fn take(&mut self, candidate: Candidate) -> Result<(), GivenUp> {
+    fn take(&mut self, candidate: Candidate) -> Result<(), OutOfBudget> {
         self.trail.push(Step {
             taken: candidate,
             state_before: self.state,
@@ -719,11 +719,11 @@ impl FreeSlots {
 }
 
 /// The error returned when the budget is exhausted.
-struct GivenUp {
+struct OutOfBudget {
     is_memory: bool,
 }
 
-impl From<OutOfMemory> for GivenUp {
+impl From<OutOfMemory> for OutOfBudget {
     fn from(_: OutOfMemory) -> Self {
         Self { is_memory: true }
     }

@@ -29,13 +29,13 @@ use super::prepare::Prepared;
 use super::register::{Action, INITIAL, Register};
 use super::search::Limits;
 use super::spec::OnText;
-use super::{Options, by_halving};
+use super::{Options, bisect_broken_end};
 use crate::anomaly::{Anomaly, NOT_LINEARIZABLE, OpRef, client};
 use crate::intern::{FixedMap, NONE, number};
 
 /// Maximum number of bytes examined to split all reads into words. A history that needs more falls
 /// back to the generic search.
-const LOOKED_AT_MAX: usize = 1 << 27;
+const SCANNED_BYTES_MAX: usize = 1 << 27;
 /// The value that represents all strings that are not a prefix of any read.
 const UNSEEN: u32 = 1;
 /// The id of the first observed string.
@@ -115,7 +115,7 @@ impl<'t, 'h> Texts<'t, 'h> {
             *first = end.min(*first);
         }
         words.note_texts(&ops, &mut seen);
-        let appended = words.who_appended(&ops, &does, &seen)?;
+        let appended = words.attribute_appends(&ops, &does, &seen)?;
         let action = |(at, op): (usize, &&Op<u32>)| {
             let action = match (does[at], appended[at]) {
                 (OnText::Get(_), _) => Action::Read(reads[at]?),
@@ -180,7 +180,7 @@ impl<'t> Words<'t> {
             does.iter().filter(is_word).map(|does| does.text().len()).collect();
         lens.sort_unstable();
         lens.dedup();
-        Self { ids, sources, lens, left: LOOKED_AT_MAX }
+        Self { ids, sources, lens, left: SCANNED_BYTES_MAX }
     }
 
     /// Returns the value that a `put` produced. A string that was read before any `put` of it began
@@ -268,7 +268,7 @@ impl<'t> Words<'t> {
     /// A string needs an append that began before the string was first read and ended after its
     /// predecessor could have existed. Strings are processed in order of their first reads, so that
     /// the result does not depend on later events.
-    fn who_appended(
+    fn attribute_appends(
         &mut self,
         ops: &[&Op<u32>],
         does: &[OnText<'t>],
@@ -384,7 +384,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
     fn first_broken_end(&self, _: &Prepared, options: &Options) -> Option<usize> {
         let mut ends: Vec<usize> = self.ops.iter().filter_map(Op::end).collect();
         ends.sort_unstable();
-        Some(by_halving(self, &mut Register, &ends, options, Limits::of(options)))
+        Some(bisect_broken_end(self, &mut Register, &ends, options, Limits::of(options)))
     }
 
     /// Describes a long string by the write that is missing from it.

@@ -123,14 +123,14 @@ pub(crate) fn add_to(
             trials: 0,
         };
         anomaly.core = shrinking.core(anomaly);
-        anomaly.tell_of_core(history, |part| (checker.check)(part, &quick));
+        anomaly.retitle_from_core(history, |part| (checker.check)(part, &quick));
     }
 }
 
 impl Anomaly {
     /// If the core contains a different case of the same class, reports that case instead, so that
     /// the title matches the operations shown below it.
-    fn tell_of_core(&mut self, history: &History, check: impl Fn(&History) -> Outcome) {
+    fn retitle_from_core(&mut self, history: &History, check: impl Fn(&History) -> Outcome) {
         let Some(core) = &self.core else { return };
         let is_in = |op: &OpRef| core.ops.iter().any(|other| other.invoke == op.invoke);
         // A title about a single operation lists the states that it could have observed.
@@ -193,7 +193,7 @@ impl<'h> Large<'h> {
         let operations = self.operations.iter().enumerate();
         let named = operations.filter(|(_, op)| named.contains(&op.invocation.index));
         let named = named.map(|(place, _)| place);
-        let places = self.writers.rested_on(&self.operations, named, LARGE_PART_MAX)?;
+        let places = self.writers.with_dependencies(&self.operations, named, LARGE_PART_MAX)?;
         let operations: Vec<Operation<'h>> =
             places.into_iter().map(|place| self.operations[place]).collect();
         let part = Part::only_of(checker, history, operations, rules);
@@ -289,7 +289,7 @@ impl<'h> Shrinking<'_, 'h> {
         // further overwritten operations or fewer dependencies.
         let is_minimal = loop {
             let mut kept = part.all();
-            self.wipe_out(&part, &mut kept);
+            self.remove_overwritten(&part, &mut kept);
             let is_done = self.shrink(&part, &mut kept);
             let is_smaller = kept.len() < part.operations.len();
             if is_smaller {
@@ -317,7 +317,7 @@ impl<'h> Shrinking<'_, 'h> {
         let is_named = |op: &usize| named.contains(&operations[*op].invocation.index);
         let named: Vec<usize> = all.iter().copied().filter(is_named).collect();
         let last = named.iter().filter_map(|&op| operations[op].end).max();
-        let rest = ties.rested_on(&named);
+        let rest = ties.with_dependencies(&named);
         if self.is_still_broken(self.whole, &rest) {
             return Some(rest);
         }
@@ -331,14 +331,14 @@ impl<'h> Shrinking<'_, 'h> {
     }
 
     /// Removes the operations overwritten by the latest reset that preserves the anomaly.
-    fn wipe_out(&mut self, of: &Part<'h>, kept: &mut Vec<usize>) {
+    fn remove_overwritten(&mut self, of: &Part<'h>, kept: &mut Vec<usize>) {
         for reset in kept.clone().into_iter().rev().filter(|&op| of.ties.is_reset(op)) {
             // A scan costs as much as a trial.
             self.events_left = self.events_left.saturating_sub(kept.len());
             if self.events_left == 0 {
                 return;
             }
-            let gone = of.ties.wiped_out(&of.operations, kept, reset);
+            let gone = of.ties.overwritten_by(&of.operations, kept, reset);
             if gone.is_empty() {
                 continue;
             }

@@ -43,7 +43,7 @@ impl Writers {
 
     /// Returns the sorted indices of the `named` operations and, transitively, of the writers of
     /// everything they read. Returns `None` if there are more than `count_max`.
-    pub(super) fn rested_on(
+    pub(super) fn with_dependencies(
         &self,
         operations: &[Operation<'_>],
         named: impl Iterator<Item = usize>,

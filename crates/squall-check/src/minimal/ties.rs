@@ -197,7 +197,7 @@ impl Ties {
     /// Returns the operations in `kept` that `reset` makes irrelevant: those on its key that ended
     /// before it began, and concurrent read-only ones. Returns none if a concurrent operation
     /// depends on the earlier state.
-    pub(crate) fn wiped_out(
+    pub(crate) fn overwritten_by(
         &self,
         operations: &[Operation<'_>],
         kept: &[usize],
@@ -248,7 +248,7 @@ impl Ties {
 
     /// Returns `ops` and the transitive producers of the values they observe, in order. Omits any
     /// that also depend on operations outside this set.
-    pub(crate) fn rested_on(&self, ops: &[usize]) -> Vec<usize> {
+    pub(crate) fn with_dependencies(&self, ops: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
         // For each name, the time up to which its putters have been added.
         let mut reached = vec![0; self.putters.len()];

@@ -33,7 +33,7 @@ pub(super) struct Job<'h> {
     /// Successful deliveries, in order of invocation.
     pub(super) grants: Vec<Grant<'h>>,
     /// Workers' updates that were not rejected, each with its token.
-    pub(super) deeds: Vec<(Deed, i64, &'h Operation<'h>)>,
+    pub(super) deeds: Vec<(Update, i64, &'h Operation<'h>)>,
     /// Whether the job was listed as a dead letter.
     pub(super) is_dead: bool,
 }
@@ -61,7 +61,7 @@ pub(super) struct Grant<'h> {
 
 /// A worker's update on its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
+pub(super) enum Update {
     Complete,
     Fail,
     Heartbeat,
@@ -146,9 +146,9 @@ impl<'h> Jobs<'h> {
             }
             f @ ("complete" | "fail" | "heartbeat") => {
                 let deed = match f {
-                    "complete" => Deed::Complete,
-                    "fail" => Deed::Fail,
-                    _ => Deed::Heartbeat,
+                    "complete" => Update::Complete,
+                    "fail" => Update::Fail,
+                    _ => Update::Heartbeat,
                 };
                 if outcome == Kind::Fail {
                     self.late_count += u64::from(error(op) == Some("precondition-failed"));
@@ -181,13 +181,13 @@ impl<'h> Job<'h> {
     }
 
     /// Returns the workers' updates of this kind, including those that got no response.
-    pub(super) fn deeds(&self, wanted: Deed) -> impl Iterator<Item = &'h Operation<'h>> {
+    pub(super) fn deeds(&self, wanted: Update) -> impl Iterator<Item = &'h Operation<'h>> {
         let deeds = self.deeds.iter().filter(move |(deed, ..)| *deed == wanted);
         deeds.map(|(.., op)| *op)
     }
 
     /// Returns the updates made with this token.
-    pub(super) fn deeds_of(&self, of: i64) -> impl Iterator<Item = (Deed, &'h Operation<'h>)> {
+    pub(super) fn deeds_of(&self, of: i64) -> impl Iterator<Item = (Update, &'h Operation<'h>)> {
         let deeds = self.deeds.iter().filter(move |(_, token, _)| *token == of);
         deeds.map(|(deed, _, op)| (*deed, *op))
     }

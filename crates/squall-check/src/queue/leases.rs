@@ -3,7 +3,7 @@
 use squall_history::{Kind, Operation, Value};
 
 use super::about;
-use super::jobs::{Deed, Grant, Job, certain, end_ns};
+use super::jobs::{Update, Grant, Job, certain, end_ns};
 use crate::anomaly::{
     Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS, client,
 };
@@ -74,11 +74,11 @@ fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64>
     for (deed, op) in job.deeds_of(grant.token) {
         let may_be_before = Some(op.start) < next.op.end;
         match deed {
-            Deed::Complete | Deed::Fail if may_be_before => return None,
-            Deed::Heartbeat if may_be_before && op.outcome() == Kind::Ok => {
+            Update::Complete | Update::Fail if may_be_before => return None,
+            Update::Heartbeat if may_be_before && op.outcome() == Kind::Ok => {
                 since_ns = since_ns.max(op.invocation.time);
             }
-            Deed::Complete | Deed::Fail | Deed::Heartbeat => {}
+            Update::Complete | Update::Fail | Update::Heartbeat => {}
         }
     }
     Some(since_ns + certain(grant.lease_ns))

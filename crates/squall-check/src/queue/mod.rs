@@ -45,7 +45,7 @@ mod waiting;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use self::jobs::{Deed, Job, Jobs};
+use self::jobs::{Update, Job, Jobs};
 use crate::anomaly::{
     Anomalies, Anomaly, Class, LOST_JOB, ORDER, OVERFULL, TOO_EARLY, TWO_WORKERS, WRONG_PRIORITY,
     WRONGLY_REFUSED,
@@ -85,7 +85,7 @@ pub fn check(history: &History) -> Outcome {
     ends::dead_letters(&jobs, &mut anomalies);
     let first_fault = history.events.iter().find(|event| !event.process.is_client());
     refusals::check(&jobs, first_fault.map_or(u64::MAX, |event| event.time), &mut anomalies);
-    let is_done = |job: &&Job<'_>| job.deeds(Deed::Complete).any(|op| op.outcome() == Kind::Ok);
+    let is_done = |job: &&Job<'_>| job.deeds(Update::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
     };

@@ -6,7 +6,7 @@
 use squall_history::{Kind, Operation, Value};
 
 use super::about;
-use super::jobs::{Deed, Job, Jobs, certain, end_ns};
+use super::jobs::{Update, Job, Jobs, certain, end_ns};
 use crate::anomaly::{Anomalies, WRONGLY_REFUSED, client};
 
 /// Checks the rejections that completed before `calm_until_ns`.
@@ -14,7 +14,7 @@ pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) 
     let job_starts =
         sorted(jobs.by_value.values().filter_map(|job| Some(job.puts.first()?.op.start)));
     let completion = |job: &Job<'_>| {
-        job.deeds(Deed::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
+        job.deeds(Update::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
     };
     let job_ends = sorted(jobs.by_value.values().filter_map(completion));
     for op in jobs.refused.iter().filter(|op| end_ns(op) < calm_until_ns) {
@@ -54,13 +54,13 @@ fn valid_lease<'h>(value: &Value, jobs: &Jobs<'h>, op: &'h Operation<'h>, found:
     let earlier = || job.deeds.iter().filter(|(.., other)| Some(other.start) < op.end);
     // A wrongly accepted late request may have ended the lease; that is a separate anomaly.
     let is_released = earlier().any(|(deed, token, other)| {
-        *deed != Deed::Heartbeat
+        *deed != Update::Heartbeat
             && (*token == grant.token || other.end.is_none_or(|end| end > grant.op.start))
     });
     let is_regranted =
         job.grants.iter().any(|it| it.token > grant.token && Some(it.op.start) < op.end);
     let renewals = job.deeds_of(grant.token).filter(|(deed, renewal)| {
-        *deed == Deed::Heartbeat && renewal.outcome() == Kind::Ok && renewal.end < Some(op.start)
+        *deed == Update::Heartbeat && renewal.outcome() == Kind::Ok && renewal.end < Some(op.start)
     });
     let since_ns =
         renewals.map(|(_, it)| it.invocation.time).fold(grant.op.invocation.time, u64::max);

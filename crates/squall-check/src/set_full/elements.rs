@@ -42,7 +42,7 @@ pub(super) struct Read<'h> {
 }
 
 /// A value that a read should not contain.
-pub(super) struct Intruder<'h> {
+pub(super) struct Unexpected<'h> {
     pub value: &'h Value,
     pub read: &'h Operation<'h>,
     pub why: Why<'h>,
@@ -68,7 +68,7 @@ pub(super) struct Elements<'h> {
     /// One add for each element whose adds all failed.
     pub only_failed: Vec<&'h Operation<'h>>,
     /// Values that no read should contain, each with the first read that does.
-    pub intruders: Vec<Intruder<'h>>,
+    pub intruders: Vec<Unexpected<'h>>,
     /// Elements that some read contains more than once, with the highest multiplicity and that
     /// read.
     pub duplicated: Vec<(&'h Value, u64, &'h Operation<'h>)>,
@@ -187,7 +187,7 @@ impl<'h> Elements<'h> {
                     (None, Some(add)) => Why::OnlyFailed(add),
                     (None, None) => Why::NeverAdded,
                 };
-                self.intruders.push(Intruder { value, read: operation, why });
+                self.intruders.push(Unexpected { value, read: operation, why });
             }
         }
         let contents = start..self.contents.len();

@@ -87,7 +87,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 
     let report = report::Report::of(&elements, &passes);
     let has_final_read = elements.reads.iter().any(|read| read.operation.is_final());
-    let (verdict, reason) = if report.has_strangers() || (options.is_whole && report.lacks()) {
+    let (verdict, reason) = if report.has_unexpected() || (options.is_whole && report.lacks()) {
         (Verdict::Broken, None)
     } else if !options.is_whole {
         let how = "let the run finish, or give it a shorter time limit";

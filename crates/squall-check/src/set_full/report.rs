@@ -47,7 +47,7 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     /// Returns whether any read contains a duplicate or unexpected element.
-    pub(super) fn has_strangers(&self) -> bool {
+    pub(super) fn has_unexpected(&self) -> bool {
         !self.elements.duplicated.is_empty() || !self.elements.intruders.is_empty()
     }
 

@@ -31,12 +31,12 @@ pub(super) struct Call<P, M> {
     msg_ids: Vec<u64>,
     timer: Option<Token>,
     hedge: Option<Token>,
-    whom: Whom<M>,
+    whom: Recipients<M>,
 }
 
 /// The recipients of a call.
 #[derive(Clone)]
-enum Whom<M> {
+enum Recipients<M> {
     One(ActorId),
     Many(Round<M>),
 }
@@ -62,7 +62,7 @@ impl<N: Node> Core<N> {
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        self.open(Whom::One(to), message, policy, pending, fx);
+        self.open(Recipients::One(to), message, policy, pending, fx);
     }
 
     pub(crate) fn call_quorum(
@@ -84,12 +84,12 @@ impl<N: Node> Core<N> {
             answers: Vec::new(),
             refusals: Vec::new(),
         };
-        self.open(Whom::Many(round), message, ask.policy, pending, fx);
+        self.open(Recipients::Many(round), message, ask.policy, pending, fx);
     }
 
     fn open(
         &mut self,
-        whom: Whom<N::Message>,
+        whom: Recipients<N::Message>,
         message: &N::Message,
         policy: Policy,
         pending: N::Pending,
@@ -111,7 +111,7 @@ impl<N: Node> Core<N> {
             hedge: None,
             whom,
         };
-        if matches!(call.whom, Whom::Many(_)) {
+        if matches!(call.whom, Recipients::Many(_)) {
             self.quorums.insert(id);
         }
         self.calls.push(id, call);
@@ -141,8 +141,8 @@ impl<N: Node> Core<N> {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let gate = call.position.map(Gate::After);
         let to: Vec<ActorId> = match &call.whom {
-            Whom::One(to) => [*to].into(),
-            Whom::Many(round) => {
+            Recipients::One(to) => [*to].into(),
+            Recipients::Many(round) => {
                 let silent = |peer: &&ActorId| !round.quorum.has_heard(**peer);
                 round.peers.iter().filter(silent).copied().collect()
             }
@@ -209,14 +209,14 @@ impl<N: Node> Core<N> {
         };
         let Some(call) = self.calls.get_mut(&id) else { return };
         match &mut call.whom {
-            Whom::One(_) => {
+            Recipients::One(_) => {
                 let outcome = said.map(|message| (from, message));
                 self.finish(id, QuorumResult::Reached, outcome);
             }
-            Whom::Many(round) if !round.peers.contains(&from) || round.quorum.has_heard(from) => {
+            Recipients::Many(round) if !round.peers.contains(&from) || round.quorum.has_heard(from) => {
                 fx.list.push(Effect::Late { from, in_reply_to: msg_id });
             }
-            Whom::Many(round) => {
+            Recipients::Many(round) => {
                 round.hear(from, said);
                 self.judge(id);
             }
@@ -248,7 +248,7 @@ impl<N: Node> Core<N> {
         for &id in &self.quorums {
             let Some(call) = self.calls.get_mut(&id) else { continue };
             let is_durable = call.position.is_some_and(|position| position <= durable);
-            let Whom::Many(round) = &mut call.whom else { continue };
+            let Recipients::Many(round) = &mut call.whom else { continue };
             if is_durable {
                 if core::mem::take(&mut round.awaits_self) {
                     round.quorum.yes(me);
@@ -264,7 +264,7 @@ impl<N: Node> Core<N> {
     /// Ends a quorum call if its outcome is decided.
     fn judge(&mut self, id: CallId) {
         let Some(call) = self.calls.get_mut(&id) else { return };
-        let Whom::Many(round) = &call.whom else { return };
+        let Recipients::Many(round) = &call.whom else { return };
         if round.quorum.is_reached() {
             self.finish(id, QuorumResult::Reached, Err(CallError::Timeout));
         } else if round.quorum.is_impossible() {
@@ -289,8 +289,8 @@ impl<N: Node> Core<N> {
         }
         let pending = call.pending;
         self.ready.push_back(match call.whom {
-            Whom::One(_) => Input::Reply { pending, outcome },
-            Whom::Many(Round { answers, refusals, .. }) => {
+            Recipients::One(_) => Input::Reply { pending, outcome },
+            Recipients::Many(Round { answers, refusals, .. }) => {
                 Input::Quorum { pending, outcome: QuorumOutcome { result, answers, refusals } }
             }
         });

@@ -23,10 +23,10 @@ fn member(me: usize, number: u64) -> Directory {
     }
 }
 
-fn greet(from: &Directory, to: &mut Directory) -> Standing {
+fn greet(from: &Directory, to: &mut Directory) -> Admission {
     let hello = from.hello(7, to.me);
     let standing = to.greet(&hello);
-    if standing == Standing::Heard {
+    if standing == Admission::Heard {
         to.hear(&hello);
     }
     standing
@@ -41,25 +41,25 @@ fn restarted(directory: &Directory, life: u64) -> Directory {
 }
 
 #[track_caller]
-fn assert_refused(standing: &Standing, says: &str) {
-    assert!(matches!(standing, Standing::Refused(why) if why.contains(says)), "{standing:?}");
+fn assert_refused(standing: &Admission, says: &str) {
+    assert!(matches!(standing, Admission::Refused(why) if why.contains(says)), "{standing:?}");
 }
 
 #[track_caller]
-fn assert_mistaken(standing: &Standing, says: &str) {
-    assert!(matches!(standing, Standing::Mistaken(why) if why.contains(says)), "{standing:?}");
+fn assert_mistaken(standing: &Admission, says: &str) {
+    assert!(matches!(standing, Admission::Mistaken(why) if why.contains(says)), "{standing:?}");
 }
 
 fn group() -> [Directory; 3] {
     let [mut a, mut b, mut c] = [(0, 1), (1, 2), (2, 3)].map(|(me, disk)| member(me, disk));
-    assert_eq!(greet(&b, &mut c), Standing::Waits);
-    assert_eq!(greet(&b, &mut a), Standing::Waits);
+    assert_eq!(greet(&b, &mut c), Admission::Waits);
+    assert_eq!(greet(&b, &mut a), Admission::Waits);
     assert_eq!(a.missing().unwrap().split(':').next(), Some("waiting for c"));
-    assert_eq!((greet(&c, &mut a), a.missing()), (Standing::Waits, None));
-    assert_eq!(greet(&a, &mut b), Standing::Heard);
+    assert_eq!((greet(&c, &mut a), a.missing()), (Admission::Waits, None));
+    assert_eq!(greet(&a, &mut b), Admission::Heard);
     // Any member can pass the group ID to one that does not have it yet.
-    assert_eq!(greet(&c, &mut b), Standing::Waits);
-    assert_eq!(greet(&b, &mut c), Standing::Heard);
+    assert_eq!(greet(&c, &mut b), Admission::Waits);
+    assert_eq!(greet(&b, &mut c), Admission::Heard);
     assert!(a.group != 0 && a.group == b.group && b.group == c.group);
     assert_eq!((&a.disks, &b.disks, &c.disks), (&vec![1, 2, 3], &a.disks, &a.disks));
     [a, b, c]
@@ -73,20 +73,20 @@ fn a_member_without_its_files_is_told_and_comes_back_by_recovery() {
     assert_mistaken(&greet(&a, &mut anew), "b has lost its data: a has a different directory");
     assert_eq!(anew.group, 0);
     anew.recovers = true;
-    assert_eq!(greet(&anew, &mut a), Standing::Waits);
-    assert_eq!(greet(&a, &mut anew), Standing::Heard);
-    assert_eq!(greet(&anew, &mut a), Standing::Heard);
+    assert_eq!(greet(&anew, &mut a), Admission::Waits);
+    assert_eq!(greet(&a, &mut anew), Admission::Heard);
+    assert_eq!(greet(&anew, &mut a), Admission::Heard);
     // A member that has not learned of the recovery yet does no harm.
-    assert_eq!(greet(&c, &mut anew), Standing::Heard);
-    assert_eq!(greet(&anew, &mut c), Standing::Heard);
+    assert_eq!(greet(&c, &mut anew), Admission::Heard);
+    assert_eq!(greet(&anew, &mut c), Admission::Heard);
     // The replaced directory is rejected.
     assert_refused(&greet(&b, &mut c), "b has outdated data");
     assert_mistaken(&greet(&a, &mut b), "b has outdated data");
     // A recovered directory is also rejected after a later recovery has replaced it.
     let mut again = member(1, 21);
     again.recovers = true;
-    assert_eq!(greet(&a, &mut again), Standing::Heard);
-    assert_eq!(greet(&again, &mut a), Standing::Heard);
+    assert_eq!(greet(&a, &mut again), Admission::Heard);
+    assert_eq!(greet(&again, &mut a), Admission::Heard);
     assert_refused(&greet(&anew, &mut a), "b has outdated data");
 }
 
@@ -94,29 +94,29 @@ fn a_member_without_its_files_is_told_and_comes_back_by_recovery() {
 fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
     let [mut a, mut b, mut c] = group();
     let mut later = restarted(&a, 1);
-    assert_eq!((greet(&later, &mut b), greet(&b, &mut later)), (Standing::Heard, Standing::Heard));
+    assert_eq!((greet(&later, &mut b), greet(&b, &mut later)), (Admission::Heard, Admission::Heard));
     for copy in [restarted(&a, 2), restarted(&restarted(&a, 2), 3)] {
         assert_refused(&greet(&copy, &mut b), "a has an old copy");
         assert_mistaken(&greet(&b, &mut copy.clone()), "a has an old copy of its data: b has");
         // A member that missed the later incarnation cannot detect the copy, even after a restart.
         let mut c = restarted(&c, 4);
-        assert_eq!(greet(&copy, &mut c), Standing::Heard);
-        assert_eq!(greet(&c, &mut copy.clone()), Standing::Heard);
+        assert_eq!(greet(&copy, &mut c), Admission::Heard);
+        assert_eq!(greet(&c, &mut copy.clone()), Admission::Heard);
     }
     // The current directory is always accepted, regardless of restarts.
     let mut next = restarted(&later, 5);
-    assert_eq!((greet(&next, &mut b), greet(&next, &mut c)), (Standing::Heard, Standing::Heard));
-    assert_eq!((greet(&b, &mut next), greet(&c, &mut next)), (Standing::Heard, Standing::Heard));
+    assert_eq!((greet(&next, &mut b), greet(&next, &mut c)), (Admission::Heard, Admission::Heard));
+    assert_eq!((greet(&b, &mut next), greet(&c, &mut next)), (Admission::Heard, Admission::Heard));
     a = (6..200).fold(next, |it, life| {
         let mut it = restarted(&it, life);
         let surplus = it.lives.len().saturating_sub(LIVES_MAX);
         it.lives.drain(..surplus);
         it
     });
-    assert_eq!((greet(&a, &mut b), greet(&b, &mut a)), (Standing::Heard, Standing::Heard));
+    assert_eq!((greet(&a, &mut b), greet(&b, &mut a)), (Admission::Heard, Admission::Heard));
     // Older releases send no incarnation IDs.
     let hello = Hello { lives: Vec::new(), heard: Vec::new(), ..a.hello(7, 1) };
-    assert_eq!(b.greet(&hello), Standing::Heard);
+    assert_eq!(b.greet(&hello), Admission::Heard);
 }
 
 #[test]
@@ -124,19 +124,19 @@ fn a_member_that_comes_later_gets_its_place_from_the_first_one() {
     let mut all =
         [(0, 1), (1, 2), (2, 3)].map(|(me, disk)| Directory { founders: 2, ..member(me, disk) });
     let [a, b, c] = &mut all;
-    assert_eq!((greet(b, a), greet(a, b)), (Standing::Waits, Standing::Heard));
+    assert_eq!((greet(b, a), greet(a, b)), (Admission::Waits, Admission::Heard));
     assert!(a.group != 0 && a.group == b.group, "two founders are enough");
     // Only the first member admits new ones, so two directories cannot get the same name.
-    assert_eq!((greet(c, b), greet(b, c), c.group), (Standing::Waits, Standing::Waits, 0));
-    assert_eq!((greet(c, a), greet(a, c)), (Standing::Waits, Standing::Heard));
-    assert_eq!((c.group, greet(c, a), greet(c, b)), (a.group, Standing::Heard, Standing::Heard));
+    assert_eq!((greet(c, b), greet(b, c), c.group), (Admission::Waits, Admission::Waits, 0));
+    assert_eq!((greet(c, a), greet(a, c)), (Admission::Waits, Admission::Heard));
+    assert_eq!((c.group, greet(c, a), greet(c, b)), (a.group, Admission::Heard, Admission::Heard));
     let mut other = Directory { founders: 2, ..member(2, 30) };
     assert_refused(&greet(&other, a), "c has lost its data");
     assert_mistaken(&greet(a, &mut other), "c has lost its data: a has a different directory");
     // Members started with a shorter member list are accepted too.
     let (mut short, long) = (b.clone(), b.hello(7, 0));
     short.disks.pop();
-    assert_eq!((greet(&short, a), a.greet(&long)), (Standing::Heard, Standing::Heard));
+    assert_eq!((greet(&short, a), a.greet(&long)), (Admission::Heard, Admission::Heard));
 }
 
 #[test]
@@ -155,14 +155,14 @@ fn files_know_their_member_when_others_were_added() {
 fn a_new_group_has_nothing_to_recover() {
     let [mut a, mut b, mut c] = [(0, 1), (1, 2), (2, 3)].map(|(me, disk)| member(me, disk));
     b.recovers = true;
-    assert_eq!((greet(&c, &mut a), greet(&b, &mut a)), (Standing::Waits, Standing::Waits));
+    assert_eq!((greet(&c, &mut a), greet(&b, &mut a)), (Admission::Waits, Admission::Waits));
     assert_eq!(a.missing().unwrap().split(':').next(), Some("waiting for b"));
     // The third member may still belong to a group.
-    assert_eq!(greet(&a, &mut b), Standing::Waits);
+    assert_eq!(greet(&a, &mut b), Admission::Waits);
     assert_mistaken(&greet(&c, &mut b), "b has nothing to recover");
     let mut b = member(1, 20);
-    assert_eq!((greet(&b, &mut a), a.missing()), (Standing::Waits, None));
-    assert_eq!((greet(&a, &mut b), greet(&a, &mut c)), (Standing::Heard, Standing::Heard));
+    assert_eq!((greet(&b, &mut a), a.missing()), (Admission::Waits, None));
+    assert_eq!((greet(&a, &mut b), greet(&a, &mut c)), (Admission::Heard, Admission::Heard));
 }
 
 #[test]

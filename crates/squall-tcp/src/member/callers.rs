@@ -8,12 +8,12 @@ use squall_node::{ActorId, Arrival, DriverInput, Node, Outgoing, PeerHint};
 
 use super::{CLIENTS_TURN, Member};
 use crate::door::Door;
-use crate::requests::{Call, Desk};
+use crate::requests::{Call, Mailbox};
 
 /// The receiving end of a member's typed handles.
 #[derive(Debug)]
 pub(super) struct Callers {
-    pub(super) desk: Arc<Desk>,
+    pub(super) desk: Arc<Mailbox>,
     /// Requests not yet delivered to the node.
     waiting: VecDeque<Call>,
     /// Requests that the node has not answered yet.
@@ -28,7 +28,7 @@ struct Open {
 }
 
 impl Callers {
-    pub(super) fn new(desk: Arc<Desk>) -> Self {
+    pub(super) fn new(desk: Arc<Mailbox>) -> Self {
         Self { desk, waiting: VecDeque::new(), open: BTreeMap::new() }
     }
 

@@ -10,14 +10,14 @@ use squall_node::{ActorId, Arrival, DiskError, DriverInput, Node, Outgoing, Peer
 use super::{CLIENTS, MEMBERS, Member};
 use crate::client::{Client, Stage};
 use crate::connection::{Connection, Filled};
-use crate::directory::Standing;
+use crate::directory::Admission;
 use crate::door::{Door, Step, Takes};
 use crate::frame::{self, Hello};
 use crate::requests::read_answer;
 use crate::secure::Security;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
-const STRANGERS_MAX: usize = 64;
+const PEER_CONNECTIONS_MAX: usize = 64;
 /// A peer that sends this many bytes without a complete hello is disconnected.
 const HELLO_BYTES_MAX: usize = 4 << 10;
 /// Approximate limit on the size of a group's outstanding requests, divided among its members. At
@@ -34,7 +34,7 @@ const STEPS_MAX: usize = 256;
 const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
 /// An incoming connection.
-pub(super) struct Guest<C> {
+pub(super) struct Inbound<C> {
     pub(super) connection: Connection,
     pub(super) role: Role<C>,
 }
@@ -64,7 +64,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let clients = self.by_actor.len();
             let (count, most) = match is_client {
                 true => (clients, self.clients_max),
-                false => (self.guests.len() - clients, STRANGERS_MAX),
+                false => (self.guests.len() - clients, PEER_CONNECTIONS_MAX),
             };
             if count >= most && is_client {
                 stream.write_all(&self.door.full()).ok();
@@ -76,7 +76,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
             if count >= most {
                 // Real members send a hello immediately, so evict the oldest silent connection.
-                let is_silent = |guest: &Guest<_>| matches!(guest.role, Role::Stranger);
+                let is_silent = |guest: &Inbound<_>| matches!(guest.role, Role::Stranger);
                 let silent = self.guests.iter().find(|(_, guest)| is_silent(guest));
                 let Some((&silent, _)) = silent else { continue };
                 self.guests.remove(&silent);
@@ -95,7 +95,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let Ok(tls) = security.map(Security::guest).transpose() else { continue };
             let connection = Connection::secured(stream, tls);
             let role = if is_client { self.welcome(token) } else { Role::Stranger };
-            self.guests.insert(token, Guest { connection, role });
+            self.guests.insert(token, Inbound { connection, role });
         }
     }
 
@@ -140,7 +140,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     /// Flushes a connection's output, and keeps the connection unless it is finished.
-    fn keep(&mut self, token: Token, mut guest: Guest<D::Client>) {
+    fn keep(&mut self, token: Token, mut guest: Inbound<D::Client>) {
         if guest.connection.flush().is_err() {
             return self.leave(guest);
         }
@@ -177,7 +177,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     /// Releases the resources of a closed connection.
-    fn leave(&mut self, guest: Guest<D::Client>) {
+    fn leave(&mut self, guest: Inbound<D::Client>) {
         if let Role::Client(mut client) = guest.role {
             self.say_gone(&mut client);
             self.open_bytes -= client.asking();
@@ -197,7 +197,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
 
     /// Handles input from another member. An error gives the reason for closing the connection, and
     /// is empty if the peer closed it.
-    fn listen(&mut self, token: Token, guest: &mut Guest<D::Client>) -> Result<(), String> {
+    fn listen(&mut self, token: Token, guest: &mut Inbound<D::Client>) -> Result<(), String> {
         let (mut filled, mut is_one) = (guest.connection.fill(&mut self.buffer), true);
         loop {
             let Some((bytes, used)) = frame::next(guest.connection.unread())? else {
@@ -303,13 +303,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             return Err(error.to_string());
         }
         match standing {
-            Standing::Refused(why) => return Err(why),
-            Standing::Mistaken(why) => {
+            Admission::Refused(why) => return Err(why),
+            Admission::Mistaken(why) => {
                 self.mistake = Some(why);
                 return Err(String::new());
             }
-            Standing::Waits => return Ok(Role::Waits),
-            Standing::Heard => {}
+            Admission::Waits => return Ok(Role::Waits),
+            Admission::Heard => {}
         }
         if before.disks[from] == hello.disk && hello.incarnation < self.lives[from] {
             let name = &self.options.members[from].name;

@@ -25,7 +25,7 @@ use squall_node::{
 };
 
 use self::callers::Callers;
-use self::guests::{Guest, Role};
+use self::guests::{Inbound, Role};
 use self::reports::Reported;
 use crate::connection::READ_BYTES;
 use crate::directory::{Directory, take};
@@ -34,8 +34,8 @@ use crate::handle::{Handle, Handles, Request, Status};
 use crate::links::Link;
 use crate::names::Names;
 use crate::options::{Options, Peer, ServeError};
-use crate::recorder::{At, Recorder, Speaker};
-use crate::requests::{Desk, MemberHandle};
+use crate::recorder::{At, Recorder, MessageSource};
+use crate::requests::{Mailbox, MemberHandle};
 use crate::syncing::Syncer;
 use crate::system::{clients_max, listen, wall_ns};
 
@@ -88,7 +88,7 @@ pub struct Member<N: Node, D: Door> {
     links: Vec<Option<Link>>,
     names: Names,
     /// Incoming connections, by token.
-    guests: BTreeMap<Token, Guest<D::Client>>,
+    guests: BTreeMap<Token, Inbound<D::Client>>,
     clients_max: usize,
     /// When each log message was last emitted, for rate limiting.
     remarked: BTreeMap<String, Instant>,
@@ -214,7 +214,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             (at != options.me).then(|| Link::new(peer.address.clone(), Token(LINKS + at), hello))
         };
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
-        let desk = Arc::new(Desk::new(Arc::clone(&waker)));
+        let desk = Arc::new(Mailbox::new(Arc::clone(&waker)));
         let identity =
             Identity { me, roster: Arc::new(roster), members: ids.clone().into(), incarnation };
         let clients = || listen(&poll, &options.clients.to_string(), CLIENTS);
@@ -313,7 +313,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             for event in &events {
                 let (token, ends) = (event.token(), event.is_read_closed());
                 let guest = self.guests.get_mut(&token);
-                if let Some(Guest { role: Role::Client(client), .. }) = guest {
+                if let Some(Inbound { role: Role::Client(client), .. }) = guest {
                     client.ends |= ends;
                     self.unread.insert(token);
                     continue;
@@ -486,7 +486,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 DriverInput::Message(it) => self.driver.name(it.from),
                 _ => None,
             };
-            event = recorder.event(at, &input, from.map(|name| Speaker { name, sent }));
+            event = recorder.event(at, &input, from.map(|name| MessageSource { name, sent }));
         }
         let lineage = self.key.child(self.events);
         let moment = Moment { now, wall, event: EventNo(event), lineage };

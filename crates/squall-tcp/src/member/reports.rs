@@ -4,7 +4,7 @@ use squall_node::{Duration, Instant, Node};
 
 use super::Member;
 use crate::door::Door;
-use crate::links::News;
+use crate::links::Reachability;
 
 /// Interval between checks for changes to report.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -81,13 +81,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 let Some(link) = link.as_mut().filter(|_| disk != 0) else { continue };
                 match link.news(now) {
                     None => {}
-                    Some(News::Lost(reason)) => {
+                    Some(Reachability::Lost(reason)) => {
                         say(&format!(
                             "no connection to {} at {}: {reason}",
                             peer.name, peer.address
                         ));
                     }
-                    Some(News::Back(after)) => {
+                    Some(Reachability::Back(after)) => {
                         let seconds = after.as_millis().div_ceil(1_000);
                         say(&format!("reconnected to {} after {seconds} s", peer.name));
                     }

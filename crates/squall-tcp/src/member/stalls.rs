@@ -8,7 +8,7 @@ use mio::Token;
 use squall_node::{Duration, Instant, Node};
 
 use super::Member;
-use super::guests::{Guest, Role};
+use super::guests::{Inbound, Role};
 use crate::client::Stage;
 use crate::connection::Filled;
 use crate::door::Door;
@@ -42,7 +42,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     pub(super) fn relieve_stalled(&mut self, now: Instant) {
         let mut buffered: usize = self.stalls.values().map(|stall| stall.input).sum();
         for (token, mut stall) in std::mem::take(&mut self.stalls) {
-            let Some(Guest { connection, role: Role::Client(client) }) =
+            let Some(Inbound { connection, role: Role::Client(client) }) =
                 self.guests.get_mut(&token)
             else {
                 continue;

@@ -15,7 +15,7 @@ const NET_TIMEOUT: &str = "net-timeout";
 /// The error for a request whose response was invalid.
 const MALFORMED_REPLY: &str = "malformed-reply";
 /// Length at which the description of a transaction is truncated.
-const DEED_CHARS_MAX: usize = 120;
+const TRANSACTION_CHARS_MAX: usize = 120;
 /// Maximum number of chat messages quoted; only the newest are shown.
 const MESSAGES_SHOWN: usize = 5;
 
@@ -209,7 +209,7 @@ impl Scene {
         let error = line.error.and_then(|error| Value::from_json(error.get()).ok());
         let error = error.unwrap_or_default();
         let (tone, text) = match (line.what_is_done.as_deref().unwrap_or_default(), name(&error)) {
-            ("ok", _) => (Tone::Ok, format!("{client} {} at {node}.", deed(f, &value, has_key))),
+            ("ok", _) => (Tone::Ok, format!("{client} {} at {node}.", describe_operation(f, &value, has_key))),
             (_, MALFORMED_REPLY) => {
                 let why = reason(&error);
                 (Tone::Unknown, format!("The response from {node} to {whom} was invalid{why}."))
@@ -271,7 +271,7 @@ fn described(what: &str) -> String {
 
 /// Describes a client's operation, such as `wrote key 0 = 3`, to follow the client's name.
 /// `has_key` is true if the request named a key.
-fn deed(f: &str, value: &Value, has_key: bool) -> String {
+fn describe_operation(f: &str, value: &Value, has_key: bool) -> String {
     let pair = value.as_list().filter(|list| list.len() == 2);
     match (f, pair) {
         ("read", Some([key, value])) if has_key => {
@@ -299,7 +299,7 @@ fn deed(f: &str, value: &Value, has_key: bool) -> String {
         ("txn" | "send" | "poll", _) => {
             let steps = value.as_list().unwrap_or_default();
             let steps: Vec<_> = steps.iter().map(step).collect();
-            cut(&steps.join(", "), DEED_CHARS_MAX).into_owned()
+            cut(&steps.join(", "), TRANSACTION_CHARS_MAX).into_owned()
         }
         ("add", _) => format!("added {}", short(value)),
         ("broadcast", _) => format!("broadcast {}", short(value)),
@@ -311,7 +311,7 @@ fn deed(f: &str, value: &Value, has_key: bool) -> String {
         ("history", _) if value.get("room").is_some() => read_room(value),
         ("acquire", _) => "acquired the lock".to_owned(),
         ("release", _) => "released the lock".to_owned(),
-        _ => systems::deed(f, value)
+        _ => systems::describe_operation(f, value)
             .unwrap_or_else(|| format!("requested {f} and got {}", short(value))),
     }
 }

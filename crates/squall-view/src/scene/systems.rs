@@ -6,7 +6,7 @@ use squall_history::Value;
 use super::sentences::{key_name, short};
 
 /// Describes a client's operation, such as `took job 4`, or returns `None` if it is unknown.
-pub(super) fn deed(f: &str, value: &Value) -> Option<String> {
+pub(super) fn describe_operation(f: &str, value: &Value) -> Option<String> {
     let field = |name: &str| value.get(name).filter(|it| !it.is_nil()).map(short);
     let of_job = |what: &str| Some(format!("{what} job {}", field("job")?));
     Some(match f {
@@ -52,7 +52,7 @@ mod tests {
         let told = |f: &str, text: &str| {
             let event = format!("{{\"type\":\"ok\",\"process\":1,\"f\":\"{f}\",\"value\":{text}}}");
             let read = squall_history::jsonl::read(event.as_bytes()).expect("an event");
-            deed(f, &read.history.events[0].value)
+            describe_operation(f, &read.history.events[0].value)
         };
         for (f, value, said) in [
             ("dequeue", "{\"lease_ms\":2400,\"job\":4,\"token\":6}", "took job 4"),

@@ -14,7 +14,7 @@ use crate::workloads::{Turn, by_hand};
 
 const DOMAIN_HAND: u64 = 0x6861_6e64_0000_0001;
 /// Slots and tokens from this value up are reserved for manual actions.
-const HAND: u64 = 1 << 48;
+const MANUAL_BASE: u64 = 1 << 48;
 
 /// Names of the knobs that hold manual actions.
 pub(crate) const ASKS: &str = "asks";
@@ -106,7 +106,7 @@ impl ByHand {
 
 impl Clients {
     /// Schedules all manual actions. Called when the main phase starts.
-    pub(super) fn expect_hands(&mut self, at: Moment, out: &mut Outputs) {
+    pub(super) fn schedule_manual_actions(&mut self, at: Moment, out: &mut Outputs) {
         self.main_at = at.now;
         let by_hand = std::mem::take(&mut self.by_hand);
         self.expect_more(at, &by_hand, out);
@@ -144,7 +144,7 @@ impl Clients {
         due: Due,
         out: &mut Outputs,
     ) {
-        let token = HAND | kind << 40 | nth as u64;
+        let token = MANUAL_BASE | kind << 40 | nth as u64;
         let moment = self.main_at.0.saturating_add(at_us.saturating_mul(1_000));
         let after = Duration(moment.saturating_sub(at.now.0));
         let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_HAND, token, 0));
@@ -167,17 +167,17 @@ impl Clients {
         };
         let is_free = |worker: &Worker| worker.hand == Some(place) && !worker.is_busy;
         let worker = self.workers.iter().position(is_free).unwrap_or_else(|| {
-            let process = self.next_hand();
+            let process = self.next_manual_process();
             let (hand, has_finished) = (Some(place), true);
             self.workers.push(Worker { hand, has_finished, ..Worker::new(process) });
             self.workers.len() - 1
         });
-        let turn = Turn { slot: HAND | nth as u64, ..self.turn_of(worker, 0) };
+        let turn = Turn { slot: MANUAL_BASE | nth as u64, ..self.turn_of(worker, 0) };
         self.invoke(at, turn, request, out);
     }
 
     /// Returns the process number for the next manual client.
-    pub(super) fn next_hand(&mut self) -> i64 {
+    pub(super) fn next_manual_process(&mut self) -> i64 {
         self.hands += 1;
         -self.hands
     }

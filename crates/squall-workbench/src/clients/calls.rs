@@ -102,12 +102,12 @@ impl Clients {
         out: &mut Outputs,
     ) {
         let Some(call) = self.calls.get(&client) else {
-            self.nobody_asked(client, envelope, None, out);
+            self.unexpected_message(client, envelope, None, out);
             return;
         };
         if envelope.in_reply_to != Some(call.msg_id) {
             let waits = (call.node, call.msg_id);
-            self.nobody_asked(client, envelope, Some(waits), out);
+            self.unexpected_message(client, envelope, Some(waits), out);
             return;
         }
         let Some(call) = self.calls.remove(&client) else { return };
@@ -167,7 +167,7 @@ impl Clients {
         self.close(client, out);
         let node = call.node;
         if is_late {
-            self.kept_back(node, call, out);
+            self.init_was_buffered(node, call, out);
             return;
         }
         if name != "init_ok" {
@@ -332,7 +332,7 @@ impl Clients {
             let is_hand = self.workers[worker].hand.is_some();
             let concurrency = i64::try_from(self.regular_workers).unwrap_or(i64::MAX);
             let next = self.workers[worker].process + concurrency;
-            self.workers[worker].process = if is_hand { self.next_hand() } else { next };
+            self.workers[worker].process = if is_hand { self.next_manual_process() } else { next };
         }
         let row = &mut self.workers[worker];
         row.is_busy = false;
@@ -348,7 +348,7 @@ impl Clients {
     }
 
     /// Handles a message that does not match a pending request.
-    fn nobody_asked(
+    fn unexpected_message(
         &self,
         client: ActorId,
         envelope: &Envelope,

@@ -47,9 +47,9 @@ impl Timeouts {
 }
 
 /// Time allowed for an unresponsive node to flush its output after its input is closed.
-const LAST_WORDS: Duration = Duration::from_millis(300);
+const FLUSH_GRACE: Duration = Duration::from_millis(300);
 /// In the final phase, a worker gives up after this long without progress.
-const FINAL_PATIENCE: Duration = Duration::from_secs(10);
+const FINAL_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time allowed for a node to respond to `topology`.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -4,7 +4,7 @@ use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, quoted}
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
 use super::{
-    Call, Clients, DOMAIN_INIT, DOMAIN_SLOT, Due, FINAL_PATIENCE, LAST_WORDS, Phase, Purpose,
+    Call, Clients, DOMAIN_INIT, DOMAIN_SLOT, Due, FINAL_IDLE_TIMEOUT, FLUSH_GRACE, Phase, Purpose,
     SETUP_TIMEOUT, Worker, slot_gap, slot_random,
 };
 use crate::progress::shows_progress;
@@ -62,7 +62,7 @@ impl Clients {
     pub(super) fn work(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Main;
         out.list.push(Output::Phase(Told::Main));
-        self.expect_hands(at, out);
+        self.schedule_manual_actions(at, out);
         let root = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, u64::MAX, 0));
         let length = Duration::from_millis(self.plan.phases.main_ms);
         self.arm(length, Due::MainOver, root, out);
@@ -107,7 +107,7 @@ impl Clients {
             Due::Recovered => self.ask_last(at, out),
             Due::Further(worker) => self.go_further(at, worker, out),
             Due::Timeout(client, msg_id) => self.timeout(at, client, msg_id, out),
-            Due::LastWords(client) => self.silent_to_the_end(client, out),
+            Due::LastWords(client) => self.init_timed_out(client, out),
         }
     }
 
@@ -203,7 +203,7 @@ impl Clients {
         if self.machine.has_progressed(turn) {
             row.progressed_at = at.now;
         }
-        let is_patient = at.now.0 - row.progressed_at.0 < FINAL_PATIENCE.0;
+        let is_patient = at.now.0 - row.progressed_at.0 < FINAL_IDLE_TIMEOUT.0;
         let further = self.machine.further(turn).filter(|_| is_patient);
         self.workers[worker].has_finished = further.is_none();
         if let Some((after, request)) = further {
@@ -233,7 +233,7 @@ impl Clients {
     pub(super) fn no_init(&mut self, client: ActorId, node: ActorId, out: &mut Outputs) {
         self.silent.insert(client);
         out.list.push(Output::CloseInput { node });
-        self.arm(LAST_WORDS, Due::LastWords(client), Lineage::default(), out);
+        self.arm(FLUSH_GRACE, Due::LastWords(client), Lineage::default(), out);
     }
 
     /// Marks a killed node as down and stops waiting for its setup response. Faults start in the
@@ -260,7 +260,7 @@ impl Clients {
         let Some((client, call)) = self.setup_call(node) else { return };
         if self.silent.contains(&client) {
             // The node reached the end of its input without flushing a response.
-            self.silent_to_the_end(client, out);
+            self.init_timed_out(client, out);
             return;
         }
         self.calls.remove(&client);
@@ -270,7 +270,7 @@ impl Clients {
         self.setup_failed(node, ("SQ03", what, help), &call, out);
     }
 
-    fn silent_to_the_end(&mut self, client: ActorId, out: &mut Outputs) {
+    fn init_timed_out(&mut self, client: ActorId, out: &mut Outputs) {
         if !self.silent.remove(&client) {
             out.stale = true;
             return;
@@ -304,7 +304,7 @@ impl Clients {
     }
 
     /// Reports that a node responded to `init` only after its input was closed.
-    pub(super) fn kept_back(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
+    pub(super) fn init_was_buffered(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
         let what = "the answer to init came only when the node's input was closed".to_owned();
         let help = "there are two common causes. Either the node reads all its input before it \
              replies: handle each line as it arrives (Python: for line in sys.stdin, not \

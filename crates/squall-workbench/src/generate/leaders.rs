@@ -21,7 +21,7 @@ use crate::words::LeaderSign;
 const DOMAIN_LEADERS: u64 = 0x6c65_6164_0000_0001;
 
 /// Minimum length of the schedule, in election timeouts.
-const STORM_ELECTIONS: u64 = 6;
+const ELECTIONS_MIN: u64 = 6;
 /// How long a leader is isolated, as a percentage of the election timeout. A successor is elected
 /// in the meantime.
 const ISOLATED_PERCENT: [u64; 2] = [200, 300];
@@ -45,13 +45,13 @@ pub(super) fn strike_leaders(
 ) -> Vec<EventPlan> {
     let half_us = settings.time_limit_ms.saturating_mul(1_000) / 2;
     let may = |name: &str| settings.faults.iter().any(|fault| fault.name == name);
-    let is_long_enough = half_us / STORM_ELECTIONS >= sign.elected_us;
+    let is_long_enough = half_us / ELECTIONS_MIN >= sign.elected_us;
     let mut random = Random::new(draw_key(seed, DOMAIN_LEADERS, 0, 0));
     if random.below(2) == 0 || !may("partition") || !is_long_enough || settings.nodes.len() < 3 {
         return usual;
     }
     let last = random.pick(&settings.nodes);
-    let mut storm = Storm { settings, sign, random, events: Vec::new() };
+    let mut storm = LeaderFaults { settings, sign, random, events: Vec::new() };
     for node in &settings.nodes {
         if may("kill") {
             let is_last = last == Some(node);
@@ -68,14 +68,14 @@ pub(super) fn strike_leaders(
     all.zip(1..).map(|(event, id)| EventPlan { id, ..event }).collect()
 }
 
-struct Storm<'s> {
+struct LeaderFaults<'s> {
     settings: &'s Settings,
     sign: &'s LeaderSign,
     random: Random,
     events: Vec<EventPlan>,
 }
 
-impl Storm<'_> {
+impl LeaderFaults<'_> {
     /// Isolates `node` soon after the `nth` delivery of a message that it sent as leader.
     fn isolate(&mut self, node: &str, nth: u64, [least, most]: [u64; 2]) {
         let percent = self.random.range(least..most + 1);

@@ -19,15 +19,15 @@ use crate::settings::Settings;
 const DOMAIN_STORM: u64 = 0x7374_6f72_6d00_0001;
 const DOMAIN_TURNS: u64 = 0x7475_726e_7300_0001;
 
-/// A burst lasts at most 1/`STORM_PART` of the run and a calm period half as long, so every run has
+/// A burst lasts at most 1/`BURST_PART` of the run and a calm period half as long, so every run has
 /// at least three bursts.
-const STORM_PART: u64 = 5;
+const BURST_PART: u64 = 5;
 /// Minimum and maximum length of a burst in ms, if the run is long enough.
-const STORM_MS: [u64; 2] = [250, 10_000];
+const BURST_MS: [u64; 2] = [250, 10_000];
 /// Minimum and maximum length of a calm period, in ms.
 const CALM_MS: [u64; 2] = [125, 5_000];
 /// Minimum length of a burst in message latencies, since an election takes several messages.
-const STORM_MESSAGES: u64 = 10;
+const BURST_MESSAGES: u64 = 10;
 /// Maximum length of a cluster-wide power loss in µs. Half of this is spent waiting for its
 /// trigger.
 const BLACKOUT_US: u64 = 400_000;
@@ -36,7 +36,7 @@ const BLACKOUT_US: u64 = 400_000;
 pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Vec<EventPlan> {
     let mut turns = Turns::new(settings, seed);
     let mut events: Vec<EventPlan> = Vec::new();
-    for Strike { fault, at_us, for_us } in strikes(settings, seed) {
+    for ScheduledFault { fault, at_us, for_us } in strikes(settings, seed) {
         let nth = events.iter().filter(|event| event.what == fault.name).count() as u64;
         let mut random = Random::new(draw_key(seed, DOMAIN_PLAN, hash_text(fault.name), nth));
         let (id, what) = (events.len() as u64 + 1, fault.name.to_owned());
@@ -82,18 +82,18 @@ fn wait_for_word(words: &[String], event: &mut EventPlan, random: &mut Random) {
 
 /// A fault and the period in which it is in force.
 #[derive(Clone, Copy, Debug)]
-struct Strike {
+struct ScheduledFault {
     fault: &'static Fault,
     at_us: u64,
     for_us: u64,
 }
 
 /// Returns the faults of all bursts, sorted by start time.
-fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
+fn strikes(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
-    let storm = Lengths::of(settings, STORM_PART, STORM_MS, STORM_MESSAGES);
-    let calm = Lengths::of(settings, 2 * STORM_PART, CALM_MS, STORM_MESSAGES / 2);
-    let mut strikes: Vec<Strike> = Vec::new();
+    let storm = Lengths::of(settings, BURST_PART, BURST_MS, BURST_MESSAGES);
+    let calm = Lengths::of(settings, 2 * BURST_PART, CALM_MS, BURST_MESSAGES / 2);
+    let mut strikes: Vec<ScheduledFault> = Vec::new();
     let mut kinds = settings.faults.clone();
     let mut now_us = 0;
     for nth in 0.. {
@@ -109,7 +109,7 @@ fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
         if turn == 0 {
             random.shuffle(&mut kinds);
         }
-        strikes.push(Strike { fault: kinds[turn], at_us, for_us });
+        strikes.push(ScheduledFault { fault: kinds[turn], at_us, for_us });
         // Half of the bursts include a second kind of fault, a quarter a third kind, and so on.
         let mut others = kinds.clone();
         others.remove(turn);
@@ -118,7 +118,7 @@ fn strikes(settings: &Settings, seed: u64) -> Vec<Strike> {
         for fault in others.into_iter().take(count) {
             let (one, other) = (random.below(for_us), random.below(for_us));
             let (from_us, for_us) = (one.min(other), one.abs_diff(other) + 1);
-            strikes.push(Strike { fault, at_us: at_us + from_us, for_us });
+            strikes.push(ScheduledFault { fault, at_us: at_us + from_us, for_us });
         }
     }
     strikes.sort_by_key(|strike| strike.at_us);

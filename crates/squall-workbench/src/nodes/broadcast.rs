@@ -32,9 +32,9 @@ use super::rules::{Rule, Rules};
 /// including acknowledgments; the scorecard shows the savings.
 const GATHER: Duration = Duration::from_millis(100);
 /// Initial timeout for a push.
-const PATIENCE_MIN: Duration = Duration::from_millis(600);
+const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(600);
 /// Maximum timeout for a push.
-const PATIENCE_MAX: Duration = Duration::from_secs(4);
+const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 /// Maximum number of values per push. The rest are sent in the next one.
 const PUSH_VALUES_MAX: usize = 20_000;
 const LOG: &str = "values";
@@ -178,7 +178,7 @@ impl Broadcast {
             sent: 0,
             open: 0,
             is_silent: false,
-            patience: PATIENCE_MIN,
+            patience: ACK_TIMEOUT_MIN,
             early: BTreeMap::new(),
         };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
@@ -261,7 +261,7 @@ impl Broadcast {
             peer.acknowledge(push.from, push.upto);
             peer.is_silent = false;
             let round_trip = ctx.now().since(push.at);
-            peer.patience = round_trip.times(4).clamp(PATIENCE_MIN, PATIENCE_MAX);
+            peer.patience = round_trip.times(4).clamp(ACK_TIMEOUT_MIN, ACK_TIMEOUT_MAX);
         } else {
             peer.fall_back();
             if is_hub {
@@ -343,7 +343,7 @@ impl Peer {
         self.is_silent = true;
         self.early.clear();
         self.sent = self.acked;
-        self.patience = self.patience.times(2).min(PATIENCE_MAX);
+        self.patience = self.patience.times(2).min(ACK_TIMEOUT_MAX);
     }
 }
 

@@ -23,8 +23,8 @@ use super::rules::{Rule, Rules};
 /// How long a node batches additions before it sends its totals.
 const GATHER: Duration = Duration::from_millis(100);
 /// Initial and maximum timeout for an acknowledgment.
-const PATIENCE_MIN: Duration = Duration::from_millis(500);
-const PATIENCE_MAX: Duration = Duration::from_secs(4);
+const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 const TOTALS: &str = "totals";
 
 const GREATER: Rule = Rule {
@@ -118,7 +118,7 @@ impl Counter {
             // A node must not start without the data that it has acknowledged.
             Err(error) => return ctx.halt(format!("the totals cannot be read: {error}")),
         }
-        let peer = Peer { knows: [0; 2], is_asked: false, patience: PATIENCE_MIN };
+        let peer = Peer { knows: [0; 2], is_asked: false, patience: ACK_TIMEOUT_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         self.push(ctx);
     }
@@ -162,9 +162,9 @@ impl Counter {
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
         peer.is_asked = false;
         if outcome.is_ok() || !self.rules.keep(&PUSH_AGAIN) {
-            (peer.knows, peer.patience) = (push.totals, PATIENCE_MIN);
+            (peer.knows, peer.patience) = (push.totals, ACK_TIMEOUT_MIN);
         } else {
-            peer.patience = peer.patience.times(2).min(PATIENCE_MAX);
+            peer.patience = peer.patience.times(2).min(ACK_TIMEOUT_MAX);
         }
         self.push_soon(ctx);
     }

@@ -19,10 +19,10 @@ use super::decode;
 use super::rules::{Rule, Rules};
 
 /// The heartbeat interval.
-const BEAT: Duration = Duration::from_millis(100);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// The minimum election timeout, and the maximum random jitter added to it.
-const PATIENCE: Duration = Duration::from_millis(500);
-const CHANCE: Duration = Duration::from_millis(500);
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
+const ELECTION_JITTER: Duration = Duration::from_millis(500);
 const CELL: &str = "vote";
 
 const ONE_VOTE: Rule = Rule {
@@ -112,8 +112,8 @@ impl Election {
     }
 
     fn wait(ctx: &mut Ctx<'_, Self>) {
-        let chance = ctx.random().below(CHANCE.0);
-        ctx.arm(Duration(PATIENCE.0 + chance), Timer::Impatient);
+        let chance = ctx.random().below(ELECTION_JITTER.0);
+        ctx.arm(Duration(ELECTION_TIMEOUT.0 + chance), Timer::Impatient);
     }
 
     /// Durably sets the term and vote. Returns `false` if the disk is full.
@@ -166,7 +166,7 @@ impl Election {
     fn beat(&self, ctx: &mut Ctx<'_, Self>) {
         if self.role == Role::Leader {
             self.tell_all(ctx, &Message::Heartbeat(self.vote.term));
-            ctx.arm(BEAT, Timer::Beat);
+            ctx.arm(HEARTBEAT_INTERVAL, Timer::Beat);
         }
     }
 

@@ -23,7 +23,7 @@ use super::decode;
 use super::rules::{Rule, Rules};
 
 /// Timeout for a request to an owner. It is shorter than the client timeout.
-const PATIENCE: Duration = Duration::from_secs(4);
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of messages per key in one poll.
 const POLLED_MAX: usize = 1_000;
 const MESSAGES: &str = "messages";
@@ -210,7 +210,7 @@ impl Kafka {
                 }
                 owner => {
                     let message = Message::Send { key, msg };
-                    return ctx.call(owner, &message, Policy::once(PATIENCE), Pending::Whole(from));
+                    return ctx.call(owner, &message, Policy::once(CALL_TIMEOUT), Pending::Whole(from));
                 }
             },
             Message::Poll { offsets } => {
@@ -242,7 +242,7 @@ impl Kafka {
         self.gathers.insert(self.gathers_count, gather);
         for (owner, part) in others {
             let pending = Pending::Part(self.gathers_count);
-            ctx.call(owner, &part, Policy::once(PATIENCE), pending);
+            ctx.call(owner, &part, Policy::once(CALL_TIMEOUT), pending);
         }
     }
 

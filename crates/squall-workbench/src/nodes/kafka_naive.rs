@@ -16,7 +16,7 @@ use super::{kafka, kv, no_args};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`super::lin_kv`].
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// Maximum number of messages per key in one poll.
 const POLLED_MAX: usize = 1_000;
 
@@ -48,7 +48,7 @@ async fn ask(cx: &Cx<KafkaNaive>, question: kv::Message) -> Result<kv::Message, 
     let Some(service) = cx.actor("lin-kv") else {
         return Err(refusal(code::NODE_NOT_FOUND, "there is no lin-kv service".to_owned()));
     };
-    match cx.call(service, Message::Service(question), Policy::once(PATIENCE)).await {
+    match cx.call(service, Message::Service(question), Policy::once(CALL_TIMEOUT)).await {
         Ok((_, Message::Service(answer))) => Ok(answer),
         Err(CallError::Refused(refusal)) => Err(refusal),
         odd => Err(refusal(code::TIMEOUT, format!("the service: {odd:?}"))),

@@ -48,7 +48,7 @@ pub(super) const RULES: &[Rule] = &[ASK, COMPARE, REFUSE];
 
 /// Timeout for service calls. The node cannot know the link latency and a late response is better
 /// than none, so it waits longer than any client.
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Proxy {
     /// Creates the node from its arguments.
@@ -90,7 +90,7 @@ impl Proxy {
         {
             body = Message::Write { key: key.clone(), value: to.clone() };
         }
-        ctx.call(service, &body, Policy::once(PATIENCE), (client, is_cas));
+        ctx.call(service, &body, Policy::once(CALL_TIMEOUT), (client, is_cas));
     }
 
     /// Updates the cache: a write sets the key, and a cas invalidates it.

@@ -28,10 +28,10 @@ use super::txn::{Asked, Step, apply};
 /// How long a node batches writes before it replicates them.
 const GATHER: Duration = Duration::from_millis(50);
 /// Initial and maximum timeout for an acknowledgment.
-const PATIENCE_MIN: Duration = Duration::from_millis(500);
-const PATIENCE_MAX: Duration = Duration::from_secs(4);
+const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 /// Maximum number of registers per message. The rest are sent in the next one.
-const TOLD_MAX: usize = 1_000;
+const BATCH_MAX: usize = 1_000;
 const LOG: &str = "writes";
 
 const FINAL: Rule = Rule {
@@ -125,7 +125,7 @@ impl LocalTxn {
                 Err(error) => return ctx.halt(format!("a record of the log of writes: {error}")),
             }
         }
-        let peer = Peer { knows: 0, is_asked: false, patience: PATIENCE_MIN };
+        let peer = Peer { knows: 0, is_asked: false, patience: ACK_TIMEOUT_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         // The previous incarnation may not have replicated everything.
         for key in self.registers.keys().cloned().collect::<Vec<_>>() {
@@ -182,7 +182,7 @@ impl LocalTxn {
     /// Sends every peer the writes that it has not acknowledged.
     fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
         for (&to, peer) in &mut self.peers {
-            let news = self.outbox.range(peer.knows + 1..).take(TOLD_MAX);
+            let news = self.outbox.range(peer.knows + 1..).take(BATCH_MAX);
             let Some(upto) = news.clone().last().map(|(at, _)| *at) else { continue };
             if !peer.is_asked {
                 peer.is_asked = true;
@@ -205,9 +205,9 @@ impl LocalTxn {
         let Some(peer) = self.peers.get_mut(&told.to) else { return };
         peer.is_asked = false;
         if outcome.is_ok() {
-            (peer.knows, peer.patience) = (told.upto, PATIENCE_MIN);
+            (peer.knows, peer.patience) = (told.upto, ACK_TIMEOUT_MIN);
         } else {
-            peer.patience = peer.patience.times(2).min(PATIENCE_MAX);
+            peer.patience = peer.patience.times(2).min(ACK_TIMEOUT_MAX);
         }
         // Drop the entries that every peer has acknowledged.
         let known = self.peers.values().map(|peer| peer.knows).min().unwrap_or(0);

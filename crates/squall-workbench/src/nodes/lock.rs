@@ -16,7 +16,7 @@ use super::rules::{Rule, Rules};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`super::lin_kv`].
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 const KEY: &str = "\"lock\"";
 const NOBODY: &str = "null";
 
@@ -103,7 +103,7 @@ impl Node for Lock {
                 ctx.call(
                     service,
                     &Message::Service(change),
-                    Policy::once(PATIENCE),
+                    Policy::once(CALL_TIMEOUT),
                     (client, body == Message::Lock),
                 );
             }

@@ -19,7 +19,7 @@ use super::rules::{Rule, Rules};
 /// The gossip interval.
 const REPEAT: Duration = Duration::from_millis(1_000);
 /// A user goes offline when their counter has not grown for this long.
-const PATIENCE: Duration = Duration::from_millis(5_500);
+const OFFLINE_AFTER: Duration = Duration::from_millis(5_500);
 const CELL: &str = "counts";
 
 const TELL: Rule = Rule {
@@ -100,7 +100,7 @@ impl Presence {
 
     fn online(&self, now: Instant) -> Vec<String> {
         let is_there = |(_, (_, at)): &(&String, &(u64, Instant))| {
-            now.0 - at.0 < PATIENCE.0 || !self.rules.keep(&FORGET)
+            now.0 - at.0 < OFFLINE_AFTER.0 || !self.rules.keep(&FORGET)
         };
         self.known.iter().filter(is_there).map(|(user, _)| user.clone()).collect()
     }

@@ -17,7 +17,7 @@ use super::{counter, kv};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`super::lin_kv`].
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 const SUM: &str = "\"sum\"";
 
 const COMPARE: Rule = Rule {
@@ -68,7 +68,7 @@ async fn ask(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Message, Refu
     let Some(service) = cx.actor("seq-kv") else {
         return Err(refusal(code::NODE_NOT_FOUND, "there is no seq-kv service"));
     };
-    let answer = cx.call(service, Message::Service(question), Policy::once(PATIENCE)).await;
+    let answer = cx.call(service, Message::Service(question), Policy::once(CALL_TIMEOUT)).await;
     answer.map(|(_, message)| message).map_err(|error| match error {
         CallError::Refused(refusal) => refusal,
         CallError::Timeout => refusal(code::TIMEOUT, "no answer of the service"),

@@ -11,7 +11,7 @@ use super::rules::{Rule, Rules};
 
 const LOG: &str = "changes";
 /// Timeout for a request forwarded to the first node.
-const PATIENCE: Duration = Duration::from_secs(1);
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long logging is delayed when the `log-first` rule is disabled.
 const LATER: Duration = Duration::from_millis(500);
 
@@ -111,7 +111,7 @@ impl Node for Single {
                 }
             }
             Input::Message { from, body } if ctx.me() == first => self.serve(ctx, from, &body),
-            Input::Message { from, body } => ctx.call(first, &body, Policy::once(PATIENCE), from),
+            Input::Message { from, body } => ctx.call(first, &body, Policy::once(CALL_TIMEOUT), from),
             Input::Reply { pending, outcome: Ok((_, answer)) } => ctx.reply(pending, &answer),
             Input::Reply { pending, outcome: Err(CallError::Refused(refusal)) } => {
                 ctx.refuse(pending, refusal.code, refusal.text);

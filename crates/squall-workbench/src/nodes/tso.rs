@@ -14,7 +14,7 @@ use super::{decode, no_args};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`super::lin_kv`].
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A node that gets its ids from `lin-tso`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,7 +54,7 @@ impl Node for Tso {
         match input {
             Input::Start => self.service = ctx.actor("lin-tso"),
             Input::Message { from, body: Message::Generate } => match self.service {
-                Some(service) => ctx.call(service, &Message::Ts, Policy::once(PATIENCE), from),
+                Some(service) => ctx.call(service, &Message::Ts, Policy::once(CALL_TIMEOUT), from),
                 None => ctx.refuse(from, code::NODE_NOT_FOUND, "there is no lin-tso service"),
             },
             // The service has issued a timestamp.

@@ -24,7 +24,7 @@ use super::{decode, kv};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`super::lin_kv`].
-const PATIENCE: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 const COMPARE: Rule = Rule {
     name: "compare",
@@ -152,7 +152,7 @@ fn ask_all(
         return Err(refusal(code::NODE_NOT_FOUND, "there is no lin-kv service"));
     };
     let send = |question| {
-        let call = cx.call(service, Message::Service(question), Policy::once(PATIENCE));
+        let call = cx.call(service, Message::Service(question), Policy::once(CALL_TIMEOUT));
         async {
             match call.await {
                 Ok((_, Message::Service(answer))) => Ok(answer),

@@ -4,7 +4,7 @@ use squall_check::set_full;
 use squall_node::Random;
 use squall_world::Plan;
 
-use super::by_hand::OF_PEOPLE;
+use super::by_hand::FIRST_WORKLOAD_VALUE;
 use super::{Function, Machine, Request, Turn, Workload, field, integers};
 use crate::body::Body;
 use crate::clients::{ASKS, slot_random};
@@ -28,7 +28,7 @@ pub(super) static BROADCAST: Workload = Workload {
         let neighbours =
             topology::find(shape).map_or(topology::grid as _, |found| found.neighbours);
         let topology = Some(topology::json(&plan.nodes, neighbours));
-        Box::new(Elements { topology, ..Elements::new(plan, &WORDS) })
+        Box::new(Elements { topology, ..Elements::new(plan, &PROTOCOL) })
     },
     check: |seen| {
         let options = set_full::Options {
@@ -48,11 +48,11 @@ pub(super) static BROADCAST: Workload = Workload {
 pub(super) const FIGURES: &[&str] =
     &["stable-p50", "stable-p95", "stable-p99", "stable-max", "stable-count", "lost-count"];
 
-const WORDS: Words = Words { add: "broadcast", element: "message", all: "messages" };
+const PROTOCOL: SetProtocol = SetProtocol { add: "broadcast", element: "message", all: "messages" };
 
 /// The function and field names of a grow-only set protocol.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Words {
+pub(super) struct SetProtocol {
     /// The function that adds an element.
     pub(super) add: &'static str,
     /// The request field that holds the added element.
@@ -65,7 +65,7 @@ pub(super) struct Words {
 /// the rest read.
 #[derive(Clone)]
 pub(super) struct Elements {
-    words: &'static Words,
+    words: &'static SetProtocol,
     /// The topology sent to every node, as JSON.
     topology: Option<String>,
     seed: u64,
@@ -76,9 +76,9 @@ pub(super) struct Elements {
 }
 
 impl Elements {
-    pub(super) fn new(plan: &Plan, words: &'static Words) -> Self {
+    pub(super) fn new(plan: &Plan, words: &'static SetProtocol) -> Self {
         let (seed, next_slot) = (plan.seed, plan.ops.from);
-        let next_value = if plan.knobs.contains_key(ASKS) { OF_PEOPLE } else { 0 };
+        let next_value = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
         Self { words, topology: None, seed, next_slot, next_value }
     }
 

@@ -11,7 +11,7 @@ type Functions = &'static [(&'static str, &'static [&'static str])];
 
 /// The first number that a workload adds to a grow-only set when manual requests are enabled.
 /// Smaller numbers are reserved for the user.
-pub(crate) const OF_PEOPLE: u64 = 1_000;
+pub(crate) const FIRST_WORKLOAD_VALUE: u64 = 1_000;
 
 /// The lease time for a manually dequeued job.
 const LEASE_MS: u64 = 3_000;
@@ -67,10 +67,10 @@ pub(crate) fn request(workload: &str, f: &str, args: &[String]) -> Result<Reques
         if *name == "number" && !is_number {
             return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
         }
-        if *name == "number" && is_set(workload) && arg.parse().is_ok_and(|it: u64| it >= OF_PEOPLE)
+        if *name == "number" && is_set(workload) && arg.parse().is_ok_and(|it: u64| it >= FIRST_WORKLOAD_VALUE)
         {
             return Err(format!(
-                "{arg} is reserved for the workload: use a number below {OF_PEOPLE}"
+                "{arg} is reserved for the workload: use a number below {FIRST_WORKLOAD_VALUE}"
             ));
         }
         // The history stores a register's key inside a list, so it must not contain delimiters.

@@ -26,7 +26,7 @@ pub(super) static CHAT: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_: &Plan| Box::new(Talk::default()),
+    machine: |_: &Plan| Box::new(ChatClients::default()),
     check: |seen| seen.judged_as("chat", &Reading::usual()),
     figures: &["say-count", "room-count", "read-count"],
     options: &[],
@@ -48,7 +48,7 @@ const LAST_MAX: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default)]
-struct Talk {
+struct ChatClients {
     texts_count: u64,
     /// By worker: the number of messages it has posted, and the message that it will resend.
     said: BTreeMap<usize, u64>,
@@ -79,14 +79,14 @@ pub(super) fn history(room: &str, since: u64) -> Request {
     Request::of_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
 }
 
-impl Talk {
+impl ChatClients {
     fn asks(&mut self, at: Turn, request: Request) -> Request {
         self.asked.insert(at.process, (at.worker, request.clone()));
         request
     }
 
     /// Queues the worker's last post for resending if it was not acknowledged.
-    fn look_back(&mut self, at: Turn) {
+    fn handle_unfinished(&mut self, at: Turn) {
         let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
         let asked = self.asked.iter().find(is_mine).map(|(process, _)| *process);
         if let Some((_, request)) = asked.and_then(|process| self.asked.remove(&process))
@@ -102,12 +102,12 @@ impl Talk {
     }
 }
 
-impl Machine for Talk {
+impl Machine for ChatClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
         }
-        self.look_back(at);
+        self.handle_unfinished(at);
         if let Some(request) = self.doubtful.remove(&at.worker) {
             return Some(self.asks(at, request));
         }
@@ -125,7 +125,7 @@ impl Machine for Talk {
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.look_back(at);
+        self.handle_unfinished(at);
         ROOMS.iter().enumerate().for_each(|(room, _)| {
             self.cursors.insert((at.worker, room), 0);
         });
@@ -133,7 +133,7 @@ impl Machine for Talk {
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.look_back(at);
+        self.handle_unfinished(at);
         let end = self.ends.entry(at.worker).or_default();
         let mut pause = Duration::ZERO;
         if !std::mem::take(&mut end.has_progressed) {

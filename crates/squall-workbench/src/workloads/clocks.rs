@@ -8,7 +8,7 @@ use squall_check::checkers::Reading;
 use squall_check::{checkers, clocks};
 use squall_node::Random;
 
-use super::by_hand::OF_PEOPLE;
+use super::by_hand::FIRST_WORKLOAD_VALUE;
 use super::{Function, Machine, Request, Turn, Workload, field, shown};
 use crate::body::Body;
 use crate::clients::ASKS;
@@ -27,7 +27,7 @@ pub(super) static CLOCKS: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        let letters_count = if plan.knobs.contains_key(ASKS) { OF_PEOPLE } else { 0 };
+        let letters_count = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
         Box::new(Post { nodes: plan.nodes.clone(), letters_count })
     },
     // Minimizing the history would not help, because the diaries contain all letters.

@@ -2,7 +2,7 @@
 
 use squall_check::set_full;
 
-use super::broadcast::{Elements, FIGURES, Words};
+use super::broadcast::{Elements, FIGURES, SetProtocol};
 use super::{Function, Workload};
 
 /// The `g-set` workload.
@@ -18,7 +18,7 @@ pub(super) static G_SET: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Elements::new(plan, &WORDS)),
+    machine: |plan| Box::new(Elements::new(plan, &PROTOCOL)),
     check: |seen| {
         let options =
             set_full::Options { is_whole: seen.history.is_whole(), ..set_full::Options::g_set() };
@@ -30,4 +30,4 @@ pub(super) static G_SET: Workload = Workload {
     rpcs: "add {\"element\":int} -> add_ok; read -> read_ok {\"value\":[int]}",
 };
 
-const WORDS: Words = Words { add: "add", element: "element", all: "value" };
+const PROTOCOL: SetProtocol = SetProtocol { add: "add", element: "element", all: "value" };

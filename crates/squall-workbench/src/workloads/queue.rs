@@ -56,7 +56,7 @@ const LIMIT: u64 = 10;
 /// One in this many jobs is enqueued again even though it was acknowledged.
 const REPEATED: u64 = 8;
 /// Maximum number of requests for a job before a worker gives up on completing or failing it.
-const SAID_MAX: u32 = 2;
+const REPORTS_MAX: u32 = 2;
 /// In the final phase, the pause after an empty dequeue and the maximum number of retries.
 const PAUSE: Duration = Duration::from_millis(200);
 const LAST_MAX: u32 = 50;
@@ -128,7 +128,7 @@ impl Work {
         held.said += 1;
         let value = json!({ "job": held.job, "id": held.id, "token": held.token }).to_string();
         let fields = format!("\"id\":{},\"token\":{}", held.id, held.token);
-        if held.said >= SAID_MAX && f != "heartbeat" {
+        if held.said >= REPORTS_MAX && f != "heartbeat" {
             self.held.remove(&process);
         }
         Some(Request { f, value, fields })
@@ -136,7 +136,7 @@ impl Work {
 
     /// Handles a worker's last request if it did not succeed. An enqueue is retried. A job whose
     /// completion has an unknown outcome is no longer waited for.
-    fn look_back(&mut self, at: Turn) {
+    fn handle_unfinished(&mut self, at: Turn) {
         let Some((process, request)) = self.asked.remove(&at.worker) else { return };
         match request.f {
             "enqueue" => drop(self.doubtful.insert(at.worker, request)),
@@ -206,7 +206,7 @@ impl Machine for Work {
         if at.is_down {
             return None;
         }
-        self.look_back(at);
+        self.handle_unfinished(at);
         if let Some(held) = self.held.get_mut(&at.process) {
             if held.sleeps > 0 {
                 held.sleeps -= 1;
@@ -233,13 +233,13 @@ impl Machine for Work {
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.look_back(at);
+        self.handle_unfinished(at);
         self.held.remove(&at.process);
         Some(dequeue(self.lease_ms))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.look_back(at);
+        self.handle_unfinished(at);
         if self.held.contains_key(&at.process) {
             let request = self.say(at.process, "complete")?;
             return Some((Duration::ZERO, self.asks(at, request)));

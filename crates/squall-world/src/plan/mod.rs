@@ -4,7 +4,7 @@
 //! generator changes. All numbers are integers, and unknown fields are errors.
 
 mod check;
-mod twins;
+mod duplicate_keys;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -227,7 +227,7 @@ impl Plan {
                 plan.generator
             )));
         }
-        twins::refuse(text)?;
+        duplicate_keys::refuse(text)?;
         plan.check()?;
         Ok(plan)
     }

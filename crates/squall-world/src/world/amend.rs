@@ -9,7 +9,7 @@ use std::sync::Arc;
 use squall_history::trace::Role;
 use squall_node::{ActorId, Lineage};
 
-use super::outputs::UNASKED;
+use super::outputs::UNSOLICITED;
 use super::{End, Planned, Report, World};
 use crate::host::Phase;
 use crate::plan::{Plan, PlanError};
@@ -56,7 +56,7 @@ impl World {
             self.out.clear();
             let at = self.moment(self.journal.next(), Lineage::default());
             self.hosts[clients].amend(at, plan, &mut self.out);
-            self.interpret(UNASKED);
+            self.interpret(UNSOLICITED);
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl World {
 
     /// Writes the buffered trace to its sink.
     pub fn flush_trace(&mut self) {
-        self.journal.hand_on();
+        self.journal.write_buffer();
     }
 
     /// Returns a report of the run so far, as if it had been interrupted now.

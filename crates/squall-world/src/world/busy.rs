@@ -5,7 +5,7 @@ use squall_node::{ActorId, Effect, Lineage, Position, draw_key, scale, word};
 
 use super::{Event, World};
 use crate::queue::Slot;
-use crate::trigger::Happening;
+use crate::trigger::TriggerEvent;
 
 const DOMAIN_READ: u64 = 0x7265_6164_0000_0001;
 
@@ -98,7 +98,7 @@ impl World {
         self.disk_line(id, cause, "synced", |line| line.position = Some(upto.0));
         if self.triggers.is_armed() {
             let node = &self.actors[id.index()].name;
-            self.triggers.see(Happening::SyncEnd { node }, e);
+            self.triggers.see(TriggerEvent::SyncEnd { node }, e);
         }
     }
 

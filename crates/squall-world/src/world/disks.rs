@@ -4,7 +4,7 @@ use squall_disk::Harm;
 use squall_history::trace::Role;
 use squall_node::{ActorId, Lineage, draw_key, scale, word};
 
-use super::outputs::UNASKED;
+use super::outputs::UNSOLICITED;
 use super::{Event, State, World};
 use crate::faults::DiskTrouble;
 use crate::queue::Slot;
@@ -12,7 +12,7 @@ use crate::queue::Slot;
 const DOMAIN_HARM: u64 = 0x6861_726d_0000_0001;
 const DOMAIN_SLOW: u64 = 0x736c_6f77_0000_0001;
 /// The fault index for a failure that lasts the whole run and belongs to no plan event.
-const LAW: usize = usize::MAX;
+const WHOLE_RUN: usize = usize::MAX;
 
 impl World {
     /// Applies a failure to the disks of all nodes for the whole run.
@@ -20,7 +20,7 @@ impl World {
         for at in 0..self.actors.len() {
             if self.actors[at].role == Role::Node {
                 let id = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
-                self.disk_ails(id, (LAW, DiskTrouble::Harm(harm)), UNASKED);
+                self.start_disk_failure(id, (WHOLE_RUN, DiskTrouble::Harm(harm)), UNSOLICITED);
             }
         }
     }
@@ -37,7 +37,7 @@ impl World {
     }
 
     /// Starts a disk failure on a node.
-    pub(super) fn disk_ails(&mut self, id: ActorId, ill: (usize, DiskTrouble), cause: u64) {
+    pub(super) fn start_disk_failure(&mut self, id: ActorId, ill: (usize, DiskTrouble), cause: u64) {
         if !self.has_disk(id) {
             return;
         }
@@ -58,7 +58,7 @@ impl World {
 
     /// Ends the disk failure caused by `fault`. Stalled operations complete now, and a node that
     /// halted because of the failure is restarted.
-    pub(super) fn disk_heals(&mut self, id: ActorId, fault: usize, cause: u64) {
+    pub(super) fn end_disk_failure(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
         let before = actor.ills.len();
         actor.ills.retain(|(by, _)| *by != fault);

@@ -89,7 +89,7 @@ impl World {
                 let at = self.moment(self.journal.next(), Lineage::default());
                 self.out.clear();
                 self.hosts[host].life(at, id, Life::End, &mut self.out);
-                self.interpret(super::UNASKED);
+                self.interpret(super::UNSOLICITED);
             }
         }
     }
@@ -190,7 +190,7 @@ impl World {
             }
             Act::Pause(nodes) => nodes.into_iter().for_each(|node| self.pause(node, fault, e)),
             Act::Disk { nodes, trouble } => {
-                nodes.into_iter().for_each(|node| self.disk_ails(node, (fault, trouble), e));
+                nodes.into_iter().for_each(|node| self.start_disk_failure(node, (fault, trouble), e));
             }
             Act::Skew { nodes, skew } => self.skew(&nodes, skew),
             Act::Disturb(disturbance) => {
@@ -231,7 +231,7 @@ impl World {
             }
             Act::Pause(nodes) => nodes.into_iter().for_each(|node| self.unpause(node, fault, e)),
             Act::Disk { nodes, .. } => {
-                nodes.into_iter().for_each(|node| self.disk_heals(node, fault, e));
+                nodes.into_iter().for_each(|node| self.end_disk_failure(node, fault, e));
             }
             Act::Skew { nodes, skew: Skew { offset_us, rate_ppm } } => {
                 self.skew(&nodes, Skew { offset_us: -offset_us, rate_ppm: -rate_ppm });

@@ -29,7 +29,7 @@ use squall_node::{
     ActorId, Effect, EventNo, Instant, Lineage, Moment, Position, Roster, Token, draw_key,
 };
 
-use self::network::{LinkPlace, Network, Transit, Way};
+use self::network::{LinkPlace, Network, Transit, Route};
 use self::touched::{Held, Touch};
 use self::triggers::Triggers;
 use crate::Envelope;
@@ -39,9 +39,9 @@ use crate::journal::{ActorText, Journal, Rolling};
 use crate::link::Latency;
 use crate::plan::{ClockKind, EventPlan, Plan, PlanError};
 use crate::queue::{Queue, SLOTS_MAX, Slot};
-use crate::wall::{Clock, Doorbell, Ring};
+use crate::wall::{Clock, Doorbell, WakeReason};
 
-use self::outputs::UNASKED;
+use self::outputs::UNSOLICITED;
 
 pub use self::network::{CUT_MESSAGES, Counts, Net};
 
@@ -187,7 +187,7 @@ enum Event {
         envelope: Envelope,
         sent: u64,
         /// The kind of route that the message takes.
-        way: Way,
+        way: Route,
         transit: Transit,
         link: LinkPlace,
         /// The line number in the sender's stdout, or 0 if the sender is not a process.
@@ -256,7 +256,7 @@ struct Actor {
     text: ActorText,
     role: Role,
     /// The category of the messages to and from this actor.
-    way: Way,
+    way: Route,
     /// The index of the actor's host.
     host: Option<usize>,
     incarnation: u32,
@@ -474,7 +474,7 @@ impl World {
     /// service take no time, are never lost, and are not counted. The service is notified when a
     /// node's incarnation ends.
     pub fn settle_local(&mut self, service: ActorId, host: Box<dyn Host>) {
-        self.actors[service.index()].way = Way::Local;
+        self.actors[service.index()].way = Route::Local;
         self.settle(service, host);
     }
 
@@ -642,17 +642,17 @@ impl World {
             self.flush();
         }
         match self.clock.wait(self.now, due) {
-            Ring::Due(now) => {
+            WakeReason::Due(now) => {
                 self.pass(now);
                 return self.queue.pop();
             }
-            Ring::Host(now, host) => {
+            WakeReason::Host(now, host) => {
                 self.now = self.now.max(now);
                 self.collect(host);
             }
-            Ring::Caller(now) => self.now = self.now.max(now),
-            Ring::Stop => self.end = Some(End::Interrupted),
-            Ring::Nothing => self.end = Some(End::Quiet),
+            WakeReason::Caller(now) => self.now = self.now.max(now),
+            WakeReason::Stop => self.end = Some(End::Interrupted),
+            WakeReason::Nothing => self.end = Some(End::Quiet),
         }
         None
     }
@@ -795,7 +795,7 @@ impl World {
                 Event::Timer { name, .. } => name.as_deref(),
                 _ => None,
             };
-            let armed = Some(armed).filter(|&armed| armed != UNASKED);
+            let armed = Some(armed).filter(|&armed| armed != UNSOLICITED);
             self.journal.timer((e, self.now), &self.actors[id.index()].text, (name, armed));
         } else {
             self.journal.skip();
@@ -833,7 +833,7 @@ impl World {
         self.out.clear();
         let at = self.moment(self.journal.next(), Lineage::default());
         self.hosts[host].collect(at, &mut self.out);
-        self.interpret(UNASKED);
+        self.interpret(UNSOLICITED);
         self.begin_what_was_met();
         // Unsolicited process output does not count as an event, but can still fill the queue.
         self.check_bounds();
@@ -956,7 +956,7 @@ impl World {
 
     /// Sends a notice to the clients and to the local services.
     fn tell(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
-        let is_local = |actor: &&Actor| actor.way == Way::Local;
+        let is_local = |actor: &&Actor| actor.way == Route::Local;
         let local = self.actors.iter().filter(is_local).filter_map(|it| it.host);
         let local: Vec<usize> = local.collect();
         for host in self.clients.into_iter().chain(local) {
@@ -980,7 +980,7 @@ impl Actor {
             text: ActorText::new(&name),
             name,
             role,
-            way: if role == Role::Client { Way::Client } else { Way::Servers },
+            way: if role == Role::Client { Route::Client } else { Route::Servers },
             host: None,
             incarnation: 0,
             state: State::Up,

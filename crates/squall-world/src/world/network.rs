@@ -15,7 +15,7 @@ use crate::host::{Finding, HostInput, Output, Progress};
 use crate::journal::{ActorText, Sent};
 use crate::link::Latency;
 use crate::queue::Slot;
-use crate::trigger::{Happening, Trigger};
+use crate::trigger::{TriggerEvent, Trigger};
 
 /// The key in [`Report::marks`](crate::Report::marks) that counts the messages dropped by
 /// partitions. It is absent if no partition began.
@@ -87,7 +87,7 @@ const NO_LINK: LinkPlace = LinkPlace(u32::MAX);
 /// The kind of route that a message takes, which determines its latency and how it is counted. If
 /// the two ends differ, the greater value applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Way {
+pub(super) enum Route {
     /// Between servers, including services.
     Servers,
     /// Between a node and a service on its own machine. The message bypasses the network and takes
@@ -225,8 +225,8 @@ impl Network {
 
     /// Returns the latency of a message in the absence of faults.
     #[inline(always)]
-    fn delay(&self, way: Way, lineage: Lineage) -> u64 {
-        if way == Way::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
+    fn delay(&self, way: Route, lineage: Lineage) -> u64 {
+        if way == Route::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
     }
 
     /// The delivery hook. Returns the reason for dropping a message that is due, if any: a cut or
@@ -255,11 +255,11 @@ impl Network {
         self.copies.clear();
     }
 
-    fn count(&mut self, way: Way, of: impl Fn(&mut Counts)) {
+    fn count(&mut self, way: Route, of: impl Fn(&mut Counts)) {
         let counts = match way {
-            Way::Client => &mut self.net.clients,
-            Way::Servers => &mut self.net.servers,
-            Way::Local => return,
+            Route::Client => &mut self.net.clients,
+            Route::Servers => &mut self.net.servers,
+            Route::Local => return,
         };
         of(counts);
         of(&mut self.net.all);
@@ -305,7 +305,7 @@ impl World {
         link.in_flight += u32::from(is_known && !is_full);
         let departure = || Departure { id, src, link: place, name, k, cause };
         let ends = u64::from(dest.0) << 32 | u64::from(src.0);
-        if way == Way::Servers {
+        if way == Route::Servers {
             self.watch_for_storm(src, name, k);
         }
         let (name_hash, body_hash) = (self.network.symbols.hash(name), xxh3_64(&message.body));
@@ -361,7 +361,7 @@ impl World {
     /// Schedules the duplicates of a message. Each has its own lineage, so handling it yields
     /// different draws than the original.
     #[cold]
-    pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, way: Way) {
+    pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, way: Route) {
         let (src, dest) = (departure.src, message.to);
         for (copy, delay) in (1..).zip(std::mem::take(&mut self.network.copies)) {
             let due = self.now.saturating_add(delay);
@@ -471,9 +471,9 @@ impl World {
         let of = |id: ActorId| self.actors.get(id.index()).map_or("?", |actor| &*actor.name);
         let (name, from, to) = (self.network.symbols.text(name), of(src), of(dest));
         let happening = if leaves {
-            Happening::Sent { name, from, to }
+            TriggerEvent::Sent { name, from, to }
         } else {
-            Happening::Received { name, from, to }
+            TriggerEvent::Received { name, from, to }
         };
         self.triggers.see(happening, line);
     }
@@ -539,7 +539,7 @@ impl World {
             // The node dies during the write, before it can send anything.
             self.out.list.retain(|output| !matches!(output, Output::Spoken(_)));
             let node = &self.actors[dest.index()].name;
-            self.triggers.see(Happening::Write { file: Trigger::ANY_FILE, node }, e);
+            self.triggers.see(TriggerEvent::Write { file: Trigger::ANY_FILE, node }, e);
         }
         if let Event::Deliver { envelope, .. } = self.queue.event_mut(slot) {
             self.out.effects.reuse(&mut envelope.body);
@@ -641,8 +641,8 @@ impl World {
     }
 
     #[inline(always)]
-    fn way(&self, src: ActorId, to: Option<&Actor>) -> Way {
-        let way = |actor: Option<&Actor>| actor.map_or(Way::Servers, |actor| actor.way);
+    fn way(&self, src: ActorId, to: Option<&Actor>) -> Route {
+        let way = |actor: Option<&Actor>| actor.map_or(Route::Servers, |actor| actor.way);
         way(self.actors.get(src.index())).max(way(to))
     }
 

@@ -11,15 +11,15 @@ use squall_node::{
 use super::{Actor, End, Event, Recorded, RecordedWhat, State, Turn, World};
 use crate::host::{self, Finding, Notice, Op, Output, Phase};
 use crate::journal::Done;
-use crate::trigger::Happening;
+use crate::trigger::TriggerEvent;
 
 /// The cause recorded for unsolicited process output.
-pub(super) const UNASKED: u64 = u64::MAX;
+pub(super) const UNSOLICITED: u64 = u64::MAX;
 
 const DOMAIN_SYNC: u64 = 0x7379_6e63_0000_0001;
 
 impl World {
-    /// Executes the outputs that a host produced for event `e`, which may be [`UNASKED`].
+    /// Executes the outputs that a host produced for event `e`, which may be [`UNSOLICITED`].
     pub(super) fn interpret(&mut self, e: u64) {
         let from = self.out.from;
         if self.out.effects.reads.calls > 0 {
@@ -114,7 +114,7 @@ impl World {
             Output::Wake { actor, token, after, lineage } => {
                 let due = self.now.saturating_add(after.0);
                 let incarnation = self.actors.get(actor.index()).map_or(0, |it| it.incarnation);
-                let (armed, name) = (UNASKED, None);
+                let (armed, name) = (UNSOLICITED, None);
                 let timer = Event::Timer { actor, incarnation, token, armed, lineage, name };
                 self.queue.push_planned(due, timer);
             }
@@ -182,7 +182,7 @@ impl World {
         let incarnation = self.actors[actor.index()].incarnation;
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(Happening::SyncStart { node }, self.journal.next());
+            self.triggers.see(TriggerEvent::SyncStart { node }, self.journal.next());
         }
         self.disk_line(actor, e, "sync", |line| line.position = Some(upto.0));
         let (due, told) = (self.now.saturating_add(latency), None);
@@ -192,7 +192,7 @@ impl World {
     fn wrote(&mut self, actor: ActorId, e: u64, file: &str, (bytes, at): (u64, Position)) {
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(Happening::Write { file, node }, self.journal.next());
+            self.triggers.see(TriggerEvent::Write { file, node }, self.journal.next());
         }
         self.disk_line(actor, e, "write", |line| {
             line.file = Some(Cow::Owned(file.to_owned()));
@@ -223,7 +223,7 @@ impl World {
     fn note(&mut self, actor: ActorId, cause: u64, name: &str, fields: &View) {
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(Happening::Note { name, node }, self.journal.next());
+            self.triggers.see(TriggerEvent::Note { name, node }, self.journal.next());
         }
         if !self.journal.is_on() {
             return;
@@ -363,9 +363,9 @@ impl World {
     }
 }
 
-/// Converts a cause to its trace representation, in which [`UNASKED`] is omitted.
+/// Converts a cause to its trace representation, in which [`UNSOLICITED`] is omitted.
 fn told(cause: u64) -> Option<u64> {
-    (cause != UNASKED).then_some(cause)
+    (cause != UNSOLICITED).then_some(cause)
 }
 
 /// Formats named values as a JSON object.

@@ -42,7 +42,7 @@ impl World {
             let id = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
             self.out.clear();
             let view = self.hosts[host].view(&mut self.out);
-            self.interpret(super::UNASKED);
+            self.interpret(super::UNSOLICITED);
             for (name, digest) in view.replicated {
                 replicas.entry(name).or_default().entry(digest).or_default().push(id);
             }

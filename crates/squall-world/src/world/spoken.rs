@@ -6,7 +6,7 @@
 use squall_history::trace::Role;
 use squall_node::{ActorId, EventNo, Form, Lineage, Outgoing, draw_key};
 
-use super::outputs::UNASKED;
+use super::outputs::UNSOLICITED;
 use super::{State, World};
 use crate::host::{Finding, Notice, Spoken};
 
@@ -132,7 +132,7 @@ impl World {
         let code = if is_setup { "SQ03" } else { "SQ04" };
         self.find(*by, finding(code, me, spoken, (what, help)), None);
         if is_setup {
-            self.tell_clients(*by, Notice::Misaddressed, UNASKED);
+            self.tell_clients(*by, Notice::Misaddressed, UNSOLICITED);
         }
     }
 

@@ -6,7 +6,7 @@
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Outgoing};
 
-use super::network::{Departure, Transit, Way};
+use super::network::{Departure, Transit, Route};
 use super::{Event, Recorded, RecordedWhat, World};
 use crate::Envelope;
 use crate::edit::{Edit, Leaving};
@@ -24,7 +24,7 @@ pub(super) struct Touch {
     /// The time until which the edit is in force, in ns since the start.
     until_ns: u64,
     /// The message to resend, with its route and latency.
-    again: Option<(Outgoing, Way, u64)>,
+    again: Option<(Outgoing, Route, u64)>,
 }
 
 /// A message that is held until the cluster heals.
@@ -36,7 +36,7 @@ pub(super) struct Held {
 }
 
 /// The fate of an edited message.
-pub(super) struct Course {
+pub(super) struct Fate {
     touches: Vec<(u64, Touch)>,
     sent: u64,
     /// The time at which the message would arrive without edits.
@@ -55,7 +55,7 @@ impl World {
         departure: Departure,
         to: ActorId,
         (sent, due): (u64, u64),
-    ) -> Option<Course> {
+    ) -> Option<Fate> {
         self.phase?;
         let name = self.network.symbols.text(departure.name);
         let (from, dest) = (self.name(departure.src), self.name(to));
@@ -68,7 +68,7 @@ impl World {
         let mut edits: Vec<_> =
             edits.filter_map(|(at, edit)| Some((at_ns(edit)?, at, edit))).collect();
         edits.sort_by_key(|(at_ns, at, _)| (*at_ns, *at));
-        let mut course = Course {
+        let mut course = Fate {
             touches: Vec::new(),
             sent,
             usual_due: due,
@@ -108,10 +108,10 @@ impl World {
         &mut self,
         departure: Departure,
         message: &mut Outgoing,
-        way: Way,
-        course: Course,
+        way: Route,
+        course: Fate,
     ) {
-        let Course { touches, sent, usual_due, due, transit } = course;
+        let Fate { touches, sent, usual_due, due, transit } = course;
         for (at_ns, mut touch) in touches {
             if matches!(self.plan.edits[touch.edit], Edit::Repeat(_)) {
                 let took = usual_due.saturating_sub(self.now);

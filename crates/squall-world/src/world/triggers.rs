@@ -2,7 +2,7 @@
 
 use super::{Event, World};
 use crate::edit::Edit;
-use crate::trigger::{Happening, Trigger};
+use crate::trigger::{TriggerEvent, Trigger};
 
 /// The plan's triggers that are still armed, and those that have just fired.
 #[derive(Clone, Debug, Default)]
@@ -52,13 +52,13 @@ impl Triggers {
 
     /// Returns `true` if this node's next write starts a fault.
     pub(super) fn awaits_write_of(&self, node: &str) -> bool {
-        let write = Happening::Write { file: Trigger::ANY_FILE, node };
+        let write = TriggerEvent::Write { file: Trigger::ANY_FILE, node };
         let is_due = |waiting: &Waiting| waiting.left == 1 && waiting.after_ns == 0;
         self.waiting.iter().any(|waiting| is_due(waiting) && waiting.trigger.matches(write))
     }
 
     /// Matches an event against the armed triggers. `line` is the event's trace line.
-    pub(super) fn see(&mut self, happening: Happening<'_>, line: u64) {
+    pub(super) fn see(&mut self, happening: TriggerEvent<'_>, line: u64) {
         let Self { waiting, met, unmet: _ } = self;
         waiting.retain_mut(|waiting| {
             if waiting.trigger.matches(happening) {

@@ -4,7 +4,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::markup;
-use crate::learn::course::{Facts, Lesson, lessons};
+use crate::learn::course::{LessonMetadata, Lesson, lessons};
 use crate::learn::map::sections;
 use crate::learn::map::stars_of;
 use crate::learn::progress::Progress;
@@ -125,7 +125,7 @@ fn map(progress: &Progress, here: Option<&Lesson>) -> Markup {
 }
 
 fn entry(lesson: &Lesson, progress: &Progress, here: Option<&Lesson>) -> Markup {
-    let Facts { title, minutes, .. } = lesson.facts();
+    let LessonMetadata { title, minutes, .. } = lesson.facts();
     let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
     let is_here = here.is_some_and(|it| it.name == lesson.name);
     html! {

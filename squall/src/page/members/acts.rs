@@ -12,19 +12,19 @@ use squall_check::Verdict;
 use squall_view::Tone;
 
 use super::Members;
-use super::ask::{Asking, Request};
+use super::ask::{Invocation, Request};
 use super::cluster::Cluster;
 use super::cuts::{both, links_of};
 use super::load::Load;
 use crate::out::grouped;
-use crate::page::words::Deed;
+use crate::page::words::Action;
 use crate::stop;
 use crate::test::now;
 
 /// Timeout for a member's response.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to retry connecting to a member that has just started.
-const DOOR_EVERY: Duration = Duration::from_millis(50);
+const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of tasks to add at once, which is the queue's capacity.
 const TASKS_MAX: u64 = 10_000;
 
@@ -40,52 +40,52 @@ pub(super) enum Done {
 fn wait(time: Duration) {
     let deadline = now().saturating_add(time);
     while now() < deadline && !stop::is_asked() {
-        thread::sleep(deadline.saturating_sub(now()).min(DOOR_EVERY));
+        thread::sleep(deadline.saturating_sub(now()).min(CONNECT_RETRY_DELAY));
     }
 }
 
 impl Members {
     /// Parses and executes a command.
-    pub(super) fn obey(&self, words: &str) -> Result<Done, String> {
+    pub(super) fn execute(&self, words: &str) -> Result<Done, String> {
         let mut cluster = self.cluster();
         if let Some(done) = cluster.order(words) {
             return done;
         }
-        let deed = Deed::parse(words, &cluster.names, self.talk.functions)?;
+        let deed = Action::parse(words, &cluster.names, self.talk.functions)?;
         let before = cluster.story.news_count();
         let failed = |error: io::Error| format!("command failed: {error}");
         match deed {
-            Deed::Ask { node, f, args } => {
+            Action::Ask { node, f, args } => {
                 let request = (self.talk.parse)(&f, &args)?;
                 let at = cluster.names.iter().position(|name| *name == node).unwrap_or(0);
                 drop(cluster);
                 return Ok(Done::Answer(self.ask(at, &*request)));
             }
-            Deed::Load(rate) => {
+            Action::Load(rate) => {
                 drop(cluster);
                 return self.set_load(rate).map(Done::Told);
             }
-            Deed::Put(count) => {
+            Action::Put(count) => {
                 drop(cluster);
                 return self.put(count).map(Done::Told);
             }
-            Deed::Finish => {
+            Action::Finish => {
                 drop(cluster);
                 return self.finish().map(Done::Told);
             }
-            Deed::Wait(time) => {
+            Action::Wait(time) => {
                 drop(cluster);
                 wait(time);
                 return Ok(Done::Told(String::new()));
             }
-            Deed::Help(text) => {
+            Action::Help(text) => {
                 let more = self.talk.example.split(", ").filter(|it| !text.contains(it));
                 let all: Vec<_> =
                     [text.as_str()].into_iter().chain(more).chain(["wait 2s"]).collect();
                 return Ok(Done::Answer(all.join(", ")));
             }
-            Deed::Status => return Ok(Done::Answer(cluster.summary(self.talk.things))),
-            deed => cluster.strike(&deed).map_err(failed)??,
+            Action::Status => return Ok(Done::Answer(cluster.summary(self.talk.things))),
+            deed => cluster.apply(&deed).map_err(failed)??,
         }
         Ok(Done::Told(cluster.story.news_from(before)))
     }
@@ -93,28 +93,28 @@ impl Members {
     /// Sends a user's request to a member and describes the outcome.
     fn ask(&self, at: usize, request: &dyn Request) -> String {
         let process = -1 - self.asked.fetch_add(1, Ordering::Relaxed);
-        let asking = Asking { process, at, request };
+        let asking = Invocation { process, at, request };
         let address = {
             let mut cluster = self.cluster();
             cluster.note_asked(asking, 0);
             cluster.members[at].launch.clients
         };
-        self.await_door(at, address);
-        let known = request.ask(address, PATIENCE);
+        self.await_listener(at, address);
+        let known = request.ask(address, TIMEOUT);
         self.cluster().note_known(asking, &known, 0)
     }
 
     /// Waits for a newly started member to open its client port, so that the request is not
     /// refused.
-    fn await_door(&self, at: usize, address: SocketAddr) {
-        let deadline = now() + PATIENCE;
+    fn await_listener(&self, at: usize, address: SocketAddr) {
+        let deadline = now() + TIMEOUT;
         let runs = || self.cluster().members[at].is_paused() == Some(false);
         let is_closed = || {
-            let door = TcpStream::connect_timeout(&address, PATIENCE);
+            let door = TcpStream::connect_timeout(&address, TIMEOUT);
             door.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
         };
         while now() < deadline && is_closed() && runs() {
-            thread::sleep(DOOR_EVERY);
+            thread::sleep(CONNECT_RETRY_DELAY);
         }
     }
 
@@ -223,13 +223,13 @@ impl Cluster {
     fn order(&mut self, words: &str) -> Option<Result<Done, String>> {
         let name = words.split_whitespace().nth(1)?;
         let worker = self.workers.iter_mut().find(|it| it.name().eq_ignore_ascii_case(name))?;
-        let deed = match Deed::parse(words, &[worker.name().to_owned()], &[]) {
+        let deed = match Action::parse(words, &[worker.name().to_owned()], &[]) {
             Ok(deed) => deed,
             Err(why) => return Some(Err(why)),
         };
-        Some(match worker.obey(&deed) {
+        Some(match worker.execute(&deed) {
             Ok(Ok(text)) => {
-                let breaks = matches!(deed, Deed::Kill(_) | Deed::Pause(_));
+                let breaks = matches!(deed, Action::Kill(_) | Action::Pause(_));
                 self.story.say(if breaks { Tone::Fault } else { Tone::Heal }, &text);
                 Ok(Done::Told(text))
             }
@@ -240,14 +240,14 @@ impl Cluster {
 
     /// Applies an action to members or links. The outer error is an OS error; the inner one
     /// explains why the action does not apply.
-    fn strike(&mut self, deed: &Deed) -> io::Result<Result<(), String>> {
+    fn apply(&mut self, deed: &Action) -> io::Result<Result<(), String>> {
         let place = |name: &String| self.names.iter().position(|it| it == name).unwrap_or(0);
         let (is_done, why) = match deed {
-            Deed::Kill(name) => {
+            Action::Kill(name) => {
                 let at = place(name);
                 (self.kill(at)?, format!("{name} is not running"))
             }
-            Deed::Start(name) => {
+            Action::Start(name) => {
                 let at = place(name);
                 let runs = self.runs(at);
                 if !runs {
@@ -255,49 +255,49 @@ impl Cluster {
                 }
                 (!runs, format!("{name} is already running"))
             }
-            Deed::Restart(name) => {
+            Action::Restart(name) => {
                 let at = place(name);
                 self.kill(at)?;
                 self.begin(at)?;
                 (true, String::new())
             }
-            Deed::Pause(name) => {
+            Action::Pause(name) => {
                 let at = place(name);
                 let why = if self.runs(at) { "is already paused" } else { "is not running" };
                 (self.pause(at, true)?, format!("{name} {why}"))
             }
-            Deed::Resume(name) => {
+            Action::Resume(name) => {
                 let at = place(name);
                 (self.pause(at, false)?, format!("{name} is not paused"))
             }
-            Deed::Isolate(_) | Deed::Cut { .. } | Deed::Heal(_) => self.change_links(deed),
+            Action::Isolate(_) | Action::Cut { .. } | Action::Heal(_) => self.change_links(deed),
             _ => (false, "this command needs a simulated cluster, not real members".to_owned()),
         };
         Ok(if is_done { Ok(()) } else { Err(why) })
     }
 
-    fn change_links(&mut self, deed: &Deed) -> (bool, String) {
+    fn change_links(&mut self, deed: &Action) -> (bool, String) {
         let mut count = 0;
         self.change_cuts(|cuts, nodes| {
             let changes: Vec<_> = match deed {
-                Deed::Isolate(names) => {
+                Action::Isolate(names) => {
                     cuts.cut(links_of(names, nodes), nodes).into_iter().collect()
                 }
-                Deed::Cut { from, to, is_one_way: true } => {
+                Action::Cut { from, to, is_one_way: true } => {
                     cuts.cut([(from.clone(), to.clone())].into(), nodes).into_iter().collect()
                 }
-                Deed::Cut { from, to, .. } => {
+                Action::Cut { from, to, .. } => {
                     cuts.cut(both(from, to).into(), nodes).into_iter().collect()
                 }
-                Deed::Heal(names) => cuts.heal(names, nodes),
+                Action::Heal(names) => cuts.heal(names, nodes),
                 _ => Vec::new(),
             };
             count = changes.len();
             changes
         });
         let why = match deed {
-            Deed::Heal(_) => "no matching link is cut",
-            Deed::Isolate(names) if names.len() >= self.names.len() => "there are no other members",
+            Action::Heal(_) => "no matching link is cut",
+            Action::Isolate(names) if names.len() >= self.names.len() => "there are no other members",
             _ => "those links are already cut",
         };
         (count > 0, why.to_owned())

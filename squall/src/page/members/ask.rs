@@ -14,7 +14,7 @@ use super::cluster::Cluster;
 /// A client request to a system.
 pub(crate) trait Request: Debug {
     /// Sends the request to a member over a new connection.
-    fn ask(&self, at: SocketAddr, patience: Duration) -> Known;
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome;
 
     /// Returns the operation's function and value as recorded in a history. `found` is the value in
     /// the response.
@@ -24,12 +24,12 @@ pub(crate) trait Request: Debug {
 /// A request over HTTP.
 pub(super) trait WebRequest: Request {
     /// Sends the request through `client`.
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> Known;
+    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome;
 }
 
 /// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Known {
+pub(crate) enum RequestOutcome {
     /// The request succeeded. Holds the returned value, if any.
     Done(Option<String>),
     /// The request definitely had no effect, for the given reason.
@@ -38,7 +38,7 @@ pub(crate) enum Known {
     Unknown(String),
 }
 
-impl Known {
+impl RequestOutcome {
     /// Classifies an HTTP response. If `changes` is set, the request is a write, and a missing
     /// response makes its outcome unknown. `found` extracts the value from a successful response's
     /// body.
@@ -62,7 +62,7 @@ impl Known {
 
 /// A request, with its client and its target member.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asking<'r> {
+pub(super) struct Invocation<'r> {
     /// The client's id, which is negative for interactive requests.
     pub(super) process: i64,
     /// The index of the target member.
@@ -72,23 +72,23 @@ pub(super) struct Asking<'r> {
 
 impl Cluster {
     /// Records the invocation of a request at position `index` in the history.
-    pub(super) fn note_asked(&mut self, asking: Asking<'_>, index: u64) {
+    pub(super) fn note_asked(&mut self, asking: Invocation<'_>, index: u64) {
         self.note_request(asking, "invoke", None, None, index);
     }
 
     /// Records the completion of a request, and returns a sentence that describes it.
-    pub(super) fn note_known(&mut self, asking: Asking<'_>, known: &Known, index: u64) -> String {
+    pub(super) fn note_known(&mut self, asking: Invocation<'_>, known: &RequestOutcome, index: u64) -> String {
         let (done, found, error) = match known {
-            Known::Done(found) => ("ok", found.as_deref(), None),
-            Known::Refused(why) => ("fail", None, Some(why)),
-            Known::Unknown(why) => ("info", None, Some(why)),
+            RequestOutcome::Done(found) => ("ok", found.as_deref(), None),
+            RequestOutcome::Refused(why) => ("fail", None, Some(why)),
+            RequestOutcome::Unknown(why) => ("info", None, Some(why)),
         };
         self.note_request(asking, done, found, error, index)
     }
 
     fn note_request(
         &mut self,
-        Asking { process, at, request }: Asking<'_>,
+        Invocation { process, at, request }: Invocation<'_>,
         done: &'static str,
         found: Option<&str>,
         error: Option<&String>,

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value, json};
 use squall_view::Tone;
 
-use super::crew::Worker;
+use super::worker::Worker;
 use super::cuts::{Change, Cuts};
 use super::process::{Event, Launch, Life, Process};
-use super::story::Story;
+use super::story::EventLog;
 use crate::exit::Failure;
 use crate::out::remark;
 use crate::page::{Ask, Look};
@@ -22,9 +22,9 @@ use crate::stop;
 const WATCHED_FOR: Duration = Duration::from_secs(1);
 /// How often members are polled for their status, with and without an open page.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-const GLANCE_EVERY: Duration = Duration::from_millis(200);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The fields that are recorded even while no page is open. They identify the leader.
-const GLANCED_AT: [&str; 3] = ["role", "term", "leader"];
+const LEADER_FIELDS: [&str; 3] = ["role", "term", "leader"];
 /// The lifecycle state of a member that has never been started.
 const ABSENT: &str = "absent";
 /// How long the distribution of group leaders must be stable before it is reported.
@@ -55,7 +55,7 @@ pub(super) struct Cluster {
     /// The queue's state, for pages; see `jobs.rs`.
     pub(super) tasks: Value,
     cuts: Cuts,
-    pub(super) story: Story,
+    pub(super) story: EventLog,
     /// The verdict on the responses that clients have received.
     pub(super) verdict: Value,
     /// The result of the last `finish` in the page's format: `{"word":"held","text":"280 writes
@@ -143,7 +143,7 @@ impl Cluster {
             workers: Vec::new(),
             tasks: Value::Null,
             cuts: Cuts::default(),
-            story: Story::new(&names),
+            story: EventLog::new(&names),
             names,
             verdict: json!({
                 "word": "not exercised",
@@ -176,7 +176,7 @@ impl Cluster {
     pub(super) fn begin(&mut self, at: usize) -> std::io::Result<()> {
         let member = &mut self.members[at];
         let life = Life { member: at, number: member.lives };
-        let deaf_to = self.cuts.unheard_by(&member.launch.name);
+        let deaf_to = self.cuts.blocked_senders(&member.launch.name);
         member.process = Some(Process::start(&member.launch, &deaf_to, life, &self.events)?);
         member.lives += 1;
         (member.was_killed, member.is_asked) = (false, false);
@@ -203,7 +203,7 @@ impl Cluster {
         process.pause(is_paused)?;
         let what = if is_paused { "pause" } else { "resume" };
         self.story.life(&self.names[at], member.lives - 1, what, None);
-        self.tell_cuts();
+        self.send_cuts();
         Ok(true)
     }
 
@@ -212,24 +212,24 @@ impl Cluster {
         for change in change(&mut self.cuts, &self.names) {
             self.story.cut(&change);
         }
-        self.tell_cuts();
+        self.send_cuts();
     }
 
     /// Sends each member the list of peers to ignore. A paused member receives it on resuming.
-    fn tell_cuts(&mut self) {
+    fn send_cuts(&mut self) {
         for Member { launch, process, .. } in &mut self.members {
             if let Some(process) = process.as_mut().filter(|process| !process.is_paused) {
-                process.tell(&channel::deafen(&self.cuts.unheard_by(&launch.name)));
+                process.tell(&channel::deafen(&self.cuts.blocked_senders(&launch.name)));
             }
         }
     }
 
     /// Asks all members to shut down. Returns whether all have exited.
-    pub(super) fn dismiss(&mut self) -> bool {
+    pub(super) fn request_exit(&mut self) -> bool {
         self.is_ending = true;
         self.workers.clear();
         let running = self.members.iter_mut().filter_map(|member| member.process.as_mut());
-        running.map(Process::dismiss).count() == 0
+        running.map(Process::request_exit).count() == 0
     }
 
     // Querying status.
@@ -263,7 +263,7 @@ impl Cluster {
     /// Lists the cut links in command syntax, such as `n1>n3`.
     pub(super) fn links_cut(&self) -> Vec<String> {
         let unheard = |name: &String| {
-            let from = self.cuts.unheard_by(name).into_iter();
+            let from = self.cuts.blocked_senders(name).into_iter();
             from.map(|from| format!("{from}>{name}")).collect::<Vec<_>>()
         };
         self.names.iter().flat_map(unheard).collect()
@@ -308,7 +308,7 @@ impl Cluster {
     }
 
     /// Reports the distribution of leaders and any moved replicas, once a change has settled.
-    fn tell_shares(&mut self) {
+    fn report_distribution(&mut self) {
         let Some(shares) = self.shares() else { return };
         let now = (shares, self.copies());
         // Record the initial distribution early, since a new member may start before it is
@@ -331,13 +331,13 @@ impl Cluster {
     /// Polls the members for their status if due. Also truncates an overlong event log, whether or
     /// not a page is open.
     pub(super) fn maybe_ask(&mut self) {
-        let every = if self.is_watched() { LOOK_EVERY } else { GLANCE_EVERY };
+        let every = if self.is_watched() { LOOK_EVERY } else { IDLE_POLL_INTERVAL };
         if self.asked.is_some_and(|at| at.elapsed() < every) {
             return;
         }
         self.asked = Some(Instant::now());
         self.maybe_renew();
-        self.tell_shares();
+        self.report_distribution();
         for worker in &mut self.workers {
             if let Some(status) = worker.take_end() {
                 let text = format!("{} exited: {status}.", worker.name());
@@ -369,19 +369,19 @@ impl Cluster {
             Event::Told(_, line) => {
                 member.is_asked = false;
                 if let Ok(told) = serde_json::from_str(&line) {
-                    self.hear_status(life.member, told);
+                    self.handle_status(life.member, told);
                 }
             }
             Event::Ended(_, last) => {
                 let status = member.process.take().map(|mut process| process.status());
                 if let Some(Ok(status)) = status {
-                    self.hear_end(life.member, status, &last);
+                    self.handle_exit(life.member, status, &last);
                 }
             }
         }
     }
 
-    fn hear_status(&mut self, at: usize, told: Told) {
+    fn handle_status(&mut self, at: usize, told: Told) {
         let (is_watched, member) = (self.is_watched(), &mut self.members[at]);
         let before = member.told.replace(told);
         let sent = member.told.iter().flat_map(|told| &told.sent).filter(|_| is_watched);
@@ -393,14 +393,14 @@ impl Cluster {
             }
         }
         let news = member.news();
-        let matters = |name: &String| is_watched || GLANCED_AT.contains(&name.as_str());
+        let matters = |name: &String| is_watched || LEADER_FIELDS.contains(&name.as_str());
         if news.keys().any(matters) {
             self.story.view(&self.names[at], &news);
             member.shown = member.node().cloned().unwrap_or_default();
         }
     }
 
-    fn hear_end(&mut self, at: usize, status: ExitStatus, last: &str) {
+    fn handle_exit(&mut self, at: usize, status: ExitStatus, last: &str) {
         if self.is_ending || stop::is_asked() {
             return;
         }

@@ -64,7 +64,7 @@ impl Cuts {
     }
 
     /// Returns the peers whose messages a member must ignore.
-    pub(super) fn unheard_by(&self, name: &str) -> Vec<String> {
+    pub(super) fn blocked_senders(&self, name: &str) -> Vec<String> {
         let links = self.cuts.iter().flat_map(|cut| &cut.links);
         links.filter(|(_, to)| to == name).map(|(from, _)| from.clone()).collect()
     }
@@ -124,9 +124,9 @@ mod tests {
         let ended = Change { id: 0, begins: false, targets: alone };
         let begun = Change { id: 1, begins: true, targets: rest };
         assert_eq!(cuts.heal(&[name(0), name(1)], &nodes), [ended, begun]);
-        assert_eq!(cuts.unheard_by("n2"), ["n3"]);
+        assert_eq!(cuts.blocked_senders("n2"), ["n3"]);
         assert_eq!(cuts.heal(&[name(0)], &nodes), [], "n1 has no cut links left");
         assert_eq!(cuts.heal(&[], &nodes).len(), 1);
-        assert_eq!(cuts.unheard_by("n2"), [""; 0]);
+        assert_eq!(cuts.blocked_senders("n2"), [""; 0]);
     }
 }

@@ -14,7 +14,7 @@ use super::lock;
 /// The polling interval while a page is open.
 const ASKED_EVERY: Duration = Duration::from_millis(150);
 /// Timeout for a member's response.
-const PATIENCE: Duration = Duration::from_millis(800);
+const TIMEOUT: Duration = Duration::from_millis(800);
 /// The route that lists the first 50 running tasks.
 const RUNNING: &str = "/running?limit=50";
 
@@ -38,7 +38,7 @@ pub(super) fn follow(cluster: Arc<Mutex<Cluster>>) {
 /// goes to the next member.
 fn ask(client: &mut Client) -> Option<Value> {
     let mut known = |path| {
-        let reply = client.ask(path, None, PATIENCE).ok()?;
+        let reply = client.ask(path, None, TIMEOUT).ok()?;
         (reply.status == 200).then_some(reply.body)
     };
     let (stats, running) = (known("/stats")?, known(RUNNING)?);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_raft_kv::client::{Answer, Client};
 
-use super::ask::{Known, Request};
+use super::ask::{RequestOutcome, Request};
 
 /// The prefix of the keys that the background load writes. The load deletes these keys when it
 /// starts, so the prefix is one that applications are unlikely to use.
@@ -31,9 +31,9 @@ pub(super) enum KeyRequest {
 
 /// A read or write that needs only one replica, and therefore succeeds during a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Anyway(KeyRequest);
+pub(super) struct SingleReplicaRequest(KeyRequest);
 
-impl Anyway {
+impl SingleReplicaRequest {
     /// Parses `peek` and `poke`, as well as the ordinary key-value requests.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         match (f, KeyRequest::new(f, args)?) {
@@ -43,8 +43,8 @@ impl Anyway {
     }
 }
 
-impl Request for Anyway {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> Known {
+impl Request for SingleReplicaRequest {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
         let connected = Client::connect(at, patience).and_then(|mut client| {
             client.ask(&[b"SQ.LEVEL", b"r1w1"])?;
             Ok(client)
@@ -66,8 +66,8 @@ impl Request for Anyway {
 }
 
 /// Classifies a connection error as a definite failure, since no write was sent.
-fn unreached(error: &Error) -> Known {
-    Known::Refused(match error.kind() {
+fn unreached(error: &Error) -> RequestOutcome {
+    RequestOutcome::Refused(match error.kind() {
         ErrorKind::ConnectionRefused => "the member is not running".to_owned(),
         ErrorKind::WouldBlock | ErrorKind::TimedOut => "no response".to_owned(),
         _ => error.to_string(),
@@ -104,7 +104,7 @@ impl KeyRequest {
         at: SocketAddr,
         connection: &mut Option<Client>,
         patience: Duration,
-    ) -> Known {
+    ) -> RequestOutcome {
         let open = connection.take().map_or_else(|| Client::connect(at, patience), Ok);
         let mut client = match open {
             Ok(client) => client,
@@ -120,12 +120,12 @@ impl KeyRequest {
         };
         let known = match answer {
             Ok(Answer::Value(value)) => {
-                Known::Done(value.map(|value| String::from_utf8_lossy(&value).into_owned()))
+                RequestOutcome::Done(value.map(|value| String::from_utf8_lossy(&value).into_owned()))
             }
-            Ok(Answer::Text(_)) => Known::Done(None),
-            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => Known::Refused(text),
-            Ok(Answer::Error(text)) => Known::Unknown(text),
-            Ok(_) => return Known::Unknown("unexpected response".to_owned()),
+            Ok(Answer::Text(_)) => RequestOutcome::Done(None),
+            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => RequestOutcome::Refused(text),
+            Ok(Answer::Error(text)) => RequestOutcome::Unknown(text),
+            Ok(_) => return RequestOutcome::Unknown("unexpected response".to_owned()),
             Err(error) => {
                 let why = match error.kind() {
                     ErrorKind::WouldBlock | ErrorKind::TimedOut => "no response".to_owned(),
@@ -133,8 +133,8 @@ impl KeyRequest {
                 };
                 return match self {
                     // An unanswered read has no effect, so it counts as failed.
-                    Self::Get { .. } | Self::Peek { .. } => Known::Refused(why),
-                    Self::Set { .. } => Known::Unknown(why),
+                    Self::Get { .. } | Self::Peek { .. } => RequestOutcome::Refused(why),
+                    Self::Set { .. } => RequestOutcome::Unknown(why),
                 };
             }
         };
@@ -144,7 +144,7 @@ impl KeyRequest {
 }
 
 impl Request for KeyRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> Known {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
         self.ask_on(at, &mut None, patience)
     }
 

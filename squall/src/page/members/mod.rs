@@ -24,7 +24,7 @@ mod keys;
 mod rooms;
 mod tasks;
 
-mod crew;
+mod worker;
 
 mod jobs;
 
@@ -54,13 +54,13 @@ use super::{Ask, Look, Source};
 use crate::exit::Failure;
 use crate::out::{plain, say};
 
-pub(crate) use self::crew::Worker;
+pub(crate) use self::worker::Worker;
 pub(crate) use self::process::Launch;
-pub(crate) use self::talk::{HTTP, KEYS, LEVELS, ROOMS, TASKS, Talk};
+pub(crate) use self::talk::{HTTP, KEYS, LEVELS, ROOMS, TASKS, ClientProfile};
 pub(crate) use self::watch::Watch;
 
 /// How long a page waits for the response to a request. Later responses appear in the event list.
-const PAGE_PATIENCE: Duration = Duration::from_millis(300);
+const PAGE_TIMEOUT: Duration = Duration::from_millis(300);
 /// The reply to a page when the response takes longer.
 const LATE: &str = "This is taking a while; the result will appear in the event list.";
 /// The command that a page sends automatically when it opens. Users type `load 12` instead, which
@@ -71,10 +71,10 @@ const PAGE_LOAD: &str = "load while watched";
 #[derive(Clone, Debug)]
 pub(crate) struct Members {
     system: &'static str,
-    talk: &'static Talk,
+    talk: &'static ClientProfile,
     cluster: Arc<Mutex<Cluster>>,
     load: Arc<OnceLock<Load>>,
-    /// Ensures that [`Talk::follow`] is started only once.
+    /// Ensures that [`ClientProfile::follow`] is started only once.
     is_followed: Arc<Once>,
     /// The number of requests that the user has sent.
     asked: Arc<AtomicI64>,
@@ -86,7 +86,7 @@ impl Members {
     /// Starts all members of a system. Their output goes to the returned [`Watch`].
     pub(crate) fn start(
         system: &'static str,
-        talk: &'static Talk,
+        talk: &'static ClientProfile,
         all: Vec<Launch>,
     ) -> Result<(Self, Watch), Failure> {
         let (events, inbox) = mpsc::channel();
@@ -108,7 +108,7 @@ impl Members {
     }
 
     /// Adds workers to the cluster, so that commands can target them too.
-    pub(crate) fn employ(&self, workers: Vec<Worker>) {
+    pub(crate) fn set_workers(&self, workers: Vec<Worker>) {
         self.cluster().workers = workers;
     }
 
@@ -123,7 +123,7 @@ impl Members {
 
     /// Executes a typed command and prints the result.
     pub(crate) fn answer(&self, words: &str) -> Result<(), Failure> {
-        let done = self.obey(words);
+        let done = self.execute(words);
         self.tell()?;
         match done {
             Ok(Done::Told(_)) => Ok(()),
@@ -185,11 +185,11 @@ impl Source for Members {
         thread::spawn(move || {
             // The page has stopped waiting. A success is already in the event list, but an error
             // would be lost.
-            if let Err(SendError(Err(why))) = answer.send(members.obey(&words)) {
+            if let Err(SendError(Err(why))) = answer.send(members.execute(&words)) {
                 members.cluster().story.say(Tone::Refused, &format!("{words}: {why}"));
             }
         });
-        match done.recv_timeout(PAGE_PATIENCE) {
+        match done.recv_timeout(PAGE_TIMEOUT) {
             Ok(done) => done.map(|(Done::Told(text) | Done::Answer(text))| text),
             Err(_) => Ok(LATE.to_owned()),
         }

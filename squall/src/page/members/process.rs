@@ -109,7 +109,7 @@ impl Process {
     }
 
     /// Asks the process to exit by closing its standard input.
-    pub(super) fn dismiss(&mut self) {
+    pub(super) fn request_exit(&mut self) {
         if self.is_paused {
             // This fails harmlessly if the process has already exited.
             self.pause(false).ok();

@@ -7,7 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use squall_queue::client::Client;
 
-use super::ask::{Known, Request, WebRequest};
+use super::ask::{RequestOutcome, Request, WebRequest};
 
 /// The room and the sender name that the background load uses.
 pub(super) const LOAD_ROOM: &str = "squall-load";
@@ -58,17 +58,17 @@ fn path(room: &str) -> String {
 
 impl WebRequest for RoomRequest {
     /// Sends the request. The result is the new message's sequence number, or the history as JSON.
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> Known {
+    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
         match self {
             Self::Say { room, sender, text, id } => {
                 let message = json!({ "sender": sender, "content": text, "clientMsgId": id });
                 let reply = client.ask(&path(room), Some(&message), patience);
-                Known::of(reply, true, |body| Some(body["sequence"].to_string()))
+                RequestOutcome::of(reply, true, |body| Some(body["sequence"].to_string()))
             }
             Self::History { room } => {
                 let reply = client.ask(&format!("{}?limit={SHOWN}", path(room)), None, patience);
                 let shown = |it: &Value| json!([it["sequence"], it["user"], it["content"]]);
-                Known::of(reply, false, |body| {
+                RequestOutcome::of(reply, false, |body| {
                     let messages = body["messages"].as_array()?.iter().map(shown);
                     Some(messages.collect::<Value>().to_string())
                 })
@@ -78,7 +78,7 @@ impl WebRequest for RoomRequest {
 }
 
 impl Request for RoomRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> Known {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
         self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
     }
 

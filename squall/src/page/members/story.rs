@@ -15,7 +15,7 @@ const ROWS_MAX: usize = 1_000_000;
 
 /// All events recorded since the start, or since the log was last truncated.
 #[derive(Debug)]
-pub(super) struct Story {
+pub(super) struct EventLog {
     names: Vec<String>,
     scene: Scene,
     /// The number of times that the log has been truncated.
@@ -25,7 +25,7 @@ pub(super) struct Story {
     news: Vec<String>,
 }
 
-impl Story {
+impl EventLog {
     /// Creates an empty log for the named members.
     pub(super) fn new(names: &[String]) -> Self {
         let (names, scene) = (names.to_vec(), scene(names));
@@ -155,11 +155,11 @@ mod tests {
 
     #[test]
     fn a_page_that_knows_a_former_scene_gets_the_new_one_whole() {
-        let mut story = Story::new(&["n1".to_owned()]);
+        let mut story = EventLog::new(&["n1".to_owned()]);
         let rows = |look: Look| serde_json::from_str::<Vec<Value>>(&look.rows).expect("rows").len();
         story.life("n1", 0, "kill", None);
         assert_eq!(story.news_from(0), "n1 was killed.");
-        let look = |story: &Story, rows| story.look(Ask { rows, ..Ask::default() }, json!({}));
+        let look = |story: &EventLog, rows| story.look(Ask { rows, ..Ask::default() }, json!({}));
         // The three rows are the member, the kill and its sentence.
         assert_eq!((look(&story, 1).keep, rows(look(&story, 1))), (1, 2));
         story.renew(|story| story.life("n1", 0, "kill", None));

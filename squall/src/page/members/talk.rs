@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use super::ask::Request;
 use super::cluster::Cluster;
 use super::jobs;
-use super::keys::{Anyway, KeyRequest};
+use super::keys::{SingleReplicaRequest, KeyRequest};
 use super::load::{Begin, registers, rooms, tasks};
 use super::rooms::RoomRequest;
 use super::tasks::TaskRequest;
@@ -13,7 +13,7 @@ use crate::page::words::Function;
 
 /// Describes a system's clients to the page and the terminal.
 #[derive(Debug)]
-pub(crate) struct Talk {
+pub(crate) struct ClientProfile {
     /// The operations that users can request.
     pub(super) functions: &'static [Function],
     /// Parses a request from an operation name and its arguments.
@@ -34,7 +34,7 @@ pub(crate) struct Talk {
 type Parse = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
 
 /// Clients of a key-value store.
-pub(crate) const KEYS: Talk = Talk {
+pub(crate) const KEYS: ClientProfile = ClientProfile {
     functions: &[("set", &["key", "value"]), ("get", &["key"]), ("peek", &["key"])],
     parse: KeyRequest::parse,
     load: Some(registers),
@@ -45,19 +45,19 @@ pub(crate) const KEYS: Talk = Talk {
 };
 
 /// Clients of a key-value store in which writes can also succeed without a majority.
-pub(crate) const LEVELS: Talk = Talk {
+pub(crate) const LEVELS: ClientProfile = ClientProfile {
     functions: &[
         ("set", &["key", "value"]),
         ("get", &["key"]),
         ("poke", &["key", "value"]),
         ("peek", &["key"]),
     ],
-    parse: Anyway::parse,
+    parse: SingleReplicaRequest::parse,
     ..KEYS
 };
 
 /// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.
-pub(crate) const HTTP: Talk = Talk {
+pub(crate) const HTTP: ClientProfile = ClientProfile {
     functions: &[],
     parse: |_, _| Err("send requests to this system over HTTP".to_owned()),
     load: None,
@@ -68,7 +68,7 @@ pub(crate) const HTTP: Talk = Talk {
 };
 
 /// Clients of a chat server.
-pub(crate) const ROOMS: Talk = Talk {
+pub(crate) const ROOMS: ClientProfile = ClientProfile {
     functions: &[("say", &["room", "text"]), ("history", &["room"])],
     parse: RoomRequest::parse,
     load: Some(rooms),
@@ -80,7 +80,7 @@ pub(crate) const ROOMS: Talk = Talk {
 };
 
 /// Clients of a queue.
-pub(crate) const TASKS: Talk = Talk {
+pub(crate) const TASKS: ClientProfile = ClientProfile {
     functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
     parse: TaskRequest::parse,
     load: Some(tasks),

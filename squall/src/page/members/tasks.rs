@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_queue::client::Client;
 
-use super::ask::{Known, Request, WebRequest};
+use super::ask::{RequestOutcome, Request, WebRequest};
 
 /// A request to a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,24 +37,24 @@ impl TaskRequest {
 }
 
 impl WebRequest for TaskRequest {
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> Known {
+    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         match self {
             Self::Enqueue { kind, payload, key } => {
                 let task = json!({ "type": kind, "payload": payload, "idempotencyKey": key });
                 let reply = client.ask("/task", Some(&task), patience);
-                Known::of(reply, true, |body| text(&body["taskId"]))
+                RequestOutcome::of(reply, true, |body| text(&body["taskId"]))
             }
             Self::Look { id } => {
                 let reply = client.ask(&format!("/task/{id}"), None, patience);
-                Known::of(reply, false, |body| text(&body["status"]))
+                RequestOutcome::of(reply, false, |body| text(&body["status"]))
             }
         }
     }
 }
 
 impl Request for TaskRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> Known {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
         self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
     }
 

@@ -99,7 +99,7 @@ impl Watch {
 
     /// Stops all members. Each exits on its own Ctrl-C signal or when its standard input closes.
     fn end(&self) {
-        while !self.members.cluster().dismiss() {
+        while !self.members.cluster().request_exit() {
             self.turn();
         }
     }

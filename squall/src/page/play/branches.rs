@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use squall_world::Plan;
 
-use super::needed::Blow;
+use super::needed::PlanChange;
 use super::stage::Stage;
-use super::verdict::SoFar;
-use super::{Done, Play, hands};
-use crate::page::words::Deed;
+use super::verdict::RunningVerdict;
+use super::{Done, Play, actions};
+use crate::page::words::Action;
 
 /// Maximum number of snapshots, and the interval between them in ns.
 const MARKS_MAX: usize = 6;
@@ -22,7 +22,7 @@ const FUTURE_NS: u64 = 2_000_000_000;
 impl Play {
     /// Applies an action at `at_ns` since the start. Returns the index of the first sentence at or
     /// after that time.
-    pub(super) fn strike(&mut self, at_ns: u64, deed: Deed) -> Result<usize, String> {
+    pub(super) fn apply(&mut self, at_ns: u64, deed: Action) -> Result<usize, String> {
         if self.is_over && at_ns >= self.stage.known_ns {
             return Err("this run is over".to_owned());
         }
@@ -33,13 +33,13 @@ impl Play {
         at_us = at_us.max(done.last().map_or(0, |last| last.at_us + 1));
         let at_ns = self.stage.at_ns(at_us);
         let is_past = at_ns < self.stage.known_ns || done.len() < self.done.len();
-        let is_touched = matches!(deed, Deed::Message(..));
+        let is_touched = matches!(deed, Action::Message(..));
         let mut plan = (*plan).clone();
         let (faults, edits) = (plan.events.len(), plan.edits.len());
-        hands::add(&mut plan, at_us, &deed)?;
-        let fault = plan.events.get(faults).filter(|_| !matches!(deed, Deed::Heal(_)));
-        let edit = (plan.edits.len() > edits).then_some(Blow::Edit(edits));
-        let blow = fault.map(|event| Blow::Fault(event.id)).or(edit);
+        actions::add(&mut plan, at_us, &deed)?;
+        let fault = plan.events.get(faults).filter(|_| !matches!(deed, Action::Heal(_)));
+        let edit = (plan.edits.len() > edits).then_some(PlanChange::Edit(edits));
+        let blow = fault.map(|event| PlanChange::Fault(event.id)).or(edit);
         let plan = Arc::new(plan);
         if is_past || is_touched {
             let stage = self.again(&plan, at_ns, is_touched)?;
@@ -64,7 +64,7 @@ impl Play {
         }
         let mut plan = (*self.base).clone();
         for Done { at_us, deed, .. } in &done {
-            hands::add(&mut plan, *at_us, deed)?;
+            actions::add(&mut plan, *at_us, deed)?;
         }
         Ok((done, Arc::new(plan)))
     }
@@ -119,7 +119,7 @@ impl Play {
         self.shared.push(stage.watch.scene.shared_with(&self.stage.watch.scene));
         self.branch += 1;
         self.stage = stage;
-        self.verdict = SoFar::default();
+        self.verdict = RunningVerdict::default();
         (self.is_over, self.is_unkept) = (false, false);
         self.marks.retain(|mark| mark.known_ns <= at_ns);
     }
@@ -147,14 +147,14 @@ impl Play {
     }
 
     /// Swaps the current timeline with the most recently abandoned one.
-    pub(super) fn go_forth(&mut self) -> Result<String, String> {
+    pub(super) fn switch_timeline(&mut self) -> Result<String, String> {
         let Some((done, known_ns)) = self.left.take() else {
             return Err("there is no other timeline; go back in time and act there to create one"
                 .to_owned());
         };
         let mut plan = (*self.base).clone();
         for Done { at_us, deed, .. } in &done {
-            hands::add(&mut plan, *at_us, deed)?;
+            actions::add(&mut plan, *at_us, deed)?;
         }
         let mut stage = Stage::new(&Arc::new(plan)).map_err(|error| error.to_string())?;
         stage.run(known_ns);

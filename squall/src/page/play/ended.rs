@@ -9,7 +9,7 @@ use squall_workbench::{Effort, Judged, Kept, Store, StoreError, Word, judge};
 use squall_world::{Plan, Report};
 
 use crate::exit::Failure;
-use crate::needed::Smallest;
+use crate::needed::MinimalPlan;
 use crate::page::of_results;
 use crate::test::{Shown, now, report, stamp};
 
@@ -51,7 +51,7 @@ impl Ended {
     ) -> Result<Self, Failure> {
         let results: Value = serde_json::from_str(&judged.results.to_json())
             .map_err(|error| Failure::data(error.to_string()))?;
-        let smallest = Smallest::find(plan, judged, folder, Effort::BRIEF)?;
+        let smallest = MinimalPlan::find(plan, judged, folder, Effort::BRIEF)?;
         let shown = Shown {
             plan,
             judged,

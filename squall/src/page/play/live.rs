@@ -16,30 +16,30 @@ use squall_workbench::{Store, judge};
 use squall_world::{Doorbell, Plan, World};
 
 use super::ended::{Ended, written};
-use super::verdict::SoFar;
+use super::verdict::RunningVerdict;
 use super::watch::{Inbox, Watch};
-use super::{functions, hands, names, status, unseen};
+use super::{functions, actions, names, status, unseen};
 use crate::exit::Failure;
-use crate::page::words::Deed;
+use crate::page::words::Action;
 use crate::page::{Ask, Look, Source};
 use crate::stop;
-use crate::test::{Homes, now, report, stamp, with_processes};
+use crate::test::{DataDirs, now, report, stamp, with_processes};
 
 /// How long an action waits for its result before returning. Pages receive no rows during this
 /// time.
-const PATIENCE: Duration = Duration::from_millis(300);
+const TIMEOUT: Duration = Duration::from_millis(300);
 /// How long the terminal waits for the response to a request. Pages keep receiving rows during this
 /// time.
 const ANSWER: Duration = Duration::from_secs(10);
 /// How often to poll the trace for new events.
-const GLANCE: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A cluster of external programs in real time.
 #[derive(Debug)]
 pub(crate) struct Live {
     base: Arc<Plan>,
     watch: Watch,
-    verdict: SoFar,
+    verdict: RunningVerdict,
     jobs: Sender<Job>,
     bell: Doorbell,
     begun: Instant,
@@ -78,10 +78,10 @@ impl Running {
     }
 
     /// Applies an action at the current time.
-    fn strike(&mut self, deed: &Deed) -> Result<(), String> {
+    fn apply(&mut self, deed: &Action) -> Result<(), String> {
         let at_us = self.plan_us().max(self.last_us + 1);
         let mut plan = (*self.plan).clone();
-        hands::add(&mut plan, at_us, deed)?;
+        actions::add(&mut plan, at_us, deed)?;
         let plan = Arc::new(plan);
         self.world.amend(&plan).map_err(|error| error.to_string())?;
         (self.plan, self.last_us) = (plan, at_us);
@@ -92,7 +92,7 @@ impl Running {
 impl Live {
     /// Starts the plan's programs. The run is saved in the run directory `store`.
     pub(crate) fn new(plan: Plan, store: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
-        let plan = Arc::new(hands::prepared(plan));
+        let plan = Arc::new(actions::prepared(plan));
         let watch = Watch::new(&squall_workbench::header(&plan), &plan.nodes);
         let (jobs, inbox) = channel();
         let (ready, is_ready) = channel();
@@ -111,7 +111,7 @@ impl Live {
         Ok(Self {
             base,
             watch,
-            verdict: SoFar::default(),
+            verdict: RunningVerdict::default(),
             jobs,
             bell,
             begun: Instant::now(),
@@ -144,10 +144,10 @@ impl Live {
                 None if is_ask => String::new(),
                 _ => self.watch.sentences(from, false),
             };
-            if !told.is_empty() || begun.elapsed() > PATIENCE {
+            if !told.is_empty() || begun.elapsed() > TIMEOUT {
                 return told;
             }
-            thread::sleep(GLANCE);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -217,27 +217,27 @@ impl Source for Live {
     }
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
-        let deed = Deed::parse(words, &self.base.nodes, &functions(&self.base))?;
+        let deed = Action::parse(words, &self.base.nodes, &functions(&self.base))?;
         self.look_whether_over();
         self.watch.read();
         let from = self.watch.said.len();
         let over = || "this run is over".to_owned();
         match &deed {
-            Deed::Help(text) => return Ok(format!("{text}, wait 2s")),
-            Deed::Status => {
+            Action::Help(text) => return Ok(format!("{text}, wait 2s")),
+            Action::Status => {
                 let now = self.with(|running| (Arc::clone(&running.plan), running.plan_us()));
                 let (plan, at_us) = now.ok_or_else(over)?;
                 return Ok(status(&plan, at_us, &self.watch));
             }
-            Deed::Wait(_) if self.thread.is_none() => return Err(over()),
-            Deed::Wait(_) if at_us.is_some() => {
+            Action::Wait(_) if self.thread.is_none() => return Err(over()),
+            Action::Wait(_) if at_us.is_some() => {
                 return Ok(
                     "External programs run in real time, so there is no need to advance it."
                         .to_owned(),
                 );
             }
-            Deed::Wait(time) => return Ok(self.wait(*time, from, None)),
-            Deed::Message(..) | Deed::Split | Deed::Step | Deed::Back(_) | Deed::Return => {
+            Action::Wait(time) => return Ok(self.wait(*time, from, None)),
+            Action::Message(..) | Action::Split | Action::Step | Action::Back(_) | Action::Return => {
                 return Err(
                     "external programs run on the wall clock, which cannot be paused or rewound; \
                      use built-in nodes (--impl) for this command"
@@ -247,23 +247,23 @@ impl Source for Live {
             _ => {}
         }
         let asked = match &deed {
-            Deed::Ask { .. } => format!("{} is in progress.", words.trim()),
-            Deed::Finish => {
+            Action::Ask { .. } => format!("{} is in progress.", words.trim()),
+            Action::Finish => {
                 "Ending all faults. The clients will then send their final requests.".to_owned()
             }
             _ => unseen(&deed).unwrap_or_default(),
         };
-        let is_ask = matches!(deed, Deed::Ask { .. });
+        let is_ask = matches!(deed, Action::Ask { .. });
         // A node that exited on its own has no kill fault to end, so restart it instead.
         let again = match &deed {
-            Deed::Start(node) if self.watch.has_ended(node) => Some(Deed::Restart(node.clone())),
+            Action::Start(node) if self.watch.has_ended(node) => Some(Action::Restart(node.clone())),
             _ => None,
         };
-        let strike = move |running: &mut Running| {
-            let done = running.strike(&deed);
-            done.or_else(|why| again.map_or(Err(why), |again| running.strike(&again)))
+        let apply = move |running: &mut Running| {
+            let done = running.apply(&deed);
+            done.or_else(|why| again.map_or(Err(why), |again| running.apply(&again)))
         };
-        self.with(strike).ok_or_else(over)??;
+        self.with(apply).ok_or_else(over)??;
         if is_ask && at_us.is_none() {
             return Ok(self.wait(ANSWER, from, Some(asked)));
         }
@@ -296,7 +296,7 @@ impl Source for Live {
     /// Finishes the run and stops its programs. The run is always saved.
     fn end(&mut self) {
         if !stop::is_asked() {
-            self.with(|running| running.strike(&Deed::Finish).ok());
+            self.with(|running| running.apply(&Action::Finish).ok());
         }
         self.join();
     }
@@ -318,9 +318,9 @@ fn run(
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
     let mut ready = Some(ready);
     let perform = || -> Result<Ended, Failure> {
-        let homes = Homes::new(kept.node_logs()?, shows_stderr)?;
+        let homes = DataDirs::new(kept.node_logs()?, shows_stderr)?;
         let (mut world, processes) = with_processes(&plan, &homes)?;
-        let trace = Both(kept.trace()?, inbox);
+        let trace = TeeWriter(kept.trace()?, inbox);
         world.record(Box::new(trace), &squall_workbench::header(&plan));
         stop::watch(world.doorbell());
         world.boot();
@@ -368,9 +368,9 @@ fn name_plan(trace: &Path, plan: &Plan) -> Result<(), Failure> {
 }
 
 /// A writer that sends the trace both to its file and to a live reader.
-struct Both(Box<dyn Write>, Inbox);
+struct TeeWriter(Box<dyn Write>, Inbox);
 
-impl Write for Both {
+impl Write for TeeWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.1.write_all(bytes)?;
         self.0.write_all(bytes)?;

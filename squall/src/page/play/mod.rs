@@ -6,7 +6,7 @@
 
 mod branches;
 mod ended;
-mod hands;
+mod actions;
 mod live;
 mod needed;
 mod split;
@@ -28,11 +28,11 @@ use squall_workbench::{Word, functions_by_hand, nodes};
 use squall_world::{Plan, node_id};
 
 use self::ended::Ended;
-use self::needed::{Blow, Search};
+use self::needed::{PlanChange, Search};
 use self::stage::Stage;
-use self::verdict::SoFar;
+use self::verdict::RunningVerdict;
 use self::watch::Watch;
-use super::words::{Deed, Function};
+use super::words::{Action, Function};
 use super::{Ask, Look, Source};
 use crate::exit::Failure;
 use crate::out::{plain, shell_word};
@@ -47,7 +47,7 @@ const STEP_NS: u64 = 20_000_000;
 /// How far a page requests ahead of the time that it displays, in virtual ns.
 const PAGE_NS: u64 = 1_000_000_000;
 /// A page that has not polled for this long is considered closed.
-const PAGE_PATIENCE: Duration = Duration::from_secs(3);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How far beyond the simulated time a page may act, in virtual ns.
 const AHEAD_NS: u64 = 10_000_000_000;
 /// How long the terminal waits for the response to a request, in virtual ns.
@@ -71,7 +71,7 @@ pub(crate) struct Play {
     shared: Vec<usize>,
     /// The most recently abandoned timeline: its actions, and how far it was simulated, in ns.
     left: Option<(Vec<Done>, u64)>,
-    verdict: SoFar,
+    verdict: RunningVerdict,
     /// The time that a page displays, in ns since the start, and when the page reported it.
     shown: Option<(u64, Instant)>,
     /// The report that the terminal has yet to print.
@@ -88,15 +88,15 @@ pub(crate) struct Play {
 struct Done {
     /// The time of the action, in µs since the start of the main phase.
     at_us: u64,
-    deed: Deed,
+    deed: Action,
     /// The fault or edit that the action added to the plan, if any.
-    blow: Option<Blow>,
+    blow: Option<PlanChange>,
 }
 
 impl Play {
     /// Creates an interactive run of `plan`, to be saved in the run directory `store`.
     pub(crate) fn new(plan: Plan, store: PathBuf) -> Result<Self, Failure> {
-        let plan = Arc::new(hands::prepared(plan));
+        let plan = Arc::new(actions::prepared(plan));
         Ok(Self {
             store,
             stage: Stage::new(&plan)?,
@@ -106,7 +106,7 @@ impl Play {
             branch: 0,
             shared: Vec::new(),
             left: None,
-            verdict: SoFar::default(),
+            verdict: RunningVerdict::default(),
             shown: None,
             report: None,
             is_over: false,
@@ -150,7 +150,7 @@ impl Play {
         };
         let mut from = None;
         for (at_ns, deed) in deeds {
-            let said = self.strike(at_ns, deed)?;
+            let said = self.apply(at_ns, deed)?;
             from.get_or_insert(said);
         }
         let done = self.stage.watch.sentences(from.unwrap_or(0), false);
@@ -178,9 +178,9 @@ impl Play {
     }
 
     /// Sends a user's request to a node. In a terminal, advances time until the response arrives.
-    fn ask(&mut self, at_us: Option<u64>, at_ns: u64, deed: Deed) -> Result<String, String> {
-        let Deed::Ask { node, f, args } = deed.clone() else { return Ok(String::new()) };
-        let from = self.strike(at_ns, deed)?;
+    fn ask(&mut self, at_us: Option<u64>, at_ns: u64, deed: Action) -> Result<String, String> {
+        let Action::Ask { node, f, args } = deed.clone() else { return Ok(String::new()) };
+        let from = self.apply(at_ns, deed)?;
         let asked = format!("Sent to {node}: {}.", [&[f], &args[..]].concat().join(" "));
         if at_us.is_some() {
             return Ok(asked);
@@ -217,7 +217,7 @@ impl Play {
     /// Returns a hint for when `node` cannot serve a request yet.
     fn how_to_go_on(&self, node: &str) -> String {
         let Stage { plan, watch, known_ns, .. } = &self.stage;
-        let cut = hands::cut_links(plan, self.stage.plan_us(*known_ns));
+        let cut = actions::cut_links(plan, self.stage.plan_us(*known_ns));
         let me = node_id(&plan.nodes, node);
         let is_reached = |other: &&String| {
             let other_id = node_id(&plan.nodes, other);
@@ -238,7 +238,7 @@ impl Play {
     /// to save it failed, only retries saving.
     fn finish(&mut self, at_ns: u64) -> Result<String, String> {
         if !self.is_unkept {
-            self.strike(at_ns, Deed::Finish)?;
+            self.apply(at_ns, Action::Finish)?;
             self.stage.run_on();
         }
         self.keep()
@@ -246,7 +246,7 @@ impl Play {
 
     /// Returns the time that an open page is displaying.
     fn shown_ns(&self) -> Option<u64> {
-        let shown = self.shown.filter(|(_, at)| at.elapsed() < PAGE_PATIENCE);
+        let shown = self.shown.filter(|(_, at)| at.elapsed() < PAGE_TIMEOUT);
         shown.map(|(shown_ns, _)| shown_ns)
     }
 
@@ -328,7 +328,7 @@ impl Source for Play {
         self.explain();
         let keep = self.keep_of(ask.branch, ask.rows);
         let mut verdict = self.verdict.json();
-        verdict["load"] = hands::load_of(&self.stage.plan).into();
+        verdict["load"] = actions::load_of(&self.stage.plan).into();
         Look {
             branch: self.branch,
             keep,
@@ -340,29 +340,29 @@ impl Source for Play {
     }
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
-        let deed = Deed::parse(words, &self.base.nodes, &functions(&self.base))?;
+        let deed = Action::parse(words, &self.base.nodes, &functions(&self.base))?;
         let known_ns = self.stage.known_ns;
         let at_ns = match at_us {
             Some(us) => us.saturating_mul(1_000).min(known_ns + AHEAD_NS),
             None => self.now_ns(),
         };
-        let is_of_time = matches!(deed, Deed::Wait(_) | Deed::Step | Deed::Back(_) | Deed::Return);
+        let is_of_time = matches!(deed, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
         if is_of_time && at_us.is_none() && self.shown_ns().is_some() {
             return Err(
                 "the open page controls time: enter this command there, or close the page".into()
             );
         }
         match deed {
-            Deed::Help(text) => {
+            Action::Help(text) => {
                 let split = if self.has_votes() { ", split" } else { "" };
                 Ok(format!("{text}, load 12{split}, wait 2s, step, back 2s, return"))
             }
             // A page already sends the instant after the one that it displays.
-            Deed::Status => self.status(if at_us.is_some() { at_ns } else { at_ns + 1_000 }),
-            Deed::Split => self.split(at_ns),
-            Deed::Back(time) => self.go_back(at_ns.saturating_sub(ns(time))),
-            Deed::Return => self.go_forth(),
-            Deed::Wait(time) => {
+            Action::Status => self.status(if at_us.is_some() { at_ns } else { at_ns + 1_000 }),
+            Action::Split => self.split(at_ns),
+            Action::Back(time) => self.go_back(at_ns.saturating_sub(ns(time))),
+            Action::Return => self.switch_timeline(),
+            Action::Wait(time) => {
                 if self.is_over {
                     return Err("this run is over".to_owned());
                 }
@@ -376,15 +376,15 @@ impl Source for Play {
                 }
                 Ok(told)
             }
-            Deed::Step if at_us.is_some() => {
+            Action::Step if at_us.is_some() => {
                 Err("on the page, use the buttons next to the clock to step".into())
             }
-            Deed::Step => self.step(),
-            Deed::Finish => self.finish(at_ns),
-            Deed::Ask { .. } => self.ask(at_us, at_ns, deed),
+            Action::Step => self.step(),
+            Action::Finish => self.finish(at_ns),
+            Action::Ask { .. } => self.ask(at_us, at_ns, deed),
             _ => {
                 let unseen = unseen(&deed);
-                let from = self.strike(at_ns, deed)?;
+                let from = self.apply(at_ns, deed)?;
                 Ok(unseen.unwrap_or_else(|| self.stage.watch.sentences(from, false)))
             }
         }
@@ -408,10 +408,10 @@ impl Source for Play {
 }
 
 /// Returns the confirmation for an action that has no immediately visible effect.
-fn unseen(deed: &Deed) -> Option<String> {
+fn unseen(deed: &Action) -> Option<String> {
     match deed {
-        Deed::Load(0) => Some("The background load has stopped.".to_owned()),
-        Deed::Load(rate) => Some(format!("The background load is now {rate} requests per second.")),
+        Action::Load(0) => Some("The background load has stopped.".to_owned()),
+        Action::Load(rate) => Some(format!("The background load is now {rate} requests per second.")),
         _ => None,
     }
 }
@@ -439,7 +439,7 @@ fn status(plan: &Plan, at_us: u64, watch: &Watch) -> String {
     let node = |name: &String| format!("{name:<width$}  {}", watch.status(name));
     let mut lines: Vec<_> = plan.nodes.iter().map(node).collect();
     let name = |id: ActorId| plan.nodes[id.index()].as_str();
-    let cut = hands::cut_links(plan, at_us);
+    let cut = actions::cut_links(plan, at_us);
     for (from, to) in &cut {
         let is_both = cut.contains(&(*to, *from));
         if !is_both || from < to {

@@ -11,7 +11,7 @@ use squall_world::Plan;
 
 /// The change that an action made to the plan: a fault, by id, or an edit, by index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Blow {
+pub(super) enum PlanChange {
     Fault(u64),
     Edit(usize),
 }
@@ -26,7 +26,7 @@ pub(super) struct Search {
 impl Search {
     /// Starts a search for the actions that a violation depends on. The run ends `at_us` after the
     /// start of its main phase.
-    pub(super) fn begin(plan: &Plan, at_us: u64, deeds: Vec<(String, Blow)>) -> Self {
+    pub(super) fn begin(plan: &Plan, at_us: u64, deeds: Vec<(String, PlanChange)>) -> Self {
         let (answer, found) = channel();
         let stop = Arc::new(AtomicBool::new(false));
         let (mut plan, stops) = (plan.clone(), Arc::clone(&stop));
@@ -37,9 +37,9 @@ impl Search {
             let plan = Arc::new(plan);
             let judged = judge(&plan, run(&plan, None).ok()?);
             let needed = needed(&plan, &judged, Effort::FAULTS, &stops).ok()?;
-            let is_needed = |blow: Blow| match blow {
-                Blow::Fault(id) => needed.kept().any(|fault: &NeededFault| fault.id == id),
-                Blow::Edit(place) => needed.edits.get(place) == Some(&true),
+            let is_needed = |blow: PlanChange| match blow {
+                PlanChange::Fault(id) => needed.kept().any(|fault: &NeededFault| fault.id == id),
+                PlanChange::Edit(place) => needed.edits.get(place) == Some(&true),
             };
             let kept = deeds.iter().enumerate().filter(|(_, (_, blow))| is_needed(*blow));
             let kept: Vec<_> = kept.map(|(place, _)| place).collect();

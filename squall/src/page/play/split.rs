@@ -11,9 +11,9 @@ use std::sync::Arc;
 use serde_json::Value;
 use squall_history::trace::{Kind, Line};
 
-use super::hands;
+use super::actions;
 use super::stage::Stage;
-use crate::page::words::{Deed, Fate, Named};
+use crate::page::words::{Action, MessageAction, MessageId};
 
 /// The delay is varied in both directions by up to `STEPS` steps of `STEP_NS` ns.
 const STEPS: u64 = 20;
@@ -26,14 +26,14 @@ const LOOK_NS: u64 = 20_000_000;
 const VOTE: &str = "vote";
 
 /// Actions with their times, in ns since the start.
-pub(super) type Timed = Vec<(u64, Deed)>;
+pub(super) type Timed = Vec<(u64, Action)>;
 
 /// Searches for timed actions that split the vote. Returns `None` if none are found.
 pub(super) fn find(stage: &Stage, at_ns: u64) -> Result<Option<Timed>, String> {
     let Some(leader) = stage.watch.leader() else {
         return Err("there is no leader right now; wait until one is elected".to_owned());
     };
-    let kill = |node: &str| Deed::Kill(node.to_owned());
+    let kill = |node: &str| Action::Kill(node.to_owned());
     let Some(alone) = Votes::after(stage, &[(at_ns, kill(leader))])? else { return Ok(None) };
     let Some((first, first_ns)) = alone.first.clone() else { return Ok(None) };
     let both = [(at_ns, kill(leader)), (at_ns + 1_000, kill(&first))];
@@ -41,16 +41,16 @@ pub(super) fn find(stage: &Stage, at_ns: u64) -> Result<Option<Timed>, String> {
         return Ok(None);
     };
     let Some(last) = next_message(stage, leader, &first) else { return Ok(None) };
-    let touch = |fate, message: &Named| Deed::Message(fate, message.clone());
+    let touch = |fate, message: &MessageId| Action::Message(fate, message.clone());
     for step in 0..2 * STEPS {
         // Try the smallest offsets first: 0, 1, -1, 2, -2 …
         let off = step.div_ceil(2) * STEP_NS;
         let late = last.due + next.1.saturating_sub(first_ns);
         let late = if step % 2 == 0 { late.saturating_sub(off) } else { late + off };
         let deeds = vec![
-            (last.sent + 1_000, touch(Fate::Hold, &last.message)),
+            (last.sent + 1_000, touch(MessageAction::Hold, &last.message)),
             (last.sent + 2_000, kill(leader)),
-            (late.max(last.sent + 3_000), touch(Fate::Deliver, &last.message)),
+            (late.max(last.sent + 3_000), touch(MessageAction::Deliver, &last.message)),
         ];
         let Some(votes) = Votes::after(stage, &deeds)? else { return Ok(None) };
         if votes.are_split() {
@@ -99,25 +99,25 @@ struct Votes {
 /// A message with its send and arrival times, in ns.
 #[derive(Debug)]
 struct Asked {
-    message: Named,
+    message: MessageId,
     sent: u64,
     due: u64,
 }
 
 impl Asked {
     fn of(line: &Line<'_>) -> Self {
-        Self { message: Named::of(line), sent: line.t, due: line.due.unwrap_or(line.t) }
+        Self { message: MessageId::of(line), sent: line.t, due: line.due.unwrap_or(line.t) }
     }
 }
 
 impl Votes {
     /// Runs a fork with the given actions until a leader is elected. Returns `None` if the run
     /// cannot be forked.
-    fn after(calm: &Stage, deeds: &[(u64, Deed)]) -> Result<Option<Self>, String> {
+    fn after(calm: &Stage, deeds: &[(u64, Action)]) -> Result<Option<Self>, String> {
         let Some(mut stage) = calm.fork() else { return Ok(None) };
         let mut plan = (*stage.plan).clone();
         for (at_ns, deed) in deeds {
-            hands::add(&mut plan, stage.plan_us(*at_ns), deed)?;
+            actions::add(&mut plan, stage.plan_us(*at_ns), deed)?;
         }
         stage.amend(&Arc::new(plan))?;
         let (mut votes, mut known_ns) = (Self::default(), stage.known_ns);
@@ -170,9 +170,9 @@ impl Votes {
             let is_second =
                 |it: &&Asked| it.message.to == first.message.to && it.message.from != *winner;
             let second = self.asked.iter().find(is_second)?;
-            let act = |fate| Deed::Message(fate, first.message.clone());
+            let act = |fate| Action::Message(fate, first.message.clone());
             let after = second.due.max(first.due) + 1_000_000;
-            Some(vec![(first.sent + 1_000, act(Fate::Hold)), (after, act(Fate::Deliver))])
+            Some(vec![(first.sent + 1_000, act(MessageAction::Hold)), (after, act(MessageAction::Deliver))])
         };
         self.asked.iter().filter(is_first).filter_map(held).collect()
     }

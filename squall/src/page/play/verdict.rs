@@ -17,7 +17,7 @@ const NOTHING: &str = "nothing broken so far";
 
 /// The verdict so far.
 #[derive(Debug)]
-pub(super) struct SoFar {
+pub(super) struct RunningVerdict {
     verdict: Value,
     /// Whether the verdict can no longer change.
     is_final: bool,
@@ -30,14 +30,14 @@ pub(super) struct SoFar {
     pub(super) needed: Option<Search>,
 }
 
-impl Default for SoFar {
+impl Default for RunningVerdict {
     fn default() -> Self {
         let verdict = json!({ "word": NOTHING, "promises": [] });
         Self { verdict, is_final: false, is_told: false, events: 0, judged: None, needed: None }
     }
 }
 
-impl SoFar {
+impl RunningVerdict {
     pub(super) fn json(&mut self) -> Value {
         if let Some(needed) = self.needed.as_ref().and_then(Search::found) {
             self.verdict["needed"] = needed;

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use squall_history::trace::{Header, Kind, Line};
 use squall_view::Scene;
 
-use crate::page::words::Named;
+use crate::page::words::MessageId;
 
 /// The status of a node that exited without being killed.
 const ENDED: &str = "exited on its own";
@@ -46,7 +46,7 @@ impl Write for Inbox {
 
 /// A sentence that describes an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Said {
+pub(super) struct Sentence {
     pub(super) at_us: u64,
     pub(super) text: String,
     /// The client whose operation completed, if the event is a completion.
@@ -60,9 +60,9 @@ pub(super) struct Said {
 pub(super) struct Watch {
     pub(super) inbox: Inbox,
     pub(super) scene: Scene,
-    pub(super) said: Vec<Said>,
+    pub(super) said: Vec<Sentence>,
     /// Messages in flight between nodes, keyed by the trace line of their send event.
-    pub(super) flying: BTreeMap<u64, Named>,
+    pub(super) flying: BTreeMap<u64, MessageId>,
     nodes: Vec<String>,
     /// The view of each node.
     views: BTreeMap<String, Map<String, Value>>,
@@ -106,13 +106,13 @@ impl Watch {
         let process = line.process.filter(|_| line.k == Kind::Op);
         let said = self.scene.sentences_from(before).into_iter();
         let comes_too_early = line.error.is_some_and(|error| error.get().contains(NOT_NOW));
-        self.said.extend(said.map(|(at_us, text)| Said { at_us, text, process, comes_too_early }));
+        self.said.extend(said.map(|(at_us, text)| Sentence { at_us, text, process, comes_too_early }));
     }
 
     fn send(&mut self, line: &Line<'_>) {
         let is_node = |name: &str| self.nodes.iter().any(|node| node == name);
         if line.due.is_some() && is_node(&line.a) && line.to.as_deref().is_some_and(is_node) {
-            self.flying.insert(line.e, Named::of(line));
+            self.flying.insert(line.e, MessageId::of(line));
         }
     }
 
@@ -153,7 +153,7 @@ impl Watch {
     }
 
     /// Returns the first completion of a user's request at or after sentence index `from`.
-    pub(super) fn answer(&self, from: usize) -> Option<&Said> {
+    pub(super) fn answer(&self, from: usize) -> Option<&Sentence> {
         let mut said = self.said.get(from..).unwrap_or_default().iter();
         said.find(|said| said.process.is_some_and(|process| process < 0))
     }
@@ -163,7 +163,7 @@ impl Watch {
         let said = self.said.get(from..).unwrap_or_default().iter();
         // Interactive clients have negative ids.
         let told = said.filter(|said| said.process.is_none_or(|process| process < 0));
-        let line = |Said { at_us, text, .. }: &Said| {
+        let line = |Sentence { at_us, text, .. }: &Sentence| {
             let (s, ms) = (at_us / 1_000_000, at_us / 1_000 % 1_000);
             if has_times { format!("{s:>4}.{ms:03} s  {text}") } else { text.clone() }
         };

@@ -14,8 +14,8 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
-use self::due::Due;
-use super::frames::{self, ANONYMOUS, GUEST, LOBBY, PRIVATE, People, Way, Wish};
+use self::due::Deferred;
+use super::frames::{self, ANONYMOUS, GUEST, LOBBY, PRIVATE, People, Dialect, Request};
 use super::hub::{Feed, Hub, News, PEOPLE_FEW, now_ms};
 use super::tokens;
 use crate::door::Word;
@@ -28,18 +28,18 @@ const HISTORY: u64 = 100;
 const BATCH: usize = 256;
 /// Maximum number of unacknowledged messages per client. At this limit, reading from the client
 /// pauses.
-const SAYING_MAX: usize = 256;
+const UNACKNOWLEDGED_MAX: usize = 256;
 const ROOMS_MAX: usize = 50;
 /// Write timeout. A client that exceeds it is disconnected, and can resume from its cursor.
-const SLOW_MAX: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Idle timeout. A response to a ping counts as activity.
-const SILENT_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a new client can stay silent before it is prompted for its name.
-const SHY_MAX: Duration = Duration::from_secs(1);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a typing indicator lasts unless the client renews it.
 const TYPING_MAX: Duration = Duration::from_secs(10);
 /// Delay before retrying a failed request to the member.
-const REST: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The client has disconnected, or must be disconnected.
 struct Gone;
@@ -47,7 +47,7 @@ struct Gone;
 type Done = Result<(), Gone>;
 
 /// A client's subscription to a room.
-struct Seat {
+struct Subscription {
     feed: Arc<Feed>,
     /// Sequence number of the last message sent to the client.
     cursor: u64,
@@ -68,9 +68,9 @@ struct Client {
     hub: Arc<Hub>,
     socket: WebSocket,
     user: Arc<str>,
-    due: Due,
-    way: Way,
-    seats: Vec<Seat>,
+    due: Deferred,
+    way: Dialect,
+    seats: Vec<Subscription>,
     /// Notified when there may be updates to send.
     bell: Arc<Notify>,
     /// Number of messages awaiting a result. The results arrive through `says`.
@@ -101,8 +101,8 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
         hub,
         socket,
         user: format!("{GUEST}{}", &id[..8]).into(),
-        due: Due::default(),
-        way: Way::default(),
+        due: Deferred::default(),
+        way: Dialect::default(),
         seats: Vec::new(),
         bell: Arc::default(),
         saying: 0,
@@ -114,12 +114,12 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
     async move {
         let mut done = Box::pin(client.say(&greeting)).await;
         drop(greeting);
-        let mut beat = interval_at(Instant::now() + SHY_MAX, SILENT_MAX);
+        let mut beat = interval_at(Instant::now() + HELLO_TIMEOUT, IDLE_TIMEOUT);
         // A slow client cannot answer pings while a write to it is in progress.
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut is_heard, mut is_new) = (false, true);
         while done.is_ok() {
-            let may_say = client.saying < SAYING_MAX;
+            let may_say = client.saying < UNACKNOWLEDGED_MAX;
             let Client { socket, bell, due, .. } = &mut client;
             done = tokio::select! {
                 message = socket.recv(), if may_say => {
@@ -127,7 +127,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
                     Box::pin(client.receive(message)).await
                 }
                 Some(said) = said.recv() => Box::pin(client.acknowledge(*said)).await,
-                () = due.wait() => Box::pin(client.do_due()).await,
+                () = due.wait() => Box::pin(client.retry_deferred()).await,
                 () = bell.notified() => Box::pin(client.send_news()).await,
                 _ = beat.tick() => {
                     // A new client has not been pinged yet.
@@ -144,7 +144,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
 
 impl Client {
     async fn send(&mut self, message: Message) -> Done {
-        match timeout(SLOW_MAX, self.socket.send(message)).await {
+        match timeout(WRITE_TIMEOUT, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
             _ => Err(Gone),
         }
@@ -178,7 +178,7 @@ impl Client {
             (false, true) => {}
             (false, false) => return Err(Gone),
         }
-        if self.way == Way::Third {
+        if self.way == Dialect::Third {
             self.say(&json!({ "type": "heartbeat" })).await?;
         }
         self.send(Message::Ping(Default::default())).await
@@ -210,15 +210,15 @@ impl Client {
         let is_alone = wishes.len() == 1;
         for wish in wishes {
             // A client that joins a room under its current name does not need a new token.
-            if !is_alone && matches!(&wish, Wish::Hello { user, .. } if **user == *self.user) {
+            if !is_alone && matches!(&wish, Request::Hello { user, .. } if **user == *self.user) {
                 continue;
             }
             // If the name was refused, do not post the message under a different name.
-            let speaks = matches!(wish, Wish::Say { .. });
+            let speaks = matches!(wish, Request::Say { .. });
             if speaks && name.take().is_some_and(|name| *self.user != *name) {
                 return Ok(());
             }
-            if let Wish::Hello { user, .. } = &wish {
+            if let Request::Hello { user, .. } = &wish {
                 name = Some(user.clone());
             }
             self.grant(wish).await?;
@@ -226,52 +226,52 @@ impl Client {
         Ok(())
     }
 
-    async fn grant(&mut self, mut wish: Wish) -> Done {
+    async fn grant(&mut self, mut wish: Request) -> Done {
         let secret = self.due.replace(&wish);
-        if let (Wish::Hello { token, .. }, Some(secret)) = (&mut wish, secret)
+        if let (Request::Hello { token, .. }, Some(secret)) = (&mut wish, secret)
             && token.is_empty()
         {
             *token = secret;
         }
         match wish {
-            Wish::Hello { user, token, last } => self.greet(user, token, last).await,
-            Wish::Join { room } => self.join(&room).await,
-            Wish::Leave { room } => {
+            Request::Hello { user, token, last } => self.greet(user, token, last).await,
+            Request::Join { room } => self.join(&room).await,
+            Request::Leave { room } => {
                 if let Some(at) = self.seat(&room) {
                     let seat = self.seats.swap_remove(at);
                     self.leave(&seat).await;
                 }
                 Ok(())
             }
-            Wish::Say { room, content, id } => self.speak(room, content, id).await,
-            Wish::History { room, since } => self.show_history(&room, since).await,
-            Wish::Resume { room, last } => self.resume(&room, last).await,
-            Wish::People { room } => self.show_people(&room).await,
-            Wish::Type { room, begins } => {
+            Request::Say { room, content, id } => self.speak(room, content, id).await,
+            Request::History { room, since } => self.show_history(&room, since).await,
+            Request::Resume { room, last } => self.resume(&room, last).await,
+            Request::People { room } => self.show_people(&room).await,
+            Request::Type { room, begins } => {
                 self.type_in(room, begins).await;
                 Ok(())
             }
-            Wish::Clear { room } => self.clear(room).await,
-            Wish::Ping => {
+            Request::Clear { room } => self.clear(room).await,
+            Request::Ping => {
                 let query = Query::Servers { known: Vec::new() };
                 match self.hub.ask(Word::Query(query)).await {
                     Ok(_) => self.say(&json!({ "type": "heartbeat" })).await,
                     Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
                 }
             }
-            Wish::Nothing => Ok(()),
+            Request::Nothing => Ok(()),
         }
     }
 
     async fn speak(&mut self, room: String, content: String, id: String) -> Done {
         // Complete any deferred name claim first: a retry under another name would be stored twice.
-        self.do_due().await?;
+        self.retry_deferred().await?;
         if self.due.is_empty() && !room.starts_with(PRIVATE) && self.seat(&room).is_none() {
             match self.way {
-                Way::First => self.join_unasked().await?,
+                Dialect::First => self.join_unasked().await?,
                 // This dialect allows publishing without subscribing.
-                Way::Second => {}
-                Way::Third => {
+                Dialect::Second => {}
+                Dialect::Third => {
                     let text = "Not subscribed to room";
                     return self.refuse_message(text, "not_joined", &id).await;
                 }
@@ -299,7 +299,7 @@ impl Client {
         let Some(at) = self.seat(room) else {
             return self.refuse("Not subscribed to room", "not_joined").await;
         };
-        if self.way != Way::Third {
+        if self.way != Dialect::Third {
             return self.send_people(at).await;
         }
         match self.hub.people(room).await {
@@ -355,11 +355,11 @@ impl Client {
 
     /// Claims a name for the client and subscribes it to its private messages after `last`.
     async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
-        if *self.user == *user && self.way != Way::Third {
+        if *self.user == *user && self.way != Dialect::Third {
             return Ok(());
         }
         // Some existing names predate the current naming rules.
-        let is_owned = self.way == Way::Third || !token.is_empty();
+        let is_owned = self.way == Dialect::Third || !token.is_empty();
         let name = user.trim().to_owned();
         let unfit = frames::name(&name, is_owned).err();
         let Ok(token) = (if token.is_empty() { tokens::random::<16>() } else { Ok(token) }) else {
@@ -384,7 +384,7 @@ impl Client {
             Ok(newest) => newest,
             Err(refusal) => {
                 let token = if is_owned { token } else { String::new() };
-                return self.postpone(Wish::Hello { user, token, last }, &refusal).await;
+                return self.postpone(Request::Hello { user, token, last }, &refusal).await;
             }
         };
         let has_last = last.is_some();
@@ -395,17 +395,17 @@ impl Client {
             self.leave(seat).await;
         }
         self.user = name.into();
-        if self.way == Way::Third {
+        if self.way == Dialect::Third {
             let connected = json!({ "type": "connected", "data": {
                 "user": self.user, "token": token, "servers": self.hub.servers(), "last_seq": last,
             }});
             self.say(&connected).await?;
         }
         for seat in seats.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
-            self.sit_down(&seat.feed.room, seat.cursor).await;
+            self.subscribe(&seat.feed.room, seat.cursor).await;
         }
         match self.seat(&own) {
-            None => self.sit_down(&own, last).await,
+            None => self.subscribe(&own, last).await,
             Some(at) if has_last => {
                 self.seats[at].cursor = last;
                 self.bell.notify_one();
@@ -431,19 +431,19 @@ impl Client {
         let part = match self.hub.part(room, None, NEWEST).await {
             Ok(part) => part,
             Err(refusal) => {
-                return self.postpone(Wish::Join { room: room.to_owned() }, &refusal).await;
+                return self.postpone(Request::Join { room: room.to_owned() }, &refusal).await;
             }
         };
-        if self.way == Way::Second {
+        if self.way == Dialect::Second {
             let subscribed = json!({ "type": "subscribed", "room": room, "sequence": part.last });
             self.say(&subscribed).await?;
         }
-        if self.way == Way::Third {
+        if self.way == Dialect::Third {
             let messages = frames::fitting(&part.messages, true);
             self.say(&frames::history(room, messages, self.way)).await?;
         }
         if !is_there {
-            self.sit_down(room, part.last).await;
+            self.subscribe(room, part.last).await;
         }
         Ok(())
     }
@@ -453,7 +453,7 @@ impl Client {
         let part = match self.hub.part(room, Some(last), 1).await {
             Ok(part) => part,
             Err(refusal) => {
-                return self.postpone(Wish::Resume { room: room.to_owned(), last }, &refusal).await;
+                return self.postpone(Request::Resume { room: room.to_owned(), last }, &refusal).await;
             }
         };
         let mut cursor = last.min(part.last);
@@ -472,24 +472,24 @@ impl Client {
         self.say(&resumed).await?;
         match self.seat(room) {
             Some(at) => self.seats[at].cursor = cursor,
-            None => self.sit_down(room, cursor).await,
+            None => self.subscribe(room, cursor).await,
         }
         self.bell.notify_one();
         Ok(())
     }
 
-    async fn sit_down(&mut self, room: &str, cursor: u64) {
+    async fn subscribe(&mut self, room: &str, cursor: u64) {
         let (feed, is_new) = self.hub.enter(room, &self.bell, &self.user);
-        self.seats.push(Seat { feed, cursor, people: Arc::default(), typing: None });
+        self.seats.push(Subscription { feed, cursor, people: Arc::default(), typing: None });
         if is_new {
-            self.hub.tell_move(room, &self.user).await;
+            self.hub.report_presence(room, &self.user).await;
         }
         self.bell.notify_one();
     }
 
-    async fn leave(&mut self, seat: &Seat) {
+    async fn leave(&mut self, seat: &Subscription) {
         if self.hub.leave(&seat.feed, &self.bell) {
-            self.hub.tell_move(&seat.feed.room, &self.user).await;
+            self.hub.report_presence(&seat.feed.room, &self.user).await;
         }
     }
 
@@ -567,7 +567,7 @@ impl Client {
                         }
                         self.socket.flush().await
                     };
-                    if !matches!(timeout(SLOW_MAX, write).await, Ok(Ok(()))) {
+                    if !matches!(timeout(WRITE_TIMEOUT, write).await, Ok(Ok(()))) {
                         return Err(Gone);
                     }
                 }
@@ -581,10 +581,10 @@ impl Client {
     async fn catch_up(&mut self, at: usize) -> Done {
         let (room, cursor) = (Arc::clone(&self.seats[at].feed.room), self.seats[at].cursor);
         let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {
-            sleep(REST).await;
+            sleep(RETRY_DELAY).await;
             return Ok(());
         };
-        if cursor + 1 < part.oldest && self.way == Way::Third {
+        if cursor + 1 < part.oldest && self.way == Dialect::Third {
             let lagged = json!({ "type": "lagged", "data": {
                 "room": &*room, "from": cursor + 1, "oldest": part.oldest,
             }});

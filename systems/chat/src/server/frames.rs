@@ -13,7 +13,7 @@ use crate::{Message, PEOPLE_MAX, Part};
 
 /// A client's protocol dialect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum Dialect {
     /// One room; a message has `username` and `content`.
     First,
     /// `subscribe` and `publish`.
@@ -40,7 +40,7 @@ const FIELDS_BYTES: usize = 500;
 
 /// A client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum Request {
     /// Claims a name, with the token that proves ownership.
     Hello {
         user: String,
@@ -91,7 +91,7 @@ pub(super) enum Wish {
 ///
 /// # Errors
 /// Returns a description of the problem if the message is invalid.
-pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str> {
+pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'static str> {
     let value: Value = serde_json::from_str(text).map_err(|_| "Invalid message format")?;
     let data = value.get("data").filter(|data| data.is_object()).unwrap_or(&value);
     let text = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
@@ -101,19 +101,19 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
     };
     let kind = value["type"].as_str().unwrap_or_default();
     if ["subscribe", "unsubscribe", "publish", "get_history"].contains(&kind) {
-        *way = Way::Second;
-    } else if value.get("username").is_some() || *way == Way::First {
+        *way = Dialect::Second;
+    } else if value.get("username").is_some() || *way == Dialect::First {
         // A client that names a room supports multiple rooms.
-        *way = if text("room").is_empty() { Way::First } else { Way::Third };
+        *way = if text("room").is_empty() { Dialect::First } else { Dialect::Third };
     }
     let room = || match (*way, text("room")) {
-        (Way::First, _) => Ok(LOBBY.to_owned()),
+        (Dialect::First, _) => Ok(LOBBY.to_owned()),
         (_, room) => check_room(&room).map(|()| room),
     };
     let last = number("last_seq")?;
     let hello = |name: &str| {
         let (user, token) = (composed(&text(name)), text("token"));
-        (!user.is_empty()).then_some(Wish::Hello { user, token, last })
+        (!user.is_empty()).then_some(Request::Hello { user, token, last })
     };
     let say = |room: String| {
         let content = text("content");
@@ -123,15 +123,15 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
         }
         let id = text("clientMsgId");
         check_id(&id)?;
-        Ok(Wish::Say { room, content, id })
+        Ok(Request::Say { room, content, id })
     };
     Ok(match kind {
         "hello" => vec![hello("user").ok_or("Missing required field: user")?],
         "join" | "subscribe" => {
             let hello = hello("username").or_else(|| hello("userId"));
-            hello.into_iter().chain([Wish::Join { room: room()? }]).collect()
+            hello.into_iter().chain([Request::Join { room: room()? }]).collect()
         }
-        "leave" | "unsubscribe" => vec![Wish::Leave { room: room()? }],
+        "leave" | "unsubscribe" => vec![Request::Leave { room: room()? }],
         "message" => vec![say(room()?)?],
         "publish" => hello("sender").into_iter().chain([say(room()?)?]).collect(),
         "private" => {
@@ -139,19 +139,19 @@ pub(super) fn read(text: &str, way: &mut Way) -> Result<Vec<Wish>, &'static str>
             vec![say(format!("{PRIVATE}{}", receiver(&to)?))?]
         }
         "history" | "get_history" => {
-            vec![Wish::History { room: room()?, since: number("since")? }]
+            vec![Request::History { room: room()?, since: number("since")? }]
         }
         "resume" => {
             let last = last.ok_or("Missing required field: last_seq")?;
-            vec![Wish::Resume { room: room()?, last }]
+            vec![Request::Resume { room: room()?, last }]
         }
-        "clear_history" => vec![Wish::Clear { room: room()? }],
-        "presence" => vec![Wish::People { room: room()? }],
+        "clear_history" => vec![Request::Clear { room: room()? }],
+        "presence" => vec![Request::People { room: room()? }],
         "typing" => {
-            vec![Wish::Type { room: room()?, begins: data["isTyping"].as_bool().unwrap_or(true) }]
+            vec![Request::Type { room: room()?, begins: data["isTyping"].as_bool().unwrap_or(true) }]
         }
-        "ping" => vec![Wish::Ping],
-        "ack" | "heartbeat" | "pong" => vec![Wish::Nothing],
+        "ping" => vec![Request::Ping],
+        "ack" | "heartbeat" | "pong" => vec![Request::Nothing],
         _ => return Err("Invalid message format"),
     })
 }
@@ -233,13 +233,13 @@ impl Frame {
         Self { room: Arc::clone(room), message, texts: Default::default() }
     }
 
-    pub(super) fn text(&self, way: Way) -> Utf8Bytes {
+    pub(super) fn text(&self, way: Dialect) -> Utf8Bytes {
         let write = || message(&self.room, &self.message, way).to_string().into();
         self.texts[way as usize].get_or_init(write).clone()
     }
 }
 
-fn message(room: &str, message: &Message, way: Way) -> Value {
+fn message(room: &str, message: &Message, way: Dialect) -> Value {
     let Message { sequence, user, content, id, at_ms } = message;
     let whole = || {
         json!({
@@ -248,22 +248,22 @@ fn message(room: &str, message: &Message, way: Way) -> Value {
         })
     };
     match way {
-        Way::First if room.starts_with(PRIVATE) => json!({
+        Dialect::First if room.starts_with(PRIVATE) => json!({
             "type": "private", "from": user, "to": room.trim_start_matches(PRIVATE),
             "content": content, "timestamp": at_ms,
         }),
-        Way::First => json!({
+        Dialect::First => json!({
             "type": "message", "username": user, "content": content, "timestamp": at_ms,
         }),
-        Way::Second => {
+        Dialect::Second => {
             let mut said = whole();
             (said["type"], said["sender"]) = ("message".into(), (**user).into());
             said
         }
-        Way::Third if room.starts_with(PRIVATE) => json!({ "type": "private", "data": {
+        Dialect::Third if room.starts_with(PRIVATE) => json!({ "type": "private", "data": {
             "from": user, "content": content, "sequence": sequence, "timestamp": at_ms,
         }}),
-        Way::Third => {
+        Dialect::Third => {
             let mut data = whole();
             data["user"] = (**user).into();
             if !id.is_empty() {
@@ -302,14 +302,14 @@ pub(super) fn fitting(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Messag
 }
 
 /// Builds the response to a history request.
-pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Way) -> Value {
+pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Dialect) -> Value {
     let messages = messages.iter().map(|it| {
         let said = message(room, it, way);
-        if way == Way::Third { said["data"].clone() } else { said }
+        if way == Dialect::Third { said["data"].clone() } else { said }
     });
     let messages: Vec<_> = messages.collect();
     match way {
-        Way::Third => json!({ "type": "history", "data": { "room": room, "messages": messages } }),
+        Dialect::Third => json!({ "type": "history", "data": { "room": room, "messages": messages } }),
         _ => json!({ "type": "history", "room": room, "messages": messages }),
     }
 }
@@ -382,8 +382,8 @@ impl People {
     }
 
     /// Returns the frames that bring a client up to date from the presence list `before`.
-    pub(super) fn news(&self, room: &str, before: &Self, now_ms: u64, way: Way) -> Vec<Utf8Bytes> {
-        if way == Way::Third {
+    pub(super) fn news(&self, room: &str, before: &Self, now_ms: u64, way: Dialect) -> Vec<Utf8Bytes> {
+        if way == Dialect::Third {
             let is_same =
                 before.changes > 0 && (&self.names, self.count) == (&before.names, before.count);
             let presence = if is_same { None } else { Some(self.text.clone()) };
@@ -404,7 +404,7 @@ impl People {
             return Vec::new();
         }
         let say = |(user, is_there): (&Arc<str>, bool)| {
-            if way == Way::Second {
+            if way == Dialect::Second {
                 let action = if is_there { "join" } else { "leave" };
                 return json!({
                     "type": "presence", "room": room, "userId": user, "action": action,
@@ -437,8 +437,8 @@ pub(super) fn question(now_ms: u64) -> Value {
 
 /// Builds an error frame. `id` identifies the offending message, if it has an id. The top-level
 /// `error` field is for clients whose dialect is not yet known.
-pub(super) fn error(text: &str, code: &str, id: &str, way: Way) -> Value {
-    if way != Way::Third {
+pub(super) fn error(text: &str, code: &str, id: &str, way: Dialect) -> Value {
+    if way != Dialect::Third {
         return json!({ "error": text });
     }
     let mut data = json!({ "message": text, "code": code });
@@ -467,18 +467,18 @@ mod tests {
 
     #[test]
     fn a_room_that_is_named_is_meant() {
-        let room = |text: &str, way: &mut Way| match read(text, way).unwrap().pop() {
-            Some(Wish::Say { room, .. }) => room,
+        let room = |text: &str, way: &mut Dialect| match read(text, way).unwrap().pop() {
+            Some(Request::Say { room, .. }) => room,
             other => panic!("expected a message, got {other:?}"),
         };
         let simple = r#"{"type":"message","username":"ada","content":"hi"}"#;
         let named = r#"{"type":"message","username":"ada","room":"dev","content":"hi"}"#;
         let whole = r#"{"type":"message","username":"ada","data":{"room":"dev","content":"hi"}}"#;
-        let mut way = Way::default();
-        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Way::First));
-        assert_eq!((&*room(named, &mut way), way), ("dev", Way::Third));
-        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Way::First));
-        assert_eq!((&*room(whole, &mut way), way), ("dev", Way::Third));
+        let mut way = Dialect::default();
+        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Dialect::First));
+        assert_eq!((&*room(named, &mut way), way), ("dev", Dialect::Third));
+        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Dialect::First));
+        assert_eq!((&*room(whole, &mut way), way), ("dev", Dialect::Third));
     }
 
     #[test]
@@ -490,7 +490,7 @@ mod tests {
         let messages: Vec<_> = (1..=50).map(message).collect();
         let (first, last) = (fitting(&messages, false), fitting(&messages, true));
         assert_eq!((first[0].sequence, last[last.len() - 1].sequence), (1, 50));
-        let written = history("r", last, Way::Third).to_string().len();
+        let written = history("r", last, Dialect::Third).to_string().len();
         assert!((HISTORY_BYTES_MAX / 10 * 9..HISTORY_BYTES_MAX).contains(&written), "{written}");
         assert_eq!(fitting(&messages[..3], true).len(), 3);
     }

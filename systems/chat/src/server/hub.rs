@@ -27,9 +27,9 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 pub(super) const PEOPLE_FEW: u64 = 50;
 const PEOPLE_A_SECOND: u64 = 500;
 /// Maximum time that members started together need to discover each other.
-const MEETING_MAX: Duration = Duration::from_secs(5);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before retrying a failed request to the member.
-const REST: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum number of attempts to report a join or leave to the group.
 const MOVES_MAX: u32 = 5;
 const MOVES_REST: Duration = Duration::from_millis(200);
@@ -111,7 +111,7 @@ impl Hub {
                     *lock(&self.servers) = servers;
                 }
                 Err(refusal) if refusal.code == code::NOT_YET => {}
-                _ => tokio::time::sleep(REST).await,
+                _ => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
     }
@@ -123,8 +123,8 @@ impl Hub {
     /// Returns all current and former member addresses, for a page's content security policy, which
     /// cannot be extended later. A member that has just started waits briefly for the others.
     pub(super) async fn known(&self) -> Vec<String> {
-        while lock(&self.known).len() < self.members_count && self.begun.elapsed() < MEETING_MAX {
-            tokio::time::sleep(REST).await;
+        while lock(&self.known).len() < self.members_count && self.begun.elapsed() < DISCOVERY_TIMEOUT {
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         lock(&self.known).iter().cloned().collect()
     }
@@ -209,7 +209,7 @@ impl Hub {
 
     /// Reports a user's presence in a room to the group, retrying until the group has the current
     /// state.
-    pub(super) async fn tell_move(&self, room: &str, user: &str) {
+    pub(super) async fn report_presence(&self, room: &str, user: &str) {
         if room.starts_with(PRIVATE) {
             return;
         }
@@ -236,7 +236,7 @@ impl Hub {
     }
 
     /// Reports the joins and leaves that were missed while the group was unreachable.
-    pub(super) fn tell_untold(self: &Arc<Self>) {
+    pub(super) fn report_missed(self: &Arc<Self>) {
         self.tell_moves(std::mem::take(&mut *lock(&self.untold)));
     }
 
@@ -255,7 +255,7 @@ impl Hub {
     fn tell_moves(self: &Arc<Self>, moves: BTreeSet<(Arc<str>, Arc<str>)>) {
         for (room, user) in moves {
             let hub = Arc::clone(self);
-            tokio::spawn(async move { hub.tell_move(&room, &user).await });
+            tokio::spawn(async move { hub.report_presence(&room, &user).await });
         }
     }
 
@@ -295,7 +295,7 @@ async fn follow(hub: Arc<Hub>, feed: Arc<Feed>) {
                 wait = feed.take(part);
             }
             Err(refusal) if refusal.code == code::NOT_YET => wait = feed.tell(false),
-            _ => tokio::time::sleep(REST).await,
+            _ => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
 }

@@ -32,7 +32,7 @@ const NAME: &str = "chat";
 /// Interval between a member's heartbeats.
 const ANNOUNCED_EVERY: Duration = Duration::from_secs(4);
 /// Delay before retrying a failed heartbeat.
-const REST: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A member's client-facing addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,12 +118,12 @@ fn announce(hub: Arc<Hub>, address: String) {
                         if answer == Answer::Forgotten {
                             hub.tell_all();
                         }
-                        hub.tell_untold();
+                        hub.report_missed();
                         tokio::time::timeout(ANNOUNCED_EVERY, hub.follow_servers()).await.ok();
                     }
                     // The member has stopped.
                     Err(refusal) if refusal.code == code::CRASH => return,
-                    Err(_) => tokio::time::sleep(REST).await,
+                    Err(_) => tokio::time::sleep(RETRY_DELAY).await,
                 }
             }
         });

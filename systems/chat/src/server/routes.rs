@@ -18,7 +18,7 @@ use squall_node::Refusal;
 use squall_web::{Error, Json, Limits, Query};
 
 use super::connection;
-use super::frames::{self, Way};
+use super::frames::{self, Dialect};
 use super::hub::{Hub, now_ms};
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Query as Question, Say};
@@ -150,7 +150,7 @@ async fn messages(
     }
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
     let part = hub.part(&room, wanted.since, wanted.limit).await?;
-    let mut data = frames::history(&room, &part.messages, Way::Third)["data"].take();
+    let mut data = frames::history(&room, &part.messages, Dialect::Third)["data"].take();
     // A client that has this message is up to date.
     data["last"] = part.last.into();
     Ok(Json(data))

@@ -20,10 +20,10 @@ use squall_node::{Refusal, View, code};
 use squall_replica::{Message, summary};
 use squall_tcp::{Door, Step, Takes};
 
-use self::request::{LINE_MAX, Request, Wrong, read};
+use self::request::{LINE_MAX, Request, ParseError, read};
 use self::server::Shared;
 pub use self::session::Session;
-use self::session::{Expected, Passing};
+use self::session::{Expected, Skipping};
 use crate::door::Word;
 use crate::{Command, Put, Retry};
 
@@ -80,7 +80,7 @@ impl Door for Beanstalk {
             if bytes.len() < LINE_MAX {
                 return Step::More;
             }
-            client.passing = Passing::Line;
+            client.passing = Skipping::Line;
             return Step::Say { used: LINE_MAX - 1, bytes: Vec::new() };
         };
         let (line, rest) = (&bytes[..end], &bytes[end + 2..]);
@@ -89,12 +89,12 @@ impl Door for Beanstalk {
             return Step::Close { bytes: Vec::new() };
         }
         match read(line) {
-            Err(Wrong::Unknown) => say(end + 2, "UNKNOWN_COMMAND"),
-            Err(Wrong::Format) => say(end + 2, BAD_FORMAT),
+            Err(ParseError::Unknown) => say(end + 2, "UNKNOWN_COMMAND"),
+            Err(ParseError::Format) => say(end + 2, BAD_FORMAT),
             Ok(request) => {
                 if let Request::Put { size, ends, .. } = request {
                     if size > self.limits.job_bytes {
-                        client.passing = Passing::Body(u64::from(size) + 2);
+                        client.passing = Skipping::Body(u64::from(size) + 2);
                         return Step::Say { used: end + 2, bytes: Vec::new() };
                     }
                     if !ends {
@@ -172,18 +172,18 @@ fn pass<M>(client: &mut Session, bytes: &[u8]) -> Option<Step<M>> {
         _ => Step::Say { used, bytes: Vec::new() },
     };
     Some(match client.passing {
-        Passing::Nothing => return None,
-        Passing::Line => match bytes.windows(2).position(|it| it == b"\r\n") {
+        Skipping::Nothing => return None,
+        Skipping::Line => match bytes.windows(2).position(|it| it == b"\r\n") {
             Some(end) => {
-                client.passing = Passing::Nothing;
+                client.passing = Skipping::Nothing;
                 say(end + 2, BAD_FORMAT)
             }
             None => nothing(bytes.len() - usize::from(bytes.ends_with(b"\r"))),
         },
-        Passing::Body(left) => {
+        Skipping::Body(left) => {
             let used = bytes.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             let left = left - used as u64;
-            client.passing = if left == 0 { Passing::Nothing } else { Passing::Body(left) };
+            client.passing = if left == 0 { Skipping::Nothing } else { Skipping::Body(left) };
             if left == 0 { say(used, "JOB_TOO_BIG") } else { nothing(used) }
         }
     })

@@ -56,7 +56,7 @@ pub(super) enum Request<'l> {
 
 /// The reason why a line is not a valid request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wrong {
+pub(super) enum ParseError {
     Unknown,
     Format,
 }
@@ -94,13 +94,13 @@ const REQUESTS: &[(&[u8], Read)] = &[
 ];
 
 /// Parses a line without its terminator.
-pub(super) fn read(line: &[u8]) -> Result<Request<'_>, Wrong> {
+pub(super) fn read(line: &[u8]) -> Result<Request<'_>, ParseError> {
     if line.contains(&0) {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
     let known = REQUESTS.iter().find_map(|(word, read)| Some((line.strip_prefix(*word)?, read)));
-    let (rest, read) = known.ok_or(Wrong::Unknown)?;
-    read(rest).ok_or(Wrong::Format)
+    let (rest, read) = known.ok_or(ParseError::Unknown)?;
+    read(rest).ok_or(ParseError::Format)
 }
 
 fn put(mut rest: &[u8]) -> Option<Request<'_>> {

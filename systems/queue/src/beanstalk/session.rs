@@ -12,10 +12,10 @@ use crate::door::Word;
 use crate::{Answer, By, Command, Query, Reserve, Tube};
 
 /// The tube that a new connection uses and watches.
-const USUAL: &str = "default";
+const DEFAULT_TUBE: &str = "default";
 /// Maximum number of jobs per connection that can trigger `DEADLINE_SOON`. If it holds more, only
 /// the most recently reserved ones do.
-const HEARD_MAX: usize = 500;
+const WARNED_JOBS_MAX: usize = 500;
 /// Maximum time that a request can block before it is reissued.
 const LONG_MS: u64 = 3_600_000;
 
@@ -26,7 +26,7 @@ pub struct Session {
     used: String,
     watched: Vec<String>,
     held: Vec<u64>,
-    pub(super) passing: Passing,
+    pub(super) passing: Skipping,
     /// The response expected for the most recent request, until that request is assigned a number.
     next: Option<Expected>,
     open: VecDeque<(u64, Expected)>,
@@ -40,7 +40,7 @@ pub struct Session {
 
 /// The remaining bytes of a refused request, which must be skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Passing {
+pub(super) enum Skipping {
     #[default]
     Nothing,
     /// Everything up to the end of the line.
@@ -78,12 +78,12 @@ impl Session {
         if self.shared.is_some() {
             return;
         }
-        self.used = USUAL.to_owned();
-        self.watched = vec![USUAL.to_owned()];
+        self.used = DEFAULT_TUBE.to_owned();
+        self.watched = vec![DEFAULT_TUBE.to_owned()];
         let mut server = shared.lock();
         server.connections += 1;
         server.connections_ever += 1;
-        server.change(USUAL, |users| {
+        server.change(DEFAULT_TUBE, |users| {
             users.using += 1;
             users.watching += 1;
         });
@@ -218,7 +218,7 @@ impl Session {
     /// Builds a request to reserve a job from any watched tube.
     fn wanted(&self, wait_ms: u64) -> Word {
         let wanted = Reserve { tubes: self.watched.clone(), ..Reserve::default() };
-        let held = &self.held[self.held.len().saturating_sub(HEARD_MAX)..];
+        let held = &self.held[self.held.len().saturating_sub(WARNED_JOBS_MAX)..];
         Word::Wait { wanted, wait_ms, held: held.to_vec() }
     }
 

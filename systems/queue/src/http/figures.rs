@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use squall_node::{Refusal, code};
 use squall_web::{Error, Json};
 
-use super::{Shop, refused, wrong};
+use super::{AppState, refused, wrong};
 use crate::{Answer, Query};
 
 /// Returns the number of tasks in each state, or null if `answer` does not hold statistics.
@@ -25,13 +25,13 @@ pub(super) fn figures(answer: &Answer) -> Value {
     })
 }
 
-pub(super) async fn stats(State(shop): State<Shop>) -> Result<Json<Value>, Error> {
+pub(super) async fn stats(State(shop): State<AppState>) -> Result<Json<Value>, Error> {
     let answer = shop.query(Query::Total).await.map_err(refused)?;
     Ok(Json(figures(&answer)))
 }
 
 /// Returns this member's view of itself and the group.
-pub(super) async fn status(State(shop): State<Shop>) -> Result<impl IntoResponse, Error> {
+pub(super) async fn status(State(shop): State<AppState>) -> Result<impl IntoResponse, Error> {
     let status = shop.node.status().await.ok_or_else(|| {
         let text = "the member has stopped".to_owned();
         Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }
@@ -42,7 +42,7 @@ pub(super) async fn status(State(shop): State<Shop>) -> Result<impl IntoResponse
 }
 
 /// Returns metrics in the Prometheus text format.
-pub(super) async fn metrics(State(shop): State<Shop>) -> Result<String, Error> {
+pub(super) async fn metrics(State(shop): State<AppState>) -> Result<String, Error> {
     let answer = shop.query(Query::Total).await.map_err(refused)?;
     let Answer::Tube(tube) = answer else { return Err(wrong(&answer).into()) };
     let mut text = String::new();

@@ -7,7 +7,7 @@ use squall_node::Refusal;
 use squall_web::{Error, Json, Query};
 
 use super::task::{self, Task};
-use super::{Shop, TUBE, job, now_ms, number, refused, wrong};
+use super::{AppState, TUBE, job, now_ms, number, refused, wrong};
 use crate::{Answer, By, Command, Job, LISTED_MAX, Query as Question, Reason, Status};
 
 /// Pagination parameters.
@@ -27,7 +27,7 @@ const fn listed_max() -> u64 {
 /// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the
 /// last change.
 pub(super) async fn running(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Query(Part { limit: most, after }): Query<Part>,
 ) -> Result<Json<List>, Error> {
     let question = Question::Reserved { tube: TUBE.to_owned(), after, most };
@@ -36,7 +36,7 @@ pub(super) async fn running(
 
 /// Handles `GET /dlq`.
 pub(super) async fn dead(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Query(Part { limit: most, after }): Query<Part>,
 ) -> Result<Json<List>, Error> {
     let question = Question::Buried { tube: TUBE.to_owned(), after, most };
@@ -67,7 +67,7 @@ fn listed(answer: Result<Answer, Refusal>, place: fn(&Job) -> u64) -> Result<Jso
 /// Handles `DELETE /dlq/{id}`. Dead letters count toward the queue's size limit until they are
 /// deleted.
 pub(super) async fn delete(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
     let number = number(&id)?;
@@ -80,7 +80,7 @@ pub(super) async fn delete(
 }
 
 pub(super) async fn requeue(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
     shop.change(Command::KickJob { id: number(&id)? }).await.map_err(refused)?;

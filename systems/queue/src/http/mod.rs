@@ -44,7 +44,7 @@ const TUBE: &str = "default";
 
 /// State shared by all route handlers.
 #[derive(Clone, Debug)]
-struct Shop {
+struct AppState {
     node: MemberHandle<Word>,
     settings: Settings,
     /// One permit per byte of the reports that wait for disk space.
@@ -67,14 +67,14 @@ pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
         .route("/stats", get(figures::stats))
         .route("/status", get(figures::status))
         .route("/metrics", get(figures::metrics))
-        .with_state(Shop {
+        .with_state(AppState {
             node,
             settings,
             kept_reports: Arc::new(Semaphore::new(reports::KEPT_BYTES_MAX)),
         })
 }
 
-impl Shop {
+impl AppState {
     async fn change(&self, command: Command) -> Result<Answer, Refusal> {
         self.ask(Word::Command(command)).await
     }

@@ -11,7 +11,7 @@ use squall_web::{Error, Json, Warnings};
 use super::fields::Whole;
 use super::figures::figures;
 use super::task::{self, Task};
-use super::{Shop, TUBE, job, now_ms, number, refused, wrong};
+use super::{AppState, TUBE, job, now_ms, number, refused, wrong};
 use crate::{Answer, By, Command, Put, Query, Reason, Retry, Status, fingerprint};
 
 /// Default number of attempts per task.
@@ -40,7 +40,7 @@ pub(super) struct Wanted {
 }
 
 pub(super) async fn add(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     headers: HeaderMap,
     warnings: Warnings,
     Json(wanted): Json<Wanted>,
@@ -62,7 +62,7 @@ pub(super) async fn add(
 }
 
 /// Enqueues a task. With an idempotency key, only an identical task counts as a duplicate.
-async fn submit(shop: &Shop, put: Put, execute_at: Option<u64>) -> Result<Answer, Refusal> {
+async fn submit(shop: &AppState, put: Put, execute_at: Option<u64>) -> Result<Answer, Refusal> {
     if !put.key.is_empty() {
         let options =
             format!("{} {} {}", put.priority, put.retry.attempts_max, execute_at.unwrap_or(0));
@@ -77,7 +77,7 @@ async fn submit(shop: &Shop, put: Put, execute_at: Option<u64>) -> Result<Answer
 }
 
 impl Wanted {
-    fn put(self, headers: &HeaderMap, shop: &Shop) -> Result<Put, Error> {
+    fn put(self, headers: &HeaderMap, shop: &AppState) -> Result<Put, Error> {
         let wrong = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
         let (Some(kind @ 1..), Some(payload)) = (self.kind.as_str().map(str::len), &self.payload)
         else {
@@ -123,7 +123,7 @@ impl Wanted {
 }
 
 pub(super) async fn look(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Task>, Error> {
     let answer = shop.look(Query::Job { id: number(&id)? }).await.map_err(refused)?;
@@ -132,7 +132,7 @@ pub(super) async fn look(
 
 /// `DELETE /task/{id}`: cancels a task that is waiting or scheduled, or deletes a dead letter.
 pub(super) async fn cancel(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
     let number = number(&id)?;

@@ -10,7 +10,7 @@ use squall_node::{Refusal, code};
 use squall_replica::is_disk_full;
 use squall_web::Error;
 
-use super::{Shop, refused};
+use super::{AppState, refused};
 use crate::{Answer, By, Command};
 
 /// Maximum memory for buffered reports. Beyond it, workers must retry their reports themselves.
@@ -19,7 +19,7 @@ pub(super) const KEPT_BYTES_MAX: usize = 64 << 20;
 const REPORT_BYTES: usize = 4 << 10;
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 
-impl Shop {
+impl AppState {
     /// Completes a task, either immediately or once there is disk space.
     pub(super) async fn complete(
         &self,

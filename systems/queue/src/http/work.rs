@@ -14,7 +14,7 @@ use squall_web::{Error, Json, Warnings};
 
 use super::fields::{Names, Whole};
 use super::task::{self, Task};
-use super::{Settings, Shop, TUBE, job, now_ms, number, refused, wrong};
+use super::{Settings, AppState, TUBE, job, now_ms, number, refused, wrong};
 use crate::door::Word;
 use crate::{Answer, By, Command, Query, Reserve, Retry, Status};
 
@@ -45,7 +45,7 @@ pub(super) struct Wanted {
 /// `GET /dequeue`, with the fields of the body as query parameters. It changes the queue, so
 /// requests that a browser makes on its own are refused.
 pub(super) async fn take_next(
-    state: State<Shop>,
+    state: State<AppState>,
     headers: HeaderMap,
     warnings: Warnings,
     squall_web::Query(query): squall_web::Query<Vec<(String, String)>>,
@@ -78,7 +78,7 @@ pub(super) async fn refuse_head() -> impl IntoResponse {
 }
 
 pub(super) async fn take(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Json(wanted): Json<Wanted>,
 ) -> Result<Response, Error> {
     let kinds: Vec<String> =
@@ -117,7 +117,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    fn by(&self, shop: &Shop) -> Result<By, Error> {
+    fn by(&self, shop: &AppState) -> Result<By, Error> {
         let lease = if self.lease.is_null() { &self.token } else { &self.lease };
         let token = lease.get("token").unwrap_or(lease);
         match Whole::of(token) {
@@ -132,7 +132,7 @@ impl Report {
 }
 
 pub(super) async fn heartbeat(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {
@@ -146,7 +146,7 @@ pub(super) async fn heartbeat(
 }
 
 pub(super) async fn complete(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {
@@ -157,7 +157,7 @@ pub(super) async fn complete(
 }
 
 pub(super) async fn fail(
-    State(shop): State<Shop>,
+    State(shop): State<AppState>,
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use squall_node::Refusal;
 use squall_replica::{Applied, Owner};
 
-use super::job::{Kept, More, Place};
+use super::job::{StoredJob, More, Place};
 use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::{Answer, Command, Put};
@@ -65,7 +65,7 @@ impl Queue {
             delay_ms,
             ..More::default()
         };
-        let job = Kept {
+        let job = StoredJob {
             body: Arc::clone(&put.body),
             tube,
             priority: put.priority,

@@ -119,7 +119,7 @@ impl Queue {
         while let Some((&(until, tube), ())) = self.pauses.first()
             && until <= self.now_ms
         {
-            self.go_on(tube);
+            self.resume(tube);
         }
         for _ in 0..TICKED_MAX {
             let Some((&(due, id), ())) = self.due.first() else { return };

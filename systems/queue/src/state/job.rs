@@ -7,7 +7,7 @@ use crate::command::{Counts, Retry, Tube};
 
 /// A stored job. A million may be queued, so rarely used fields are in [`More`].
 #[derive(Clone, Debug)]
-pub(super) struct Kept {
+pub(super) struct StoredJob {
     pub(super) body: Arc<[u8]>,
     pub(super) tube: u32,
     pub(super) priority: u32,
@@ -83,22 +83,22 @@ pub(super) struct Keyed {
 
 /// A tube and its statistics.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pipe {
+pub(super) struct StoredTube {
     pub(super) figures: Tube,
     pub(super) paused_until_ms: u64,
     /// Sequence number assigned when the tube became empty, or 0 if it has jobs.
     pub(super) idle: u64,
 }
 
-record!(Kept { body, tube, priority, put_ms, lease_ms, place, more });
+record!(StoredJob { body, tube, priority, put_ms, lease_ms, place, more });
 choice!(Place { 0 Ready, 1 Delayed(until), 2 Reserved, 3 Buried(place), 4 Completed(place), });
 record!(More { kind, key, retry, delay_ms, counts, token, worker, is_dead, error, result });
 record!(Lease { token, lease_ms, until_ms, due_ms, owner });
 record!(Connection { client, first });
 record!(Keyed { id, digest, place, put_ms });
-record!(Pipe { figures, paused_until_ms, idle });
+record!(StoredTube { figures, paused_until_ms, idle });
 
-impl Kept {
+impl StoredJob {
     /// Returns the optional fields for modification, allocating them if necessary.
     pub(super) fn more_mut(&mut self) -> &mut More {
         Arc::make_mut(self.more.get_or_insert_default())

@@ -2,7 +2,7 @@
 
 use squall_node::hash_text;
 
-use super::job::{Kept, Place};
+use super::job::{StoredJob, Place};
 use super::{Queue, Rule, job_topic, kind_topic};
 
 /// Maximum number of completed jobs retained for lookup. Beyond it, the oldest are evicted.
@@ -112,7 +112,7 @@ impl Queue {
         }
     }
 
-    fn priority(&self, job: &Kept) -> u32 {
+    fn priority(&self, job: &StoredJob) -> u32 {
         if self.holds(Rule::Priorities) { job.priority } else { 0 }
     }
 

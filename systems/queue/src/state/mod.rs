@@ -23,7 +23,7 @@ use squall_replica::{Applied, Owner, Source, State};
 
 pub use self::apply::KICKED_MAX;
 pub use self::ends::TICKED_MAX;
-use self::job::{Connection, Kept, Keyed, Lease, Pipe};
+use self::job::{Connection, StoredJob, Keyed, Lease, StoredTube};
 pub use self::keys::{KEYS_MAX, KEYS_MS};
 pub use self::leases::{SEARCHED_MAX, SOON_MS};
 pub use self::lists::{COMPLETED_BYTES_MAX, COMPLETED_MAX};
@@ -42,7 +42,7 @@ use crate::command::{Answer, Command, Query, Tube};
 /// - A tube's `figures` count all its jobs except completed ones.
 #[derive(Clone, Debug, Default)]
 pub struct Queue {
-    jobs: Map<u64, Kept>,
+    jobs: Map<u64, StoredJob>,
     /// Ready jobs, ordered by (tube, priority, job). A tube's first entry is reserved next.
     ready: Map<(u32, u32, u64), ()>,
     /// Delayed jobs, ordered by (tube, ready time, job).
@@ -54,7 +54,7 @@ pub struct Queue {
     /// Job deadlines, ordered by (time, job).
     due: Map<(u64, u64), ()>,
     held: Map<(Connection, u64), ()>,
-    tubes: Map<u32, Pipe>,
+    tubes: Map<u32, StoredTube>,
     names: Map<Arc<str>, u32>,
     /// Empty tubes, in the order in which they became empty.
     idle: Map<u64, u32>,

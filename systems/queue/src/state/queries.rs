@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Queue;
-use super::job::{Kept, Pipe, Place};
+use super::job::{StoredJob, StoredTube, Place};
 use crate::Reason;
 use crate::command::{Answer, Job, Query, Status, Tube};
 
@@ -41,7 +41,7 @@ impl Queue {
         Ok(Answer::Job(Box::new(self.describe(id, job))))
     }
 
-    fn describe(&self, id: u64, job: &Kept) -> Job {
+    fn describe(&self, id: u64, job: &StoredJob) -> Job {
         let tube = self.tubes.get(&job.tube).map(|pipe| pipe.figures.name.clone());
         let more = job.more.as_deref().cloned().unwrap_or_default();
         let lease = self.leases.get(&id);
@@ -112,7 +112,7 @@ impl Queue {
         Answer::Jobs { total: self.tubes.get(of).map_or(0, |pipe| pipe.figures.reserved), jobs }
     }
 
-    fn figures(&self, pipe: &Pipe) -> Tube {
+    fn figures(&self, pipe: &StoredTube) -> Tube {
         let pause_left_ms = pipe.paused_until_ms.saturating_sub(self.now_ms);
         Tube { pause_left_ms, ..pipe.figures.clone() }
     }

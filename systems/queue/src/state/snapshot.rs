@@ -10,7 +10,7 @@ use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_replica::Source;
 
-use super::job::{Kept, Keyed, Lease, Pipe, Place};
+use super::job::{StoredJob, Keyed, Lease, StoredTube, Place};
 use super::{Queue, RULES, Rule};
 use crate::code::{Code, record, whole};
 use crate::command::Tube;
@@ -146,7 +146,7 @@ impl Queue {
         let mut from = Reader::new(bytes);
         match section {
             TUBES => {
-                let (tube, pipe) = (u32::take(&mut from)?, Pipe::take(&mut from)?);
+                let (tube, pipe) = (u32::take(&mut from)?, StoredTube::take(&mut from)?);
                 self.names.insert(Arc::from(&pipe.figures.name[..]), tube);
                 if pipe.idle != 0 {
                     self.idle.insert(pipe.idle, tube);
@@ -166,7 +166,7 @@ impl Queue {
                 self.leases.insert(id, lease);
             }
             _ => {
-                let (id, job) = (u64::take(&mut from)?, Kept::take(&mut from)?);
+                let (id, job) = (u64::take(&mut from)?, StoredJob::take(&mut from)?);
                 self.bytes += job.size();
                 if matches!(job.place, Place::Completed(_)) {
                     self.completed_bytes += job.size();

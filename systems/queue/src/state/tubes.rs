@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::job::{Pipe, Place};
+use super::job::{StoredTube, Place};
 use super::{Queue, tube_topic};
 use crate::command::Tube;
 
@@ -21,7 +21,7 @@ impl Queue {
         }
         self.last_tube = self.last_tube.wrapping_add(1);
         let figures = Tube { name: name.to_owned(), ..Tube::default() };
-        self.tubes.insert(self.last_tube, Pipe { figures, ..Pipe::default() });
+        self.tubes.insert(self.last_tube, StoredTube { figures, ..StoredTube::default() });
         self.names.insert(Arc::from(name), self.last_tube);
         self.last_tube
     }
@@ -90,7 +90,7 @@ impl Queue {
 
     /// Stops handing out a tube's jobs for `pause_ms`.
     pub(super) fn pause(&mut self, tube: u32, pause_ms: u64) {
-        self.go_on(tube);
+        self.resume(tube);
         let until = self.now_ms.saturating_add(pause_ms.max(1));
         if let Some(pipe) = self.tubes.get_mut(&tube) {
             pipe.paused_until_ms = until;
@@ -102,7 +102,7 @@ impl Queue {
     }
 
     /// Resumes a tube if it is paused.
-    pub(super) fn go_on(&mut self, tube: u32) {
+    pub(super) fn resume(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get_mut(&tube) else { return };
         let until = core::mem::take(&mut pipe.paused_until_ms);
         pipe.figures.pause_ms = 0;

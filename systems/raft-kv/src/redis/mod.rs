@@ -25,7 +25,7 @@ use commands::{NO_SCRIPTS, wrong_arity};
 use pipeline::{Followup, Pipeline};
 use subscriptions::Subscriptions;
 pub use table::keys_of;
-use transaction::{Heard, Session};
+use transaction::{Handled, Session};
 
 /// The protocol adapter for Redis clients.
 #[derive(Clone, Copy, Debug, Default)]
@@ -397,14 +397,14 @@ impl Dialect {
             return self.say(used, Reply::Error("NOAUTH Authentication required."));
         }
         match self.transaction.hear(&name, args, self.is_third) {
-            Some(Heard::Reply(reply)) => return self.say(used, reply),
-            Some(Heard::Error(text)) => return self.say(used, Reply::Error(&text)),
-            Some(Heard::Local(local)) => {
+            Some(Handled::Reply(reply)) => return self.say(used, reply),
+            Some(Handled::Error(text)) => return self.say(used, Reply::Error(&text)),
+            Some(Handled::Local(local)) => {
                 let mut bytes = Vec::new();
                 replies::write_results(&mut bytes, &[], &local, self.is_third);
                 return Step::Say { used, bytes };
             }
-            Some(Heard::Ask(word, local)) => {
+            Some(Handled::Ask(word, local)) => {
                 self.pipeline.expect(true, (!local.is_empty()).then_some(Followup::Merge(local)));
                 return Step::Ask { used, request: Message::Client(word) };
             }

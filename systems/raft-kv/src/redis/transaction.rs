@@ -33,7 +33,7 @@ struct Open {
 }
 
 /// The result of handling a transaction command.
-pub(super) enum Heard {
+pub(super) enum Handled {
     /// An immediate reply.
     Reply(Reply<'static>),
     /// An immediate error.
@@ -47,36 +47,36 @@ pub(super) enum Heard {
 impl Session {
     /// Handles a command that controls or belongs to a transaction. Returns `None` for any other
     /// command.
-    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Heard> {
-        let error = |text: &str| Some(Heard::Error(text.to_owned()));
+    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Handled> {
+        let error = |text: &str| Some(Handled::Error(text.to_owned()));
         match (name, args) {
             ("quit" | "reset", _) => None,
             ("multi" | "exec" | "discard" | "unwatch", [_, ..]) | ("watch", []) => {
                 self.refuse();
-                Some(Heard::Error(wrong_arity(name)))
+                Some(Handled::Error(wrong_arity(name)))
             }
             ("multi", _) if self.open.is_some() => error("ERR MULTI calls can not be nested"),
             ("multi", _) => {
                 self.open = Some(Open::default());
-                Some(Heard::Reply(Reply::Simple("OK")))
+                Some(Handled::Reply(Reply::Simple("OK")))
             }
             ("watch", _) if self.open.is_some() => error("ERR WATCH inside MULTI is not allowed"),
             ("watch", _) => {
                 self.asked = Some((args.iter().map(|key| key.to_vec()).collect(), None));
-                Some(Heard::Ask(Word::Change(Change::Watch), Vec::new()))
+                Some(Handled::Ask(Word::Change(Change::Watch), Vec::new()))
             }
             ("exec" | "discard", _) if self.open.is_none() => {
-                Some(Heard::Error(format!("ERR {} without MULTI", name.to_uppercase())))
+                Some(Handled::Error(format!("ERR {} without MULTI", name.to_uppercase())))
             }
             ("discard", _) => {
                 *self = Self::default();
-                Some(Heard::Reply(Reply::Simple("OK")))
+                Some(Handled::Reply(Reply::Simple("OK")))
             }
             ("exec", _) => Some(self.exec()),
             _ if self.open.is_some() => Some(self.queue(name, args, is_third)),
             ("unwatch", _) => {
                 self.watched.clear();
-                Some(Heard::Reply(Reply::Simple("OK")))
+                Some(Handled::Reply(Reply::Simple("OK")))
             }
             _ => None,
         }
@@ -88,23 +88,23 @@ impl Session {
         }
     }
 
-    fn exec(&mut self) -> Heard {
+    fn exec(&mut self) -> Handled {
         let Self { open, watched, .. } = std::mem::take(self);
         let Open { words, local, is_refused, .. } = open.unwrap_or_default();
         if is_refused {
             let text = "EXECABORT Transaction discarded because of previous errors.";
-            return Heard::Error(text.to_owned());
+            return Handled::Error(text.to_owned());
         }
         if words.is_empty() && watched.is_empty() {
-            return Heard::Local(local);
+            return Handled::Local(local);
         }
-        Heard::Ask(Word::Exec(Transaction { watched, words }), local)
+        Handled::Ask(Word::Exec(Transaction { watched, words }), local)
     }
 
     /// Queues a command. An unknown command or a wrong number of arguments aborts the whole
     /// transaction. Other errors are reported in the command's position, and the remaining commands
     /// still run.
-    fn queue(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Heard {
+    fn queue(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Handled {
         let word = match commands::asked(name, args) {
             Some(Ok(
                 Word::Ask(Question::Keys(_) | Question::Scan { .. })
@@ -128,18 +128,18 @@ impl Session {
             let mut bytes = Vec::new();
             write_reply(&mut bytes, reply, is_third);
             open.local.push((position, bytes));
-            return Heard::Reply(Reply::Simple("QUEUED"));
+            return Handled::Reply(Reply::Simple("QUEUED"));
         }
         match word {
             Ok(word) if !is_long => {
                 if !open.is_refused {
                     open.words.push(word);
                 }
-                Heard::Reply(Reply::Simple("QUEUED"))
+                Handled::Reply(Reply::Simple("QUEUED"))
             }
             word => {
                 *open = Open { is_refused: true, ..Open::default() };
-                Heard::Error(word.err().unwrap_or_else(|| "ERR the transaction is too long".into()))
+                Handled::Error(word.err().unwrap_or_else(|| "ERR the transaction is too long".into()))
             }
         }
     }

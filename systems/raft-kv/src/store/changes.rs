@@ -4,7 +4,7 @@ use squall_node::{Refusal, code};
 use squall_replica::groups::Versioned;
 
 use super::deadlines::Deadline;
-use super::float::{self, Wrong};
+use super::float::{self, FloatError};
 use super::questions::ANSWER_BYTES_MAX;
 use super::{Store, VALUE_BYTES_MAX, no_request, refused};
 use crate::message::Word;
@@ -15,7 +15,7 @@ use crate::words::{Change, Classes, Expiry, Reply, Transaction, When};
 const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 
 impl Store {
-    pub(super) fn obey(&mut self, command: &Word) -> Result<Word, Refusal> {
+    pub(super) fn execute(&mut self, command: &Word) -> Result<Word, Refusal> {
         let answer = self.carry_out(command);
         if self.events.has_changes() {
             self.name_events(command);
@@ -196,7 +196,7 @@ impl Store {
                 Word::Refuse(why) => Err(refused(why)),
                 Word::Exec(_) => Err(no_request()),
                 // Commands never block inside a transaction.
-                command => match self.obey(command) {
+                command => match self.execute(command) {
                     Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
                     result => result,
                 },
@@ -261,8 +261,8 @@ impl Store {
         }
         let sum = float::add(old, by);
         let sum = sum.map_err(|wrong| match wrong {
-            Wrong::NoNumber => refused("value is not a valid float"),
-            Wrong::TooLong => refused("value has more digits than INCRBYFLOAT supports"),
+            FloatError::NoNumber => refused("value is not a valid float"),
+            FloatError::TooLong => refused("value has more digits than INCRBYFLOAT supports"),
         })?;
         self.set(key, sum.as_bytes(), Expiry::Unchanged);
         Ok(Word::Value(Some(sum.into_bytes())))

@@ -18,7 +18,7 @@ struct Float {
 
 /// The reason why an addition failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wrong {
+pub(super) enum FloatError {
     /// An operand is not a number.
     NoNumber,
     /// An operand or the result has too many digits.
@@ -35,9 +35,9 @@ pub(super) fn is_infinite(text: &[u8]) -> bool {
 }
 
 /// Adds two decimal strings and returns the sum as a string.
-pub(super) fn add(a: &[u8], b: &[u8]) -> Result<String, Wrong> {
+pub(super) fn add(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
     let (a, b) = (Float::read(a)?, Float::read(b)?);
-    a.plus(b).write().ok_or(Wrong::TooLong)
+    a.plus(b).write().ok_or(FloatError::TooLong)
 }
 
 /// Returns 10^`power`, or `None` if twice that would overflow.
@@ -70,28 +70,28 @@ impl Float {
         Self { is_negative, mantissa: halved(n, missing.unsigned_abs()), scale }
     }
 
-    fn read(text: &[u8]) -> Result<Self, Wrong> {
-        let text = std::str::from_utf8(text).map_err(|_| Wrong::NoNumber)?;
+    fn read(text: &[u8]) -> Result<Self, FloatError> {
+        let text = std::str::from_utf8(text).map_err(|_| FloatError::NoNumber)?;
         let is_negative = text.starts_with('-');
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
         let (number, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
-        let exponent: i32 = exponent.parse().map_err(|_| Wrong::NoNumber)?;
+        let exponent: i32 = exponent.parse().map_err(|_| FloatError::NoNumber)?;
         let (whole, part) = number.split_once('.').unwrap_or((number, ""));
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         if whole.len() + part.len() == 0 || !are_digits(whole) || !are_digits(part) {
-            return Err(Wrong::NoNumber);
+            return Err(FloatError::NoNumber);
         }
         let part = part.trim_end_matches('0');
-        let digits: u128 = ["0", whole, part].concat().parse().map_err(|_| Wrong::TooLong)?;
-        let places = i32::try_from(part.len()).map_err(|_| Wrong::TooLong)?;
+        let digits: u128 = ["0", whole, part].concat().parse().map_err(|_| FloatError::TooLong)?;
+        let places = i32::try_from(part.len()).map_err(|_| FloatError::TooLong)?;
         let number = match exponent.saturating_sub(places) {
             _ if digits == 0 => Some((0, 1)),
             power @ 0.. => ten(power).and_then(|ten| Some((digits.checked_mul(ten)?, 1))),
             power => ten(power.saturating_neg()).map(|ten| (digits, ten)),
         };
-        let (above, below) = number.ok_or(Wrong::TooLong)?;
+        let (above, below) = number.ok_or(FloatError::TooLong)?;
         if above / below >= LIMIT / ONE {
-            return Err(Wrong::TooLong);
+            return Err(FloatError::TooLong);
         }
         Ok(Self::quotient(is_negative, above, below))
     }

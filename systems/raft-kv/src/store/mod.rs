@@ -196,7 +196,7 @@ impl State for Store {
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
         self.hear(at);
-        self.obey(command)
+        self.execute(command)
     }
 
     fn deadline(&self) -> Option<u64> {

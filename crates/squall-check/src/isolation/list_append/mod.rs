@@ -7,7 +7,7 @@ mod orders;
 mod alone;
 
 use super::alone::Finder;
-use super::evidence::{Evidence, Proof, Told, Words};
+use super::evidence::{Evidence, Proof, CandidateEdge, Vocabulary};
 use super::graph::{RW, WR, WW};
 use super::transactions::{Access, Fate, MicroOp, NONE, Transactions, number};
 use crate::anomaly::{Anomalies, EdgeKind};
@@ -90,8 +90,8 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         self.txns
     }
 
-    fn words(&self) -> &'static Words {
-        &Words::APPEND
+    fn words(&self) -> &'static Vocabulary {
+        &Vocabulary::APPEND
     }
 
     /// Counts the rw edges. Only these can be numerous, which happens if many reads miss many
@@ -102,28 +102,28 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         reads.map(|(key, version)| self.orders.after(key, version).len() as u64).sum()
     }
 
-    fn each(&self, tell: &mut dyn FnMut(Told)) {
+    fn each(&self, tell: &mut dyn FnMut(CandidateEdge)) {
         let writer = |element: u32| self.txns.possible_writer(element);
         for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
             for read in &self.txns.mops[self.txns.mops_of(txn)] {
                 let Some(version) = self.txns.version(*read) else { continue };
                 let key = read.key;
                 if let Some(element) = version {
-                    tell(Told { from: writer(element), to: Some(txn), kind: WR, key });
+                    tell(CandidateEdge { from: writer(element), to: Some(txn), kind: WR, key });
                 }
                 for &next in self.orders.after(key, version) {
-                    tell(Told { from: Some(txn), to: writer(next), kind: RW, key });
+                    tell(CandidateEdge { from: Some(txn), to: writer(next), kind: RW, key });
                 }
             }
         }
         for key in 0..number(self.txns.keys_count()) {
             let order = self.orders.of_key(key);
             for pair in order.windows(2) {
-                tell(Told { from: writer(pair[0]), to: writer(pair[1]), kind: WW, key });
+                tell(CandidateEdge { from: writer(pair[0]), to: writer(pair[1]), kind: WW, key });
             }
             if let Some(&last) = order.last() {
                 for &next in self.orders.unread_of_key(key) {
-                    tell(Told { from: writer(last), to: writer(next), kind: WW, key });
+                    tell(CandidateEdge { from: writer(last), to: writer(next), kind: WW, key });
                 }
             }
         }

@@ -7,14 +7,14 @@ use squall_history::Value;
 
 use super::alone::Finder;
 use super::cycles;
-use super::evidence::{Evidence, Proof, Told, Words};
+use super::evidence::{Evidence, Proof, CandidateEdge, Vocabulary};
 use super::graph::{RW, WR, WW};
 use super::transactions::{Access, Fate, INITIAL, NONE, Transactions, number};
 use super::{Options, Registers, ThinAir};
 use crate::anomaly::{Anomalies, Anomaly, CYCLIC_VERSIONS, Class, EdgeKind, OPS_MAX};
 use crate::consistency::{self, Model};
 use versions::{
-    Circle, GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, Versions, WFR,
+    VersionCycle, GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, Versions, WFR,
 };
 
 /// Sources that rely on a guarantee that the checked models do not provide.
@@ -118,7 +118,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Builds the anomaly for a cycle of versions, listing their writers and readers.
-    fn circle(&self, finder: &Finder<'_, '_>, circle: &Circle) -> Anomaly {
+    fn circle(&self, finder: &Finder<'_, '_>, circle: &VersionCycle) -> Anomaly {
         let key = self.txns.key_name(circle.key);
         let mut txns = Vec::new();
         let mut values = Vec::new();
@@ -273,8 +273,8 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         self.txns
     }
 
-    fn words(&self) -> &'static Words {
-        &Words::WRITE
+    fn words(&self) -> &'static Vocabulary {
+        &Vocabulary::WRITE
     }
 
     /// Counts the successors of every version read. The total is large if many transactions read a
@@ -284,26 +284,26 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         reads.map(|read| self.versions.after(read.version).len() as u64).sum()
     }
 
-    fn each(&self, tell: &mut dyn FnMut(Told)) {
+    fn each(&self, tell: &mut dyn FnMut(CandidateEdge)) {
         let writer = |version: u32| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
         };
         for txn in 0..number(self.txns.count()) {
             for Read { key, version, .. } in self.versions.reads_of(txn) {
-                tell(Told { from: writer(version), to: Some(txn), kind: WR, key });
+                tell(CandidateEdge { from: writer(version), to: Some(txn), kind: WR, key });
                 for arc in self.versions.after(version) {
-                    tell(Told { from: Some(txn), to: writer(arc.to), kind: RW, key });
+                    tell(CandidateEdge { from: Some(txn), to: writer(arc.to), kind: RW, key });
                 }
             }
             for again in self.versions.rereads_of(txn) {
                 let key = self.txns.mops[again.mop as usize].key;
-                tell(Told { from: Some(txn), to: self.missed(again), kind: RW, key });
+                tell(CandidateEdge { from: Some(txn), to: self.missed(again), kind: RW, key });
             }
         }
         for element in 0..number(self.txns.elements.len()) {
             let key = self.txns.elements[element as usize].key;
             for arc in self.versions.after(element) {
-                tell(Told { from: writer(element), to: writer(arc.to), kind: WW, key });
+                tell(CandidateEdge { from: writer(element), to: writer(arc.to), kind: WW, key });
             }
         }
     }

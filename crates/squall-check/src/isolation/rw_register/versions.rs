@@ -85,7 +85,7 @@ pub(super) struct Read {
 }
 
 /// A cycle in the version order of a key.
-pub(super) struct Circle {
+pub(super) struct VersionCycle {
     pub key: u32,
     pub versions: Vec<u32>,
     pub sources: u8,
@@ -109,7 +109,7 @@ pub(super) struct Versions {
     /// Sorted by transaction. Empty for a correct database, in which reads are repeatable.
     rereads: Vec<Reread>,
     graph: Graph,
-    pub circles: Vec<Circle>,
+    pub circles: Vec<VersionCycle>,
     is_placed: Vec<bool>,
 }
 
@@ -397,7 +397,7 @@ impl Versions {
         orders: &[Order],
         begun: impl Fn(u32) -> bool,
         sources: &[u8],
-    ) -> Vec<Circle> {
+    ) -> Vec<VersionCycle> {
         let versions_count = txns.elements.len() + txns.keys_count();
         let graph = Graph::of(versions_count, usize::MAX, |tell| {
             for element in (0..self.elements_count).filter(|&element| begun(element)) {
@@ -419,7 +419,7 @@ impl Versions {
         });
         let circle = |versions: Vec<u32>| {
             let key = self.key_of(txns, versions[0]);
-            Circle { key, versions, sources: sources[key as usize] }
+            VersionCycle { key, versions, sources: sources[key as usize] }
         };
         groups(&component, versions_count).into_iter().map(circle).collect()
     }

@@ -145,20 +145,20 @@ fn boolean_answer(call: &Call<'_>) -> Result<Option<bool>, Misfit> {
 }
 
 /// A parsed lock operation.
-enum Ask {
+enum LockCall {
     Acquire,
     Release,
     /// A `try-acquire` that found the lock held.
     Busy,
 }
 
-fn lock_call(call: &Call<'_>) -> Result<Ask, Misfit> {
+fn lock_call(call: &Call<'_>) -> Result<LockCall, Misfit> {
     match (call.f, call.result) {
-        ("acquire", _) => Ok(Ask::Acquire),
-        ("release", _) => Ok(Ask::Release),
-        ("try-acquire", None | Some(Value::Nil)) => Ok(Ask::Acquire),
+        ("acquire", _) => Ok(LockCall::Acquire),
+        ("release", _) => Ok(LockCall::Release),
+        ("try-acquire", None | Some(Value::Nil)) => Ok(LockCall::Acquire),
         ("try-acquire", Some(taken)) => {
-            boolean(taken).map(|taken| if taken { Ask::Acquire } else { Ask::Busy })
+            boolean(taken).map(|taken| if taken { LockCall::Acquire } else { LockCall::Busy })
         }
         _ => Err(Misfit::Shape("a lock supports only acquire, release and try-acquire")),
     }

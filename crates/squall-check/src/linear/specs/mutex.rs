@@ -1,6 +1,6 @@
 //! A lock without an owner.
 
-use super::{Ask, lock_call};
+use super::{LockCall, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
 /// A lock that any client may release. `acquire` requires it to be free, `release` requires it to
@@ -30,9 +30,9 @@ impl Spec for Mutex {
 
     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
         Ok(Some(match lock_call(call)? {
-            Ask::Acquire => Op::Acquire,
-            Ask::Release => Op::Release,
-            Ask::Busy => Op::Busy,
+            LockCall::Acquire => Op::Acquire,
+            LockCall::Release => Op::Release,
+            LockCall::Busy => Op::Busy,
         }))
     }
 

@@ -2,7 +2,7 @@
 
 use squall_history::Process;
 
-use super::{Ask, lock_call};
+use super::{LockCall, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
 /// A lock that only the process holding it may release. `acquire` requires it to be free, and
@@ -32,9 +32,9 @@ impl Spec for OwnerMutex {
 
     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
         Ok(Some(match lock_call(call)? {
-            Ask::Acquire => Op::Acquire(call.process.clone()),
-            Ask::Release => Op::Release(call.process.clone()),
-            Ask::Busy => Op::Busy,
+            LockCall::Acquire => Op::Acquire(call.process.clone()),
+            LockCall::Release => Op::Release(call.process.clone()),
+            LockCall::Busy => Op::Busy,
         }))
     }
 

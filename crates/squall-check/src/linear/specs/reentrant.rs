@@ -2,7 +2,7 @@
 
 use squall_history::Process;
 
-use super::{Ask, lock_call};
+use super::{LockCall, lock_call};
 use crate::linear::spec::{Call, Misfit, Spec};
 
 /// A lock that its holder may acquire up to `limit` times, and must release as many times.
@@ -36,9 +36,9 @@ impl Spec for Reentrant {
     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
         let process = call.process.clone();
         Ok(Some(match lock_call(call)? {
-            Ask::Acquire => Op::Acquire(process),
-            Ask::Release => Op::Release(process),
-            Ask::Busy => Op::Busy(process),
+            LockCall::Acquire => Op::Acquire(process),
+            LockCall::Release => Op::Release(process),
+            LockCall::Busy => Op::Busy(process),
         }))
     }
 

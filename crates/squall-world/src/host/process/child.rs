@@ -19,8 +19,8 @@ use rustix::io::ioctl_fionread;
 use super::end::End;
 use super::lines::{LINE_BYTES_MAX, Lines};
 use super::log::{Log, Stderr};
-use super::room::Rooms;
-use super::speech::{Speaker, Speech};
+use super::room::Budgets;
+use super::speech::{NodeInfo, StdoutParser};
 use super::stdin::{Stdin, Written};
 use crate::host::Output;
 use crate::wall::Doorbell;
@@ -37,11 +37,11 @@ const CLOSED: Duration = Duration::from_millis(150);
 /// One incarnation of a process.
 #[derive(Debug)]
 pub(super) struct Process {
-    pub(super) speaker: Speaker,
+    pub(super) speaker: NodeInfo,
     pub(super) end: Mutex<End>,
     pub(super) stdin: Mutex<Stdin>,
     pub(super) stdout: Mutex<Stdout>,
-    pub(super) stderr: Mutex<(Mouth, Stderr)>,
+    pub(super) stderr: Mutex<(ReadEnd, Stderr)>,
     pub(super) log: Arc<Mutex<Log>>,
     inbox: Mutex<Inbox>,
     bell: (Doorbell, usize),
@@ -52,7 +52,7 @@ pub(super) struct Process {
 
 /// The read end of a pipe.
 #[derive(Debug)]
-pub(super) struct Mouth {
+pub(super) struct ReadEnd {
     pipe: Option<Receiver>,
     /// Whether all writers have closed the pipe. It may still contain unread data.
     is_hung_up: bool,
@@ -61,9 +61,9 @@ pub(super) struct Mouth {
 
 #[derive(Debug)]
 pub(super) struct Stdout {
-    pub(super) mouth: Mouth,
+    pub(super) mouth: ReadEnd,
     pub(super) lines: Lines,
-    pub(super) speech: Speech,
+    pub(super) speech: StdoutParser,
     /// The time since which a partial line has not grown, and whether it has been tried as a
     /// message.
     quiet: Option<(Instant, bool)>,
@@ -98,7 +98,7 @@ pub(super) enum Turn {
 
 /// The buffers that a reader borrows for one read, and the current time.
 #[derive(Debug)]
-pub(super) struct Loan<'a> {
+pub(super) struct ReadBuffers<'a> {
     pub(super) now: Instant,
     pub(super) buffer: &'a mut [u8],
     /// Scratch space for outputs; empty before and after each read.
@@ -122,10 +122,10 @@ impl Process {
     /// Wraps a child that has just been spawned with three pipes.
     pub(super) fn new(
         mut child: Child,
-        speaker: Speaker,
+        speaker: NodeInfo,
         bell: (Doorbell, usize),
         log: Arc<Mutex<Log>>,
-        (rooms, is_in_turns): (&Rooms, bool),
+        (rooms, is_in_turns): (&Budgets, bool),
     ) -> io::Result<Self> {
         let missing = || io::Error::other("the process has no pipe");
         let (stdin, stdout, stderr) =
@@ -139,9 +139,9 @@ impl Process {
         stdout.set_nonblocking(true)?;
         stderr.set_nonblocking(true)?;
         let stdout = Stdout {
-            mouth: Mouth::new(stdout),
+            mouth: ReadEnd::new(stdout),
             lines: Lines::new(rooms.lines.share(), LINE_BYTES_MAX),
-            speech: Speech::new(speaker.clone()),
+            speech: StdoutParser::new(speaker.clone()),
             quiet: None,
         };
         Ok(Self {
@@ -149,7 +149,7 @@ impl Process {
             end: Mutex::new(end),
             stdin: Mutex::new(Stdin::new(stdin, rooms.writes.share())),
             stdout: Mutex::new(stdout),
-            stderr: Mutex::new((Mouth::new(stderr), Stderr::new(rooms.lines.share()))),
+            stderr: Mutex::new((ReadEnd::new(stderr), Stderr::new(rooms.lines.share()))),
             log,
             inbox: Mutex::default(),
             bell,
@@ -224,7 +224,7 @@ impl Process {
     }
 
     /// Reads once from stdout.
-    pub(super) fn read_stdout(&self, loan: &mut Loan<'_>) -> Turn {
+    pub(super) fn read_stdout(&self, loan: &mut ReadBuffers<'_>) -> Turn {
         if self.is_full() {
             return Turn::Dry;
         }
@@ -237,7 +237,7 @@ impl Process {
     }
 
     /// Reads once from stderr.
-    pub(super) fn read_stderr(&self, loan: &mut Loan<'_>) -> Turn {
+    pub(super) fn read_stderr(&self, loan: &mut ReadBuffers<'_>) -> Turn {
         let (mouth, stderr) = &mut *lock(&self.stderr);
         let (read, turn) = mouth.read(loan);
         let mut log = lock(&self.log);
@@ -251,7 +251,7 @@ impl Process {
     /// Waits up to `patience` for output from the process, and reads it. Returns `false` if the
     /// process has closed its stdout. Only for a process that runs in turns, whose pipes the poller
     /// does not read.
-    pub(super) fn listen(&self, patience: Duration, loan: &mut Loan<'_>) -> bool {
+    pub(super) fn listen(&self, patience: Duration, loan: &mut ReadBuffers<'_>) -> bool {
         let mut stdout = lock(&self.stdout);
         let mut stderr = lock(&self.stderr);
         let Some(voice) = &stdout.mouth.pipe else { return false };
@@ -288,7 +288,7 @@ impl Process {
     }
 
     /// Runs the periodic checks that no pipe event triggers: unterminated lines and closed pipes.
-    pub(super) fn look(&self, loan: &mut Loan<'_>) {
+    pub(super) fn look(&self, loan: &mut ReadBuffers<'_>) {
         let now = loan.now;
         let is_refused = lock(&self.stdin).is_refused(now, CLOSED);
         let mut stdout = lock(&self.stdout);
@@ -334,7 +334,7 @@ impl Process {
 
 impl Stdout {
     /// Parses the bytes that were just read.
-    pub(super) fn hear(&mut self, read: usize, loan: &mut Loan<'_>) {
+    pub(super) fn hear(&mut self, read: usize, loan: &mut ReadBuffers<'_>) {
         if read > 0 {
             self.quiet = None;
         }
@@ -345,7 +345,7 @@ impl Stdout {
     }
 
     /// Accepts a pending message if its newline has not arrived in time.
-    fn look(&mut self, loan: &mut Loan<'_>) {
+    fn look(&mut self, loan: &mut ReadBuffers<'_>) {
         if self.lines.partial().is_empty() {
             return;
         }
@@ -362,7 +362,7 @@ impl Stdout {
     }
 
     /// Accepts the current partial line if it is a complete message that lacks only its newline.
-    pub(super) fn finish_line(&mut self, loan: &mut Loan<'_>) -> bool {
+    pub(super) fn finish_line(&mut self, loan: &mut ReadBuffers<'_>) -> bool {
         let (line, no) = (self.lines.partial(), self.lines.partial_no());
         let is_message = self.speech.unfinished(line, no, loan.outputs);
         if is_message {
@@ -372,13 +372,13 @@ impl Stdout {
     }
 }
 
-impl Mouth {
+impl ReadEnd {
     const fn new(pipe: Receiver) -> Self {
         Self { pipe: Some(pipe), is_hung_up: false, closed: Closed::No }
     }
 
     /// Reads once into the loan's buffer.
-    pub(super) fn read(&mut self, loan: &mut Loan<'_>) -> (usize, Turn) {
+    pub(super) fn read(&mut self, loan: &mut ReadBuffers<'_>) -> (usize, Turn) {
         let Some(pipe) = &mut self.pipe else { return (0, Turn::Dry) };
         match pipe.read(loan.buffer) {
             Ok(0) => {}

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
-use super::child::{Loan, Process, Stdout, Turn, lock};
+use super::child::{ReadBuffers, Process, Stdout, Turn, lock};
 use super::linux;
 use crate::host::Output;
 
 /// Maximum number of reads after a process has exited; enough for more than a pipe can hold.
 const LAST_READS_MAX: usize = 64;
 /// How long to wait for a killed process when nothing can proceed until it is dead.
-pub(super) const DEATH: Duration = Duration::from_secs(5);
+pub(super) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the World waits for a process that a fault kills. After that the poller reaps it, since
 /// a process with a lot of memory can be slow to die.
 pub(super) const FAULT: Duration = Duration::from_millis(2);
@@ -88,7 +88,7 @@ impl Drop for End {
     fn drop(&mut self) {
         if !self.is_over {
             self.kill();
-            self.reap(DEATH);
+            self.reap(KILL_TIMEOUT);
         }
     }
 }
@@ -113,7 +113,7 @@ impl Process {
     }
 
     /// Kills the process group. A process that has already exited is not counted as killed.
-    pub(super) fn condemn(&self) {
+    pub(super) fn kill_group(&self) {
         let mut end = lock(&self.end);
         if !end.is_over && !end.was_killed {
             end.was_killed = !end.has_ended();
@@ -123,14 +123,14 @@ impl Process {
 
     /// The poller's variant of [`Process::ended`]. It ignores a process in turns that exited on its
     /// own, because the World's thread must detect that.
-    pub(super) fn has_died(&self, loan: &mut Loan<'_>) -> bool {
+    pub(super) fn has_died(&self, loan: &mut ReadBuffers<'_>) -> bool {
         let is_ours = !self.is_in_turns() || lock(&self.end).was_killed;
         is_ours && self.ended(loan)
     }
 
     /// Checks whether the process has exited, and reports an unprompted exit. Returns `true` if the
     /// incarnation is over.
-    pub(super) fn ended(&self, loan: &mut Loan<'_>) -> bool {
+    pub(super) fn ended(&self, loan: &mut ReadBuffers<'_>) -> bool {
         let mut end = lock(&self.end);
         // A killed process has no more output, so it only needs to be reaped.
         if !end.is_over && end.was_killed {
@@ -139,7 +139,7 @@ impl Process {
         if end.is_over || !end.has_ended() {
             return end.is_over;
         }
-        let status = self.bury(&mut end, DEATH, loan);
+        let status = self.bury(&mut end, KILL_TIMEOUT, loan);
         let status = status.map_or_else(|| "unknown".to_owned(), told);
         loan.outputs.push(Output::Exit { actor: self.speaker.actor, status });
         self.tell(loan.outputs, 0);
@@ -148,8 +148,8 @@ impl Process {
 
     /// Kills the process and waits for it to die, keeping the output that it printed earlier.
     /// Returns `true` if it is dead. Its pipes are closed in either case.
-    pub(super) fn finish(&self, patience: Duration, loan: &mut Loan<'_>) -> bool {
-        self.condemn();
+    pub(super) fn finish(&self, patience: Duration, loan: &mut ReadBuffers<'_>) -> bool {
+        self.kill_group();
         let mut end = lock(&self.end);
         if !end.is_over {
             self.bury(&mut end, patience, loan);
@@ -159,13 +159,13 @@ impl Process {
     }
 
     /// Reads what is left in the pipes, then closes everything.
-    fn bury(&self, end: &mut End, patience: Duration, loan: &mut Loan<'_>) -> Option<ExitStatus> {
+    fn bury(&self, end: &mut End, patience: Duration, loan: &mut ReadBuffers<'_>) -> Option<ExitStatus> {
         // Children that outlive the process must not keep acting as the node.
         end.kill();
         let status = end.reap(patience);
         end.is_over = status.is_some();
         let is_own_end = !end.was_killed;
-        self.last_words(is_own_end, loan);
+        self.drain_pipes(is_own_end, loan);
         let last_told = {
             let mut stdin = lock(&self.stdin);
             stdin.end();
@@ -179,7 +179,7 @@ impl Process {
                 loan.outputs.push(finding);
             }
         }
-        if status.is_none() && patience == DEATH {
+        if status.is_none() && patience == KILL_TIMEOUT {
             let text = "(the process could not be killed within 5 s)".to_owned();
             loan.outputs.push(self.speaker.remark(text));
         }
@@ -188,7 +188,7 @@ impl Process {
     }
 
     /// Reads the output that remains in the pipes.
-    fn last_words(&self, is_own_end: bool, loan: &mut Loan<'_>) {
+    fn drain_pipes(&self, is_own_end: bool, loan: &mut ReadBuffers<'_>) {
         let mut stdout = lock(&self.stdout);
         for _ in 0..LAST_READS_MAX {
             let (read, turn) = stdout.mouth.read(loan);

@@ -156,11 +156,11 @@ pub(super) fn shown(line: &[u8]) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::room::{Room, Rooms};
+    use super::super::room::{Budget, Budgets};
     use super::*;
 
     fn pieces(chunks: &[&[u8]]) -> Vec<(String, u64)> {
-        let room = Arc::new(Room::new(0, 64 << 20));
+        let room = Arc::new(Budget::new(0, 64 << 20));
         let (mut lines, mut seen) = (Lines::new(room.share(), LINE_BYTES_MAX), Vec::new());
         for chunk in chunks {
             lines.feed(chunk, &mut |piece, no| {
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn lines_that_never_end_leave_room_for_those_of_others() {
-        let rooms = Rooms::new();
+        let rooms = Budgets::new();
         let chunk = vec![b'x'; LINE_BYTES_MAX / 16];
         (0..7).for_each(|_| rooms.admit());
         let new = || Lines::new(rooms.lines.share(), LINE_BYTES_MAX);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::exception::{Exception, Exceptions};
 use super::lines::{Lines, Piece, Tail};
 use super::room::Share;
-use super::speech::Speaker;
+use super::speech::NodeInfo;
 use crate::host::Output;
 
 /// Maximum size of a node's log. A final line notes the truncation.
@@ -104,7 +104,7 @@ impl Stderr {
         &mut self,
         chunk: &[u8],
         now: Instant,
-        (log, speaker): (&mut Log, &Speaker),
+        (log, speaker): (&mut Log, &NodeInfo),
         out: &mut Vec<Output>,
     ) {
         log.write(chunk);

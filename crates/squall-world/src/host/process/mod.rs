@@ -42,7 +42,7 @@ mod shim;
 mod start;
 mod tear;
 mod timer;
-mod together;
+mod affinity;
 mod turns;
 
 mod guard;
@@ -59,15 +59,15 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use squall_node::{ActorId, Form, Instant, Moment};
 use squall_wire::{write_binary, write_line};
 
-use self::child::{Loan, Process};
-use self::end::{DEATH, FAULT};
+use self::child::{ReadBuffers, Process};
+use self::end::{KILL_TIMEOUT, FAULT};
 use self::language::Language;
 use self::log::Log;
 use self::poller::{Poller, READ_BYTES, Shared};
 use self::room::Size;
-use self::speech::Speaker;
+use self::speech::NodeInfo;
 use self::stdin::{Full, Written};
-use self::timer::Watch;
+use self::timer::ProgramClock;
 use self::turns::Turns;
 use super::{Host, HostInput, Life, Output, Outputs, Progress};
 use crate::faults::Skew;
@@ -113,12 +113,12 @@ pub struct ProcessHost {
     births: Births,
     spec: ProcessSpec,
     place: Place,
-    speaker: Speaker,
+    speaker: NodeInfo,
     log: Arc<Mutex<Log>>,
     life: Option<(usize, Arc<Process>)>,
     /// An incarnation that was killed by a fault but has not died yet.
     dying: Option<(usize, Arc<Process>)>,
-    watch: Watch,
+    watch: ProgramClock,
     /// The state of the turn protocol, in virtual time only.
     turns: Option<Turns>,
     /// The node's files before a step whose write is to be torn.
@@ -150,7 +150,7 @@ impl Processes {
     pub fn host(&self, spec: ProcessSpec, place: Place, log: Box<dyn Write + Send>) -> ProcessHost {
         self.poller.shared.rooms.admit();
         let language = Language::guess(&spec.program, &spec.args);
-        let speaker = Speaker { actor: place.actor, name: Arc::clone(&place.name), language };
+        let speaker = NodeInfo { actor: place.actor, name: Arc::clone(&place.name), language };
         ProcessHost {
             shared: Arc::clone(&self.poller.shared),
             run: Arc::clone(&self.run),
@@ -161,7 +161,7 @@ impl Processes {
             log: Arc::new(Mutex::new(Log::new(log))),
             life: None,
             dying: None,
-            watch: Watch::default(),
+            watch: ProgramClock::default(),
             turns: None,
             files: None,
             line: Vec::new(),
@@ -187,9 +187,9 @@ impl Processes {
         }
         let shared = Arc::clone(&self.poller.shared);
         self.poller.stop();
-        condemn_all(&shared);
+        kill_groups(&shared);
         for (number, process) in shared.all() {
-            with_loan(|loan| process.finish(DEATH, loan));
+            with_buffers(|loan| process.finish(KILL_TIMEOUT, loan));
             shared.remove(number);
         }
         let left = shared.sweep(&self.run);
@@ -220,16 +220,16 @@ fn raise_files_max() {
 }
 
 /// Kills all processes at once, so that the waits for them overlap.
-fn condemn_all(shared: &Shared) {
+fn kill_groups(shared: &Shared) {
     for (_, process) in shared.all() {
-        process.condemn();
+        process.kill_group();
     }
 }
 
 /// Calls `with` with temporary buffers for reading a process's remaining output.
-fn with_loan<T>(with: impl FnOnce(&mut Loan<'_>) -> T) -> T {
+fn with_buffers<T>(with: impl FnOnce(&mut ReadBuffers<'_>) -> T) -> T {
     let (mut buffer, mut outputs) = (vec![0; READ_BYTES], Vec::new());
-    with(&mut Loan { now: poller::now(), buffer: &mut buffer, outputs: &mut outputs })
+    with(&mut ReadBuffers { now: poller::now(), buffer: &mut buffer, outputs: &mut outputs })
 }
 
 impl ProcessHost {
@@ -249,7 +249,7 @@ impl ProcessHost {
     }
 
     fn start(&mut self, at: Moment, incarnation: u32, out: &mut Vec<Output>) {
-        self.finish(DEATH, out);
+        self.finish(KILL_TIMEOUT, out);
         self.watch.begin();
         if incarnation == 0
             && let Err(error) = self.spec.empty_data()
@@ -303,7 +303,7 @@ impl ProcessHost {
     fn finish(&mut self, patience: Duration, out: &mut Vec<Output>) {
         let lives = [self.dying.take(), self.life.take()];
         for (number, process) in lives.into_iter().flatten() {
-            let is_dead = with_loan(|loan| process.finish(patience, loan));
+            let is_dead = with_buffers(|loan| process.finish(patience, loan));
             process.collect(out);
             if is_dead {
                 self.shared.remove(number);
@@ -341,7 +341,7 @@ impl ProcessHost {
                     "the process is not reading its stdin: {waiting} of input is queued, and new \
                      messages are dropped"
                 ),
-                Full::Room => format!(
+                Full::Budget => format!(
                     "a message of {size} was dropped: {waiting} of input is queued for this \
                      process, and the memory for all nodes' queues is full"
                 ),
@@ -454,8 +454,8 @@ impl Host for ProcessHost {
             }
             (Life::Pause | Life::Resume | Life::CloseInput, None) => {}
             (Life::End, _) => {
-                condemn_all(&self.shared);
-                self.finish(DEATH, &mut out.list);
+                kill_groups(&self.shared);
+                self.finish(KILL_TIMEOUT, &mut out.list);
                 // Messages can no longer be delivered, but findings still count.
                 out.list.retain(|output| matches!(output, Output::Line(_)));
             }
@@ -471,9 +471,9 @@ impl Host for ProcessHost {
 impl Drop for ProcessHost {
     fn drop(&mut self) {
         if self.turns.is_some() {
-            together::part();
+            affinity::part();
         }
-        self.finish(DEATH, &mut Vec::new());
+        self.finish(KILL_TIMEOUT, &mut Vec::new());
     }
 }
 

@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::child::{Loan, Part, Process, Turn, lock};
+use super::child::{ReadBuffers, Part, Process, Turn, lock};
 use super::guard::{Guard, sweep};
-use super::room::Rooms;
+use super::room::Budgets;
 use crate::host::Output;
 use rustix::process::Pid;
 
@@ -39,7 +39,7 @@ pub(super) struct Shared {
     next: AtomicUsize,
     is_over: AtomicBool,
     guard: Mutex<Option<Guard>>,
-    pub(super) rooms: Rooms,
+    pub(super) rooms: Budgets,
 }
 
 /// A handle to the poller thread.
@@ -61,7 +61,7 @@ impl Poller {
             next: AtomicUsize::new(0),
             is_over: AtomicBool::new(false),
             guard: Mutex::new(guard),
-            rooms: Rooms::new(),
+            rooms: Budgets::new(),
         });
         let of_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
@@ -225,8 +225,8 @@ impl Loop {
         }
     }
 
-    fn loan(&mut self, now: Instant) -> Loan<'_> {
-        Loan { now, buffer: &mut self.buffer, outputs: &mut self.outputs }
+    fn loan(&mut self, now: Instant) -> ReadBuffers<'_> {
+        ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs }
     }
 
     fn everything(&self) -> Vec<(usize, Part)> {

@@ -21,7 +21,7 @@ const WRITES_LENT_BYTES_MAX: usize = 64 << 20;
 /// - The rest is lent to nodes that need more, until it runs out.
 /// - Total usage therefore never exceeds the sum of the two parts.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct Budget {
     divided: usize,
     lent_max: usize,
     nodes: AtomicUsize,
@@ -30,11 +30,11 @@ pub(super) struct Room {
 
 /// The memory budgets of a run.
 #[derive(Debug)]
-pub(super) struct Rooms {
+pub(super) struct Budgets {
     /// The budget for incomplete lines.
-    pub(super) lines: Arc<Room>,
+    pub(super) lines: Arc<Budget>,
     /// The budget for input that has not been written to a pipe yet.
-    pub(super) writes: Arc<Room>,
+    pub(super) writes: Arc<Budget>,
 }
 
 /// One pipe's usage of a budget, which is released on drop.
@@ -42,16 +42,16 @@ pub(super) struct Rooms {
 /// - `borrowed <= taken`, and `borrowed` is at most the amount taken beyond the node's own share.
 #[derive(Debug)]
 pub(super) struct Share {
-    room: Arc<Room>,
+    room: Arc<Budget>,
     taken: usize,
     borrowed: usize,
 }
 
-impl Rooms {
+impl Budgets {
     pub(super) fn new() -> Self {
         Self {
-            lines: Arc::new(Room::new(LINES_DIVIDED_BYTES, LINES_LENT_BYTES_MAX)),
-            writes: Arc::new(Room::new(WRITES_DIVIDED_BYTES, WRITES_LENT_BYTES_MAX)),
+            lines: Arc::new(Budget::new(LINES_DIVIDED_BYTES, LINES_LENT_BYTES_MAX)),
+            writes: Arc::new(Budget::new(WRITES_DIVIDED_BYTES, WRITES_LENT_BYTES_MAX)),
         }
     }
 
@@ -62,7 +62,7 @@ impl Rooms {
     }
 }
 
-impl Room {
+impl Budget {
     pub(super) const fn new(divided: usize, lent_max: usize) -> Self {
         Self { divided, lent_max, nodes: AtomicUsize::new(0), lent: AtomicUsize::new(0) }
     }
@@ -142,8 +142,8 @@ impl fmt::Display for Size {
 mod tests {
     use super::*;
 
-    fn room(divided: usize, lent_max: usize, nodes: usize) -> Arc<Room> {
-        let room = Arc::new(Room::new(divided, lent_max));
+    fn room(divided: usize, lent_max: usize, nodes: usize) -> Arc<Budget> {
+        let room = Arc::new(Budget::new(divided, lent_max));
         (0..nodes).for_each(|_| room.admit());
         room
     }

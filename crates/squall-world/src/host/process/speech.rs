@@ -17,13 +17,13 @@ const BAD_LINES_MAX: u64 = 100;
 
 /// The identity of a process, for its messages and findings.
 #[derive(Clone, Debug)]
-pub(super) struct Speaker {
+pub(super) struct NodeInfo {
     pub(super) actor: ActorId,
     pub(super) name: Arc<str>,
     pub(super) language: Language,
 }
 
-impl Speaker {
+impl NodeInfo {
     /// Returns a finding about the node as a whole, rather than about one line.
     pub(super) fn finding(
         &self,
@@ -47,8 +47,8 @@ impl Speaker {
 
 /// The stdout parser for one incarnation.
 #[derive(Debug)]
-pub(super) struct Speech {
-    pub(super) speaker: Speaker,
+pub(super) struct StdoutParser {
+    pub(super) speaker: NodeInfo,
     pub(super) tail: Tail,
     bad_lines: u64,
     said_without_newline: bool,
@@ -58,8 +58,8 @@ pub(super) struct Speech {
     open: usize,
 }
 
-impl Speech {
-    pub(super) fn new(speaker: Speaker) -> Self {
+impl StdoutParser {
+    pub(super) fn new(speaker: NodeInfo) -> Self {
         Self {
             speaker,
             tail: Tail::default(),

@@ -68,7 +68,7 @@ pub(super) enum Full {
     /// The node is not reading, and its queue is full.
     Queue,
     /// The node's queue exceeds its own share, and other nodes have used up the shared budget.
-    Room,
+    Budget,
 }
 
 impl Stdin {
@@ -107,7 +107,7 @@ impl Stdin {
         let full = if waiting + line.len() > WRITE_QUEUE_BYTES_MAX {
             Some(Full::Queue)
         } else {
-            (!self.share.take(line.len())).then_some(Full::Room)
+            (!self.share.take(line.len())).then_some(Full::Budget)
         };
         if let Some(full) = full {
             let is_first = !std::mem::replace(&mut self.has_dropped, true);
@@ -228,11 +228,11 @@ impl Stdin {
 mod tests {
     use mio::unix::pipe::{Receiver, new as pipe};
 
-    use super::super::room::Rooms;
+    use super::super::room::Budgets;
     use super::*;
 
     /// Writes to a pipe that is never read, until the first line is dropped.
-    fn deaf(rooms: &Rooms) -> (Stdin, Receiver, Full, usize) {
+    fn deaf(rooms: &Budgets) -> (Stdin, Receiver, Full, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
         let mut stdin = Stdin::new(sender, rooms.writes.share());
         assert_eq!(stdin.say(b"{}\n", true), Written::Taken);
@@ -246,11 +246,11 @@ mod tests {
 
     #[test]
     fn nodes_that_do_not_read_leave_room_for_others() {
-        let rooms = Rooms::new();
+        let rooms = Budgets::new();
         (0..4).for_each(|_| rooms.admit());
         let deaf: Vec<_> = (0..3).map(|_| deaf(&rooms)).collect();
         let told: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();
-        assert_eq!(told, [(Full::Queue, 63), (Full::Room, 62), (Full::Room, 31)]);
+        assert_eq!(told, [(Full::Queue, 63), (Full::Budget, 62), (Full::Budget, 31)]);
         let (sender, _receiver) = pipe().expect("a pipe");
         let mut right = Stdin::new(sender, rooms.writes.share());
         assert_eq!(right.say(b"{\"init\":1}\n", true), Written::Taken);

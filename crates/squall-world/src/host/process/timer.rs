@@ -15,13 +15,13 @@ const SERVICE: &str = "timer";
 
 /// A program's view of time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Watch {
+pub(super) struct ProgramClock {
     clock: LocalClock,
     /// Whether this incarnation has sent `hello` to the service.
     is_ours: bool,
 }
 
-impl Watch {
+impl ProgramClock {
     /// Starts a new incarnation, which keeps the machine's clock but has not sent `hello` yet.
     pub(super) const fn begin(&mut self) {
         self.is_ours = false;

@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
-use super::child::{Loan, Process};
+use super::child::{ReadBuffers, Process};
 use super::linux::{busy_time, own_queue_time};
 use super::poller::{self, READ_BYTES};
-use super::speech::Speaker;
-use super::together;
+use super::speech::NodeInfo;
+use super::affinity;
 use crate::host::Output;
 
 /// The service that receives end-of-turn messages; see `docs/timer.md`.
@@ -96,7 +96,7 @@ impl Turns {
     pub(super) fn hear(
         &mut self,
         process: &Process,
-        speaker: &Speaker,
+        speaker: &NodeInfo,
         out: &mut Vec<Output>,
     ) -> bool {
         if self.is_lost {
@@ -105,7 +105,7 @@ impl Turns {
         let begun = poller::now();
         loop {
             let loan =
-                &mut Loan { now: begun, buffer: &mut self.buffer, outputs: &mut self.outputs };
+                &mut ReadBuffers { now: begun, buffer: &mut self.buffer, outputs: &mut self.outputs };
             let is_open = process.listen(LOOK, loan);
             if self.is_over(speaker, out) {
                 self.look_for_sleep(process, speaker, begun, out);
@@ -126,7 +126,7 @@ impl Turns {
     }
 
     /// Forwards the collected output. Returns `true` if the turn is over.
-    fn is_over(&mut self, speaker: &Speaker, out: &mut Vec<Output>) -> bool {
+    fn is_over(&mut self, speaker: &NodeInfo, out: &mut Vec<Output>) -> bool {
         let mut is_over = false;
         for output in std::mem::take(&mut self.outputs) {
             match &output {
@@ -148,14 +148,14 @@ impl Turns {
     fn look_for_sleep(
         &mut self,
         process: &Process,
-        speaker: &Speaker,
+        speaker: &NodeInfo,
         begun: Instant,
         out: &mut Vec<Output>,
     ) {
         let took = poller::now().duration_since(begun);
         let Some((waited, used)) = &mut self.waited else {
             // Pin the process only now, so that several can start up in parallel.
-            together::join(process.group());
+            affinity::join(process.group());
             self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
             return;
         };
@@ -172,7 +172,7 @@ impl Turns {
         }
     }
 
-    fn keeps_time(&mut self, speaker: &Speaker, own: &str, out: &mut Vec<Output>) {
+    fn keeps_time(&mut self, speaker: &NodeInfo, own: &str, out: &mut Vec<Output>) {
         if std::mem::replace(&mut self.has_own_time, true) {
             return;
         }
@@ -190,7 +190,7 @@ impl Turns {
         let pause = Duration::from_micros(200);
         loop {
             let now = poller::now();
-            let loan = &mut Loan { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
+            let loan = &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
             if process.ended(loan) {
                 break;
             }
@@ -203,8 +203,8 @@ impl Turns {
         process.collect(out);
     }
 
-    fn give_up(&mut self, process: &Process, speaker: &Speaker, out: &mut Vec<Output>) {
-        process.condemn();
+    fn give_up(&mut self, process: &Process, speaker: &NodeInfo, out: &mut Vec<Output>) {
+        process.kill_group();
         if self.is_strict {
             let own = format!("it was busy with a message for {} s", TURN_MAX.as_secs());
             return self.keeps_time(speaker, &own, out);

@@ -29,9 +29,9 @@ const TOLD_RATE_MAX: u64 = 100;
 /// later can show what led to a loss.
 const KEPT_RATE_MAX: u64 = 20;
 /// Request timeout.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The delay before retrying a failed request.
-const REST: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How often the history is checked.
 const JUDGED_EVERY: Duration = Duration::from_millis(200);
 /// Time limit for the final reads.

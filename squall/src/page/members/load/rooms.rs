@@ -10,12 +10,12 @@ use std::time::Instant;
 use squall_queue::client::Client;
 
 use self::judge::{Judge, Page};
-use super::super::ask::Known;
+use super::super::ask::RequestOutcome;
 use super::super::cluster::Cluster;
 use super::super::rooms::{LOAD_ROOM, RoomRequest};
 use super::pace::Slot;
 use super::users::{Tally, User};
-use super::{Clients, FINISH_MAX, JUDGED_EVERY, PATIENCE, Pacer, REST, lock, now_ms};
+use super::{Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY, lock, now_ms};
 
 /// The guarantee that the load checks.
 const PROMISE: &str =
@@ -40,7 +40,7 @@ pub(in super::super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
     let (judge, run) = (Mutex::default(), now_ms());
     let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, judge, run });
-    tally.employ(|| {
+    tally.start_clients(|| {
         let (shared, mut unsaid) = (Arc::clone(&shared), None);
         move |user, slot| shared.say(user, slot, &mut unsaid)
     });
@@ -57,7 +57,7 @@ impl Clients for Shared {
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
         let wait = || {
-            thread::sleep(REST);
+            thread::sleep(RETRY_DELAY);
             Instant::now() < deadline
         };
         while self.tally.is_busy() && wait() {}
@@ -89,7 +89,7 @@ impl Shared {
             text: format!("message {number}"),
             id: id.clone(),
         };
-        let Known::Done(found) = user.change(&request, slot.number, slot) else {
+        let RequestOutcome::Done(found) = user.change(&request, slot.number, slot) else {
             *unsaid = Some(number);
             return;
         };
@@ -123,7 +123,7 @@ impl Shared {
         let newest = lock(&self.judge).newest();
         loop {
             let path = format!("/rooms/{LOAD_ROOM}/messages?since={cursor}");
-            let reply = client.ask(&path, None, PATIENCE).ok().filter(|it| it.status == 200);
+            let reply = client.ask(&path, None, TIMEOUT).ok().filter(|it| it.status == 200);
             let Some(page) = reply.and_then(|it| Page::of(&it.body)) else { return false };
             self.judge(|judge| judge.read(&self.names[at], *cursor, newest, &page));
             let before = std::mem::replace(cursor, page.end());

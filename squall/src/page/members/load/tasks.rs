@@ -8,12 +8,12 @@ use std::thread;
 use std::time::Instant;
 
 use self::batch::Batch;
-use super::super::ask::{Known, WebRequest};
+use super::super::ask::{RequestOutcome, WebRequest};
 use super::super::cluster::Cluster;
 use super::super::tasks::TaskRequest;
 use super::pace::Slot;
 use super::users::{Tally, User};
-use super::{Clients, FINISH_MAX, PATIENCE, Pacer, REST, lock};
+use super::{Clients, FINISH_MAX, TIMEOUT, Pacer, RETRY_DELAY, lock};
 
 /// The type of the load's tasks.
 const KIND: &str = "squall-load";
@@ -33,7 +33,7 @@ struct Shared {
 pub(in super::super) fn tasks(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
     let shared = Arc::new(Shared { tally: Arc::clone(&tally), open: Mutex::default() });
-    tally.employ(|| {
+    tally.start_clients(|| {
         let shared = Arc::clone(&shared);
         move |user, slot| shared.act(user, slot)
     });
@@ -52,12 +52,12 @@ impl Clients for Shared {
         let is_over = || !self.tally.is_busy() && lock(&self.open).is_empty();
         while !is_over() && Instant::now() < deadline {
             let Some(id) = self.next_open() else {
-                thread::sleep(REST);
+                thread::sleep(RETRY_DELAY);
                 continue;
             };
-            let known = TaskRequest::Look { id: id.clone() }.ask_by(&mut client, PATIENCE);
+            let known = TaskRequest::Look { id: id.clone() }.ask_by(&mut client, TIMEOUT);
             if !self.settle(id, &known) {
-                thread::sleep(REST);
+                thread::sleep(RETRY_DELAY);
             }
         }
         self.tally.tell(0);
@@ -71,10 +71,10 @@ impl Shared {
     }
 
     /// Records the status of an accepted task. Returns `true` if it needs no further checks.
-    fn settle(&self, id: String, known: &Known) -> bool {
-        let is_gone = matches!(known, Known::Refused(why) if why == "Task not found");
+    fn settle(&self, id: String, known: &RequestOutcome) -> bool {
+        let is_gone = matches!(known, RequestOutcome::Refused(why) if why == "Task not found");
         let is_over = |status: &str| ["completed", "failed"].contains(&status);
-        let is_settled = is_gone || matches!(known, Known::Done(Some(it)) if is_over(it));
+        let is_settled = is_gone || matches!(known, RequestOutcome::Done(Some(it)) if is_over(it));
         if is_gone {
             self.tally.lose(&[format!("{id} was accepted but has been lost.")]);
         } else if !is_settled {
@@ -95,7 +95,7 @@ impl Shared {
         } else if lock(&self.open).len() < OPEN_MAX {
             let (kind, payload) = (KIND.to_owned(), slot.number.into());
             let task = TaskRequest::Enqueue { kind, payload, key: None };
-            if let Known::Done(id) = user.change(&task, at, slot) {
+            if let RequestOutcome::Done(id) = user.change(&task, at, slot) {
                 lock(&self.open).extend(id);
             }
         }

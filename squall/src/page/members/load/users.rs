@@ -9,10 +9,10 @@ use squall_check::Verdict;
 use squall_queue::client::Client;
 use squall_view::Tone;
 
-use super::super::ask::{Asking, Known, WebRequest};
+use super::super::ask::{Invocation, RequestOutcome, WebRequest};
 use super::super::cluster::Cluster;
 use super::pace::Slot;
-use super::{CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, PATIENCE, Pacer, REST, TOLD_RATE_MAX, lock};
+use super::{CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, TIMEOUT, Pacer, RETRY_DELAY, TOLD_RATE_MAX, lock};
 use crate::out::grouped;
 use crate::page::of_results;
 
@@ -49,7 +49,7 @@ impl Tally {
     }
 
     /// Starts the clients. Each calls its own `act` whenever a request is due.
-    pub(super) fn employ<A>(self: &Arc<Self>, act: impl Fn() -> A)
+    pub(super) fn start_clients<A>(self: &Arc<Self>, act: impl Fn() -> A)
     where
         A: FnMut(&mut User, Slot) + Send + 'static,
     {
@@ -154,35 +154,35 @@ impl User {
     }
 
     /// Sends a request to member `at`, modulo the number of members.
-    pub(super) fn ask(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> Known {
+    pub(super) fn ask(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
         let at = usize::try_from(at).unwrap_or(0) % self.clients.len();
-        let asking = Asking { process: self.process, at, request };
+        let asking = Invocation { process: self.process, at, request };
         let is_told = slot.rate <= KEPT_RATE_MAX
             || slot.rate <= TOLD_RATE_MAX && lock(&self.tally.cluster).is_watched();
         let index = self.tally.count(Counts::next_event);
         if is_told {
             lock(&self.tally.cluster).note_asked(asking, index);
         }
-        let known = request.ask_by(&mut self.clients[at], PATIENCE);
+        let known = request.ask_by(&mut self.clients[at], TIMEOUT);
         let index = self.tally.count(Counts::next_event);
         if is_told {
             lock(&self.tally.cluster).note_known(asking, &known, index);
         }
-        if !matches!(known, Known::Done(_)) {
-            thread::sleep(REST);
+        if !matches!(known, RequestOutcome::Done(_)) {
+            thread::sleep(RETRY_DELAY);
         }
         known
     }
 
     /// Like [`User::ask`], but for writes, whose outcomes are counted.
-    pub(super) fn change(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> Known {
+    pub(super) fn change(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
         let known = self.ask(request, at, slot);
         self.tally.count(|it| match known {
-            Known::Done(_) => it.acknowledged += 1,
-            Known::Refused(_) => it.refused += 1,
-            Known::Unknown(_) => it.unknown += 1,
+            RequestOutcome::Done(_) => it.acknowledged += 1,
+            RequestOutcome::Refused(_) => it.refused += 1,
+            RequestOutcome::Unknown(_) => it.unknown += 1,
         });
-        if matches!(known, Known::Unknown(_)) {
+        if matches!(known, RequestOutcome::Unknown(_)) {
             // After an unknown outcome, continue under a new client id; see `squall_history`.
             self.process += CLIENTS.cast_signed();
         }

@@ -9,18 +9,18 @@ use squall_node::Refusal;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Client, Done, ROOMS_MAX};
-use crate::server::frames::Wish;
+use crate::server::frames::Request;
 
 /// Delay between retries.
-const REST: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Maximum number of deferred requests per client: one for its name and one per room. Further
 /// requests are refused without being deferred.
-const WISHES_MAX: usize = 1 + ROOMS_MAX;
+const DEFERRED_MAX: usize = 1 + ROOMS_MAX;
 
 /// A client's deferred requests, in arrival order.
 #[derive(Default)]
-pub(super) struct Due {
-    wishes: Vec<Wish>,
+pub(super) struct Deferred {
+    wishes: Vec<Request>,
     /// Time of the next retry.
     at: Option<Instant>,
     /// Whether a retry is in progress, in which case the client has already been notified of the
@@ -28,7 +28,7 @@ pub(super) struct Due {
     is_again: bool,
 }
 
-impl Due {
+impl Deferred {
     /// Returns whether no requests are deferred.
     pub(super) const fn is_empty(&self) -> bool {
         self.wishes.is_empty()
@@ -45,16 +45,16 @@ impl Due {
 
     /// Drops the deferred requests that `wish` supersedes. Returns the token of a deferred claim to
     /// the same name: the group may have stored that token, although the client never received it.
-    pub(super) fn replace(&mut self, wish: &Wish) -> Option<String> {
+    pub(super) fn replace(&mut self, wish: &Request) -> Option<String> {
         let mut secret = None;
         self.wishes.retain(|before| match (before, wish) {
-            (Wish::Hello { user: before, token, .. }, Wish::Hello { user, .. }) => {
+            (Request::Hello { user: before, token, .. }, Request::Hello { user, .. }) => {
                 secret = (before == user).then(|| token.clone());
                 false
             }
             (
-                Wish::Join { room: before } | Wish::Resume { room: before, .. },
-                Wish::Join { room } | Wish::Resume { room, .. } | Wish::Leave { room },
+                Request::Join { room: before } | Request::Resume { room: before, .. },
+                Request::Join { room } | Request::Resume { room, .. } | Request::Leave { room },
             ) => before != room,
             _ => true,
         });
@@ -64,16 +64,16 @@ impl Due {
 
 impl Client {
     /// Defers a request and sends the client the reason for the delay.
-    pub(super) async fn postpone(&mut self, wish: Wish, refusal: &Refusal) -> Done {
-        if self.due.wishes.len() < WISHES_MAX {
+    pub(super) async fn postpone(&mut self, wish: Request, refusal: &Refusal) -> Done {
+        if self.due.wishes.len() < DEFERRED_MAX {
             self.due.wishes.push(wish);
         }
-        self.due.at = Some(Instant::now() + REST);
+        self.due.at = Some(Instant::now() + RETRY_DELAY);
         if self.due.is_again { Ok(()) } else { self.refuse(&refusal.text, "unavailable").await }
     }
 
     /// Retries the deferred requests in order, stopping at the first that is deferred again.
-    pub(super) async fn do_due(&mut self) -> Done {
+    pub(super) async fn retry_deferred(&mut self) -> Done {
         (self.due.at, self.due.is_again) = (None, true);
         let mut done = Ok(());
         for wish in std::mem::take(&mut self.due.wishes) {

@@ -2,7 +2,7 @@
 
 use squall_node::Refusal;
 
-use super::super::float::{self, Wrong};
+use super::super::float::{self, FloatError};
 use super::super::{Store, no_request, refused};
 use super::{Args, flag, integer, number, scan_options};
 use crate::words::{Kind, Reply};
@@ -65,8 +65,8 @@ impl Store {
                 float::add(b"0", by).map_err(|_| refused(super::NO_FLOAT))?;
                 let old = self.field(key, field)?.unwrap_or_else(|| b"0".to_vec());
                 let sum = float::add(&old, by).map_err(|wrong| match wrong {
-                    Wrong::NoNumber => refused("hash value is not a float"),
-                    Wrong::TooLong => refused("value has more digits than HINCRBYFLOAT supports"),
+                    FloatError::NoNumber => refused("hash value is not a float"),
+                    FloatError::TooLong => refused("value has more digits than HINCRBYFLOAT supports"),
                 })?;
                 self.set_field(key, field, sum.as_bytes())?;
                 Reply::Value(sum.into_bytes())

@@ -14,13 +14,13 @@ const REPEATS_MAX: i64 = 2_600_000;
 
 /// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Joined {
+enum SetOperation {
     Common,
     All,
     OnlyOfFirst,
 }
 
-impl Joined {
+impl SetOperation {
     fn of(command: &str) -> Self {
         match command.trim_end_matches("store") {
             "sinter" => Self::Common,
@@ -108,7 +108,7 @@ impl Store {
                 flag(true)
             }
             ("sinterstore" | "sunionstore" | "sdiffstore", keys) => {
-                let members = self.joined(Joined::of(command), keys)?;
+                let members = self.joined(SetOperation::of(command), keys)?;
                 self.remove(key);
                 if !members.is_empty() {
                     let mut head = self.opened(key, Kind::Set)?;
@@ -144,7 +144,7 @@ impl Store {
         self.collections.from(head, &[]).map(|(member, _)| member.to_vec()).collect()
     }
 
-    fn joined(&self, how: Joined, keys: &[Vec<u8>]) -> Result<BTreeSet<Vec<u8>>, Refusal> {
+    fn joined(&self, how: SetOperation, keys: &[Vec<u8>]) -> Result<BTreeSet<Vec<u8>>, Refusal> {
         let heads = keys.iter().map(|key| self.collection(key, Kind::Set));
         let mut heads: Vec<Option<Head>> = heads.collect::<Result<_, _>>()?;
         // Skip repeated sets, which would add cost without changing the result.
@@ -157,11 +157,11 @@ impl Store {
         let (first, others) = heads.split_first().ok_or_else(no_request)?;
         let mut members: BTreeSet<Vec<u8>> = all(first).into_iter().collect();
         match how {
-            Joined::All => others.iter().for_each(|other| members.extend(all(other))),
-            Joined::Common => {
+            SetOperation::All => others.iter().for_each(|other| members.extend(all(other))),
+            SetOperation::Common => {
                 members.retain(|member| others.iter().all(|other| has(other, member)));
             }
-            Joined::OnlyOfFirst => {
+            SetOperation::OnlyOfFirst => {
                 members.retain(|member| !others.iter().any(|other| has(other, member)));
             }
         }
@@ -170,7 +170,7 @@ impl Store {
 
     pub(super) fn look_at_set(&self, command: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         if let "sinter" | "sunion" | "sdiff" = command {
-            return Ok(Reply::Set(self.joined(Joined::of(command), args)?.into_iter().collect()));
+            return Ok(Reply::Set(self.joined(SetOperation::of(command), args)?.into_iter().collect()));
         }
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         let head = self.collection(key, Kind::Set)?;

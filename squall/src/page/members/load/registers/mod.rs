@@ -22,7 +22,7 @@ use self::judge::Judge;
 use self::user::{User, key_name};
 use super::super::cluster::Cluster;
 use super::super::keys::LOAD_KEYS;
-use super::{CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, PATIENCE, Pacer, REST, lock};
+use super::{CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY, lock};
 
 /// The number of keys that the clients share.
 const KEYS: u64 = 16;
@@ -92,7 +92,7 @@ impl Clients for Users {
         let Self(shared) = self;
         let deadline = Instant::now() + FINISH_MAX;
         let wait = || {
-            thread::sleep(REST);
+            thread::sleep(RETRY_DELAY);
             Instant::now() < deadline
         };
         while lock(&shared.seen).open > 0 && wait() {}
@@ -136,12 +136,12 @@ impl Shared {
                 let name = key_name(&prefix, key);
                 matches!(client.ask(&[b"DEL", name.as_bytes()]), Ok(Answer::Number(_)))
             };
-            let client = Client::connect(*at, PATIENCE);
+            let client = Client::connect(*at, TIMEOUT);
             if client.is_ok_and(|mut client| (0..KEYS).all(|key| remove(&mut client, key))) {
                 self.prefix.set(prefix).ok();
                 return;
             }
-            thread::sleep(REST);
+            thread::sleep(RETRY_DELAY);
         }
     }
 

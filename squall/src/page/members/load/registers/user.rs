@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use squall_history::{Event, Kind, Process, Value};
 use squall_raft_kv::client::Client;
 
-use super::super::super::ask::{Asking, Known};
+use super::super::super::ask::{Invocation, RequestOutcome};
 use super::super::super::keys::KeyRequest;
 use super::super::pace::Slot;
 use super::super::{KEPT_RATE_MAX, TOLD_RATE_MAX};
 use super::judge::number;
-use super::{CLIENTS, KEYS, PATIENCE, Shared, lock};
+use super::{CLIENTS, KEYS, TIMEOUT, Shared, lock};
 
 /// How long all clients avoid an unresponsive member, if another is available.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);
@@ -96,20 +96,20 @@ impl User {
             note(Kind::Fail, asked);
             return None;
         };
-        let asking = Asking { process, at, request: &request };
+        let asking = Invocation { process, at, request: &request };
         let index = note(Kind::Invoke, asked.clone());
         if is_told {
             lock(&shared.cluster).note_asked(asking, index);
         }
         let mut connection = Some(client);
-        let known = request.ask_on(shared.members[at], &mut connection, PATIENCE);
+        let known = request.ask_on(shared.members[at], &mut connection, TIMEOUT);
         let index = match &known {
-            Known::Done(found) if plan.value.is_none() => {
+            RequestOutcome::Done(found) if plan.value.is_none() => {
                 note(Kind::Ok, found.as_deref().map_or(Value::Nil, number))
             }
-            Known::Done(_) => note(Kind::Ok, asked),
-            Known::Refused(_) => note(Kind::Fail, asked),
-            Known::Unknown(_) => note(Kind::Info, asked),
+            RequestOutcome::Done(_) => note(Kind::Ok, asked),
+            RequestOutcome::Refused(_) => note(Kind::Fail, asked),
+            RequestOutcome::Unknown(_) => note(Kind::Info, asked),
         };
         if is_told {
             lock(&shared.cluster).note_known(asking, &known, index);
@@ -118,10 +118,10 @@ impl User {
             self.avoid(at);
         }
         self.connections[at] = connection;
-        if matches!(known, Known::Unknown(_)) {
+        if matches!(known, RequestOutcome::Unknown(_)) {
             self.forget();
         }
-        matches!(known, Known::Done(_)).then_some(at)
+        matches!(known, RequestOutcome::Done(_)).then_some(at)
     }
 
     /// Switches to a new, unique client id. An id cannot be reused after an operation with an
@@ -143,7 +143,7 @@ impl User {
         order.sort_by_key(|at| is_avoided[*at]);
         order.into_iter().find_map(|at| {
             let open = self.connections[at].take().filter(Client::is_open);
-            let open = open.or_else(|| Client::connect(self.shared.members[at], PATIENCE).ok());
+            let open = open.or_else(|| Client::connect(self.shared.members[at], TIMEOUT).ok());
             if open.is_none() {
                 self.avoid(at);
             }

@@ -8,10 +8,10 @@ use serde_json::json;
 use squall_queue::client::Client;
 use squall_view::Tone;
 
-use super::super::super::ask::{Known, WebRequest};
+use super::super::super::ask::{RequestOutcome, WebRequest};
 use super::super::super::tasks::TaskRequest;
 use super::super::users::Tally;
-use super::super::{PATIENCE, REST, lock, now_ms};
+use super::super::{TIMEOUT, RETRY_DELAY, lock, now_ms};
 use super::KIND;
 use crate::out::grouped;
 
@@ -55,7 +55,7 @@ impl<'s> Batch<'s> {
         while let Some(id) = self.open.pop_front() {
             if !self.look(&id) {
                 self.open.push_back(id);
-                thread::sleep(REST);
+                thread::sleep(RETRY_DELAY);
             }
         }
         let tone = if self.ended.lost == 0 { Tone::Ok } else { Tone::Broken };
@@ -67,16 +67,16 @@ impl<'s> Batch<'s> {
         let payload = json!({ "number": number, "takesMs": TAKES_MS });
         let task = TaskRequest::Enqueue { kind: EXAMPLE.to_owned(), payload, key: Some(key) };
         loop {
-            if let Known::Done(Some(id)) = task.ask_by(&mut self.client, PATIENCE) {
+            if let RequestOutcome::Done(Some(id)) = task.ask_by(&mut self.client, TIMEOUT) {
                 return id;
             }
-            thread::sleep(REST);
+            thread::sleep(RETRY_DELAY);
         }
     }
 
     /// Returns whether the task has finished, and counts its outcome if so.
     fn look(&mut self, id: &str) -> bool {
-        let Ok(reply) = self.client.ask(&format!("/task/{id}"), None, PATIENCE) else {
+        let Ok(reply) = self.client.ask(&format!("/task/{id}"), None, TIMEOUT) else {
             return false;
         };
         match (reply.status, reply.body["status"].as_str()) {

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
-use crate::page::words::Deed;
+use crate::page::words::Action;
 
 /// A worker process, which is killed on drop.
 #[derive(Debug)]
@@ -74,28 +74,28 @@ impl Worker {
 
     /// Executes an action on the worker and describes the result. The outer error is an OS error;
     /// the inner one explains why the action does not apply.
-    pub(super) fn obey(&mut self, deed: &Deed) -> io::Result<Result<String, String>> {
+    pub(super) fn execute(&mut self, deed: &Action) -> io::Result<Result<String, String>> {
         let (name, runs) = (self.name.clone(), self.child.is_some());
         let refused = |why: &str| Ok(Err(format!("{name} {why}")));
         let verb = match deed {
-            Deed::Kill(_) | Deed::Pause(_) | Deed::Resume(_) if !runs => {
+            Action::Kill(_) | Action::Pause(_) | Action::Resume(_) if !runs => {
                 return refused("is not running");
             }
-            Deed::Start(_) if runs => return refused("is already running"),
-            Deed::Kill(_) => {
+            Action::Start(_) if runs => return refused("is already running"),
+            Action::Kill(_) => {
                 self.end();
                 "was killed"
             }
-            Deed::Start(_) | Deed::Restart(_) => {
+            Action::Start(_) | Action::Restart(_) => {
                 self.end();
                 self.begin()?;
                 "restarted"
             }
-            Deed::Pause(_) => {
+            Action::Pause(_) => {
                 self.pause(true)?;
                 "was paused"
             }
-            Deed::Resume(_) => {
+            Action::Resume(_) => {
                 self.pause(false)?;
                 "resumed"
             }
@@ -134,16 +134,16 @@ mod tests {
         let args = vec!["-c".into(), "read end".into()];
         let mut worker =
             Worker::start("worker-1", "/bin/sh".into(), args).expect("the shell starts");
-        let mut says = |deed: fn(String) -> Deed| {
-            let said = worker.obey(&deed("worker-1".to_owned())).expect("no OS error occurs");
+        let mut says = |deed: fn(String) -> Action| {
+            let said = worker.execute(&deed("worker-1".to_owned())).expect("no OS error occurs");
             (said.unwrap_or_else(|why| why), worker.shown()["life"].clone())
         };
         for (deed, text, life) in [
-            (Deed::Start as fn(String) -> Deed, "worker-1 is already running", "up"),
-            (Deed::Pause, "worker-1 was paused.", "paused"),
-            (Deed::Kill, "worker-1 was killed.", "down"),
-            (Deed::Pause, "worker-1 is not running", "down"),
-            (Deed::Start, "worker-1 restarted.", "up"),
+            (Action::Start as fn(String) -> Action, "worker-1 is already running", "up"),
+            (Action::Pause, "worker-1 was paused.", "paused"),
+            (Action::Kill, "worker-1 was killed.", "down"),
+            (Action::Pause, "worker-1 is not running", "down"),
+            (Action::Start, "worker-1 restarted.", "up"),
         ] {
             assert_eq!(says(deed), (text.to_owned(), life.into()));
         }

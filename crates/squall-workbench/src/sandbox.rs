@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use squall_world::{Births, Guard, Plan, Processes, World};
 
-use crate::run::{Build, Residence, RunError, settle_programs};
+use crate::run::{Build, ProcessContext, RunError, settle_programs};
 
 /// Creates a guard that kills a run's processes if this process dies.
 type MakeGuard = fn() -> io::Result<Guard>;
@@ -24,14 +24,14 @@ pub fn guard_programs_with(make: MakeGuard) {
 }
 
 /// The processes of a run and their temporary directory.
-struct House {
+struct Sandbox {
     processes: Processes,
-    folder: Folder,
+    folder: TempDir,
 }
 
-struct Folder(PathBuf);
+struct TempDir(PathBuf);
 
-impl Folder {
+impl TempDir {
     fn new() -> io::Result<Self> {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -44,7 +44,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         fs::remove_dir_all(&self.0).ok();
     }
@@ -53,17 +53,17 @@ impl Drop for Folder {
 /// Adds the plan's external programs to the World as nodes.
 pub(crate) fn settle(build: Build, plan: &Arc<Plan>) -> Result<World, RunError> {
     let environment = |error: io::Error| RunError::Environment(error.to_string());
-    let folder = Folder::new().map_err(environment)?;
+    let folder = TempDir::new().map_err(environment)?;
     let mut guard = GUARDS.get().and_then(|make| make().ok());
     if let Some(guard) = &mut guard {
         guard.owns(&folder.0);
     }
     let processes = Processes::new(guard, Births::AmongOthers).map_err(environment)?;
-    let house = Arc::new(House { processes, folder });
+    let house = Arc::new(Sandbox { processes, folder });
     settle_programs(
         build,
         plan,
-        &Residence {
+        &ProcessContext {
             processes: &house.processes,
             data: &house.folder.0,
             env: &[],

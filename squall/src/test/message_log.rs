@@ -10,7 +10,7 @@ use crate::out::{plain, remark};
 
 /// Selects the output that a run prints to stderr while it is in progress.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Loud {
+pub(crate) struct LogOptions {
     /// Print the nodes' stderr output.
     pub(crate) stderr: bool,
     /// Print messages when they are sent.
@@ -20,18 +20,18 @@ pub(crate) struct Loud {
 }
 
 /// A trace writer that also prints the messages to stderr.
-pub(super) struct Overheard {
+pub(super) struct MessageLogger {
     trace: Box<dyn Write>,
-    loud: Loud,
+    loud: LogOptions,
     /// The incomplete line written so far.
     line: Vec<u8>,
     /// Sender and body of each message in flight, keyed by its trace line number.
     under_way: BTreeMap<u64, (String, String)>,
 }
 
-impl Overheard {
+impl MessageLogger {
     /// Wraps `trace`, or returns it unchanged if no messages are to be printed.
-    pub(super) fn of(trace: Box<dyn Write>, loud: Loud) -> Box<dyn Write> {
+    pub(super) fn of(trace: Box<dyn Write>, loud: LogOptions) -> Box<dyn Write> {
         if !loud.sent && !loud.received {
             return trace;
         }
@@ -63,7 +63,7 @@ impl Overheard {
     }
 }
 
-impl Write for Overheard {
+impl Write for MessageLogger {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.trace.write(bytes)?;
         for piece in bytes[..count].split_inclusive(|&b| b == b'\n') {

@@ -11,7 +11,7 @@ use squall_workbench::{Asked, ByHand, Load, check_by_hand, workloads};
 use squall_world::faults::Act;
 use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, Touched, node_id};
 
-use crate::page::words::{Deed, Fate, Named};
+use crate::page::words::{Action, MessageAction, MessageId};
 
 /// Sender and receiver.
 type Link = (ActorId, ActorId);
@@ -20,49 +20,49 @@ type Link = (ActorId, ActorId);
 ///
 /// # Errors
 /// Returns the reason if the action is not possible at that time.
-pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Deed) -> Result<(), String> {
+pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), String> {
     refuse_if_ended(plan, at_us, deed)?;
-    let mut hands = Hands { plan, at_us };
+    let mut hands = PlanEditor { plan, at_us };
     match deed {
-        Deed::Kill(node) => hands.kill(node, None),
-        Deed::Restart(node) => hands.kill(node, Some(0)),
-        Deed::Start(node) => {
+        Action::Kill(node) => hands.kill(node, None),
+        Action::Restart(node) => hands.kill(node, Some(0)),
+        Action::Start(node) => {
             let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
             hands.end_all("kill", node, &else_why)
         }
-        Deed::Pause(node) => hands.pause(node),
-        Deed::Resume(node) => {
+        Action::Pause(node) => hands.pause(node),
+        Action::Resume(node) => {
             hands.refuse_if_down(node)?;
             hands.end_all("pause", node, "is not paused")
         }
-        Deed::Isolate(nodes) => hands.isolate(nodes),
-        Deed::Cut { from, to, is_one_way } => hands.cut(from, to, *is_one_way),
-        Deed::Heal(nodes) => hands.heal(nodes),
-        Deed::Message(fate, message) => {
+        Action::Isolate(nodes) => hands.isolate(nodes),
+        Action::Cut { from, to, is_one_way } => hands.cut(from, to, *is_one_way),
+        Action::Heal(nodes) => hands.heal(nodes),
+        Action::Message(fate, message) => {
             hands.touch(*fate, message);
             Ok(())
         }
-        Deed::Ask { node, f, args } => hands.ask(node, f, args),
-        Deed::Load(rate) => hands.load(*rate),
-        Deed::Put(_) => Err("this command needs a real queue; try: squall run queue".to_owned()),
-        Deed::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
-        Deed::Split
-        | Deed::Wait(_)
-        | Deed::Step
-        | Deed::Back(_)
-        | Deed::Return
-        | Deed::Status
-        | Deed::Help(_) => Ok(()),
+        Action::Ask { node, f, args } => hands.ask(node, f, args),
+        Action::Load(rate) => hands.load(*rate),
+        Action::Put(_) => Err("this command needs a real queue; try: squall run queue".to_owned()),
+        Action::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
+        Action::Split
+        | Action::Wait(_)
+        | Action::Step
+        | Action::Back(_)
+        | Action::Return
+        | Action::Status
+        | Action::Help(_) => Ok(()),
     }
 }
 
 /// Rejects actions in the final phase, which has no faults and only the clients' final requests.
 /// `finish` is still allowed if the main phase ended on its own.
-fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Deed) -> Result<(), String> {
+fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Action) -> Result<(), String> {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
     let is_ended = match ByHand::of(plan)?.finish_us {
         Some(finish_us) => finish_us <= at_us,
-        None => main_us <= at_us && *deed != Deed::Finish,
+        None => main_us <= at_us && *deed != Action::Finish,
     };
     if is_ended {
         return Err("all faults have ended, and the run can no longer be changed".to_owned());
@@ -95,12 +95,12 @@ fn is_in_force(event: &EventPlan, at_us: u64) -> bool {
     begin.is_some_and(|begin| begin <= at_us && at_us < begin.saturating_add(event.for_us))
 }
 
-struct Hands<'a> {
+struct PlanEditor<'a> {
     plan: &'a mut Plan,
     at_us: u64,
 }
 
-impl Hands<'_> {
+impl PlanEditor<'_> {
     /// Starts a fault. Without a duration, it lasts until the user ends it or the main phase is
     /// over.
     fn begin(&mut self, what: &str, words: Value, for_us: Option<u64>) {
@@ -238,14 +238,14 @@ impl Hands<'_> {
         })
     }
 
-    fn touch(&mut self, fate: Fate, message: &Named) {
-        let Named { from, to, name, link } = message.clone();
+    fn touch(&mut self, fate: MessageAction, message: &MessageId) {
+        let MessageId { from, to, name, link } = message.clone();
         let touched = Touched { from, to, name, k: link, at_us: self.at_us };
         self.plan.edits.push(match fate {
-            Fate::Drop => Edit::Lose(touched),
-            Fate::Hold => Edit::Hold(touched),
-            Fate::Deliver => Edit::Deliver(touched),
-            Fate::Double => Edit::Repeat(touched),
+            MessageAction::Drop => Edit::Lose(touched),
+            MessageAction::Hold => Edit::Hold(touched),
+            MessageAction::Deliver => Edit::Deliver(touched),
+            MessageAction::Double => Edit::Repeat(touched),
         });
     }
 

@@ -8,9 +8,9 @@ use crate::clients::Clients;
 
 /// Clients that panic at the end of the main phase.
 #[derive(Debug)]
-pub(crate) struct Doomed(pub(crate) Clients);
+pub(crate) struct PanickingClients(pub(crate) Clients);
 
-impl Host for Doomed {
+impl Host for PanickingClients {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         let progress = self.0.step(at, input, out);
         let is_over = |output: &Output| matches!(output, Output::Phase(Phase::Heal));

@@ -34,7 +34,7 @@ pub(super) struct Cell(Vec<Word>);
 
 /// The output so far, and the words of the current line.
 #[derive(Debug)]
-pub(super) struct Paper {
+pub(super) struct TextLayout {
     paint: Paint,
     out: String,
     words: Vec<Word>,
@@ -47,7 +47,7 @@ pub(super) struct Paper {
     bullet: Option<String>,
 }
 
-impl Paper {
+impl TextLayout {
     pub(super) fn new(paint: Paint) -> Self {
         Self {
             paint,
