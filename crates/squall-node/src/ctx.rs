@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::driver::{Core, Gate};
+use crate::driver::{Base, Core, Gate};
 use crate::{
     ActorId, Bounds, Check, Disk, DiskError, Duration, Effect, Effects, Instant, Need, Node,
     Policy, Position, Random, Record, Refusal, Sender, View, Wire,
@@ -119,7 +119,7 @@ impl<N: Node> Ctx<'_, N> {
     /// supports them. An announcement is represented as a message from the node to itself that is
     /// not a reply.
     pub fn announce(&mut self, message: &N::Message) {
-        self.core.say(self.core.me, None, message, Some(Gate::Now), self.fx);
+        self.core.base.say(self.core.base.me, None, message, Some(Gate::Now), self.fx);
     }
 
     /// Replies to a request once all of this node's writes so far, including those of this step,
@@ -186,7 +186,7 @@ impl<N: Node> Ctx<'_, N> {
 impl<N: Node> Ctx<'_, N> {
     /// Returns a handle to the node's files.
     pub fn disk(&mut self) -> Files<'_> {
-        let Core { written, halting, .. } = &mut *self.core;
+        let Base { written, halting, .. } = &mut self.core.base;
         Files { written, halting, disk: self.disk, fx: self.fx }
     }
 

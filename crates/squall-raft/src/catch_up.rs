@@ -16,7 +16,7 @@ impl Raft {
     /// the first part of the current one.
     pub(crate) fn on_snapshot_reply(
         &mut self,
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         from: NodeId,
         last: EntryId,
         want: u32,
@@ -39,7 +39,7 @@ impl Raft {
     }
 
     /// Sends the next snapshot part that a follower needs.
-    pub(crate) fn send_part(&mut self, cx: &mut impl Cx, to: NodeId) {
+    pub(crate) fn send_part(&mut self, cx: &mut dyn Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(ReplicationMode::Snapshot { want, .. }) = leader.followers.get(&to).map(|it| it.pace) else {
             return;
@@ -53,7 +53,7 @@ impl Raft {
     }
 
     /// Resends the current part to each follower that has not responded since the last heartbeat.
-    pub(crate) fn repeat_parts(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn repeat_parts(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &mut self.role else { return };
         let mut silent = Vec::new();
         for (&node, follower) in &mut leader.followers {

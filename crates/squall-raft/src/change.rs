@@ -20,7 +20,7 @@ impl Raft {
     ///
     /// # Errors
     /// Returns [`Denied`] and leaves the membership unchanged.
-    pub fn change_members(&mut self, cx: &mut impl Cx, target: &Members) -> Result<Placed, Denied> {
+    pub fn change_members(&mut self, cx: &mut dyn Cx, target: &Members) -> Result<Placed, Denied> {
         let Role::Leader(leader) = &self.role else { return Err(Denied::NotLeader(self.leader)) };
         // Allow one change at a time (D §4.1), and none until this leader has committed an entry in
         // its term. The second condition is missing from the dissertation; Ongaro added it on the
@@ -57,7 +57,7 @@ impl Raft {
     }
 
     /// Appends a membership entry, which takes effect even before it is committed (R §6).
-    fn put_members(&mut self, cx: &mut impl Cx, members: &Members) -> Result<Placed, Denied> {
+    fn put_members(&mut self, cx: &mut dyn Cx, members: &Members) -> Result<Placed, Denied> {
         let mut data = Vec::new();
         members.encode(&mut data);
         let next = self.log.last().index.next();
@@ -73,7 +73,7 @@ impl Raft {
     }
 
     /// Continues a pending membership change after the commit index has advanced.
-    pub(crate) fn go_on_with_members(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn go_on_with_members(&mut self, cx: &mut dyn Cx) {
         if self.log.members_since() > self.commit || !self.is_leader() {
             return;
         }
@@ -113,7 +113,7 @@ impl Raft {
     ///
     /// # Errors
     /// Fails if this member is not the leader, or if `heir` is not another voter.
-    pub fn transfer(&mut self, cx: &mut impl Cx, heir: Option<NodeId>) -> Result<(), Denied> {
+    pub fn transfer(&mut self, cx: &mut dyn Cx, heir: Option<NodeId>) -> Result<(), Denied> {
         let heir = heir.or_else(|| self.most_complete());
         let is_fit = heir.is_some_and(|it| it != self.me && self.log.members().is_voter(it));
         let Role::Leader(leader) = &mut self.role else {
@@ -130,7 +130,7 @@ impl Raft {
 
     /// Sends `TimeoutNow` to the transfer target once it has every entry. If a majority is out of
     /// disk space, the target needs only the committed entries.
-    pub(crate) fn hand_over(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn hand_over(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(heir) = leader.heir else { return };
         let is_stuck = self.room() == Room::None;
@@ -142,7 +142,7 @@ impl Raft {
     }
 
     /// Aborts a leadership transfer that has timed out.
-    pub(crate) fn keep_office(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn keep_office(&mut self, cx: &mut dyn Cx) {
         if let Role::Leader(leader) = &mut self.role
             && leader.heir.take().is_some()
         {

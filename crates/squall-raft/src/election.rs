@@ -11,7 +11,7 @@ use crate::rules::Rule;
 impl Raft {
     /// Resets the election timer to a random duration between one and two election timeouts, so
     /// that two members rarely become candidates at the same time (R §5.2).
-    pub(crate) fn wait_for_leader(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn wait_for_leader(&mut self, cx: &mut dyn Cx) {
         let election = self.config.election;
         let more = cx.random().below(election.0);
         let more = if self.keeps(Rule::DrawPatience) { more } else { 0 };
@@ -22,7 +22,7 @@ impl Raft {
 
     /// Handles the election timer. It may fire early, because it is not reset on every message from
     /// the leader.
-    pub(crate) fn election_timer(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn election_timer(&mut self, cx: &mut dyn Cx) {
         if self.is_leader() {
             return;
         }
@@ -55,7 +55,7 @@ impl Raft {
     }
 
     /// Starts a pre-vote, which tests for a majority without disrupting the group (D §9.6).
-    fn ask_whether(&mut self, cx: &mut impl Cx) {
+    fn ask_whether(&mut self, cx: &mut dyn Cx) {
         self.leader = None;
         self.role = Role::PreCandidate(Quorum::new(self.electorate().need(), 0));
         cx.note("pre-candidate", &|view| view.set("term", self.term.0));
@@ -67,12 +67,12 @@ impl Raft {
     }
 
     /// Responds to a pre-vote request without changing any state.
-    pub(crate) fn on_pre_vote(&self, cx: &mut impl Cx, from: NodeId, term: Term, last: EntryId) {
+    pub(crate) fn on_pre_vote(&self, cx: &mut dyn Cx, from: NodeId, term: Term, last: EntryId) {
         let granted = self.recovery.is_none() && self.is_complete(last);
         self.tell_early(cx, from, (term, Body::PreVoteReply { granted }));
     }
 
-    pub(crate) fn count_pre_vote(&mut self, cx: &mut impl Cx, from: NodeId, granted: bool) {
+    pub(crate) fn count_pre_vote(&mut self, cx: &mut dyn Cx, from: NodeId, granted: bool) {
         let Role::PreCandidate(votes) = &mut self.role else { return };
         count(votes, from, granted);
         if votes.is_reached() {
@@ -84,7 +84,7 @@ impl Raft {
 
     /// Starts an election: increments the term, votes for itself and requests the other votes (R
     /// §5.2). The requests are sent once the term and vote are durable.
-    fn stand(&mut self, cx: &mut impl Cx, is_transfer: bool) {
+    fn stand(&mut self, cx: &mut dyn Cx, is_transfer: bool) {
         self.enter(self.term.next());
         self.vote_for(self.me);
         self.leader = None;
@@ -104,7 +104,7 @@ impl Raft {
 
     /// Counts the candidate's own vote once it is durable, like any other vote. Otherwise a sole
     /// voter could lead a term, forget it in a crash, and allow a second leader in that term.
-    pub(crate) fn count_own_vote(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn count_own_vote(&mut self, cx: &mut dyn Cx) {
         if matches!(self.role, Role::Candidate(_)) && self.is_saved(cx) {
             self.count_vote(cx, self.me, true);
         }
@@ -112,7 +112,7 @@ impl Raft {
 
     /// Handles a vote request for the current term. The vote goes only to the first candidate (R
     /// §5.2) whose log is at least as up to date as this member's (R §5.4.1).
-    pub(crate) fn on_vote(&mut self, cx: &mut impl Cx, from: NodeId, last: EntryId) {
+    pub(crate) fn on_vote(&mut self, cx: &mut dyn Cx, from: NodeId, last: EntryId) {
         let is_free = self.vote.is_none_or(|vote| vote == from) || !self.keeps(Rule::VoteOnce);
         let granted = is_free && self.recovery.is_none() && self.is_complete(last);
         if granted {
@@ -129,7 +129,7 @@ impl Raft {
         last >= self.log.last() || !self.keeps(Rule::VoteForComplete)
     }
 
-    pub(crate) fn count_vote(&mut self, cx: &mut impl Cx, from: NodeId, granted: bool) {
+    pub(crate) fn count_vote(&mut self, cx: &mut dyn Cx, from: NodeId, granted: bool) {
         let Role::Candidate(votes) = &mut self.role else { return };
         count(votes, from, granted);
         if votes.is_reached() {
@@ -141,7 +141,7 @@ impl Raft {
     }
 
     /// Starts an election at the request of a leader that is transferring leadership (D §3.10).
-    pub(crate) fn on_timeout_now(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn on_timeout_now(&mut self, cx: &mut dyn Cx) {
         let is_fit = self.electorate().is_voter(self.me) && self.recovery.is_none();
         if is_fit && !self.is_leader() {
             cx.mark("raft: a member takes over from its leader");

@@ -73,14 +73,14 @@ pub struct Entry {
 
 impl Entry {
     /// Asserts Log Matching (R §5.3): entries with the same index and term are identical.
-    pub(crate) fn claim(&self, cx: &mut impl Cx) {
+    pub(crate) fn claim(&self, cx: &mut dyn Cx) {
         let EntryId { term, index } = self.id;
         let key = mix(term.0) ^ index.0;
         cx.agree("entries of one index and term are the same", key, &|| self.digest());
     }
 
     /// Asserts State Machine Safety (R §5.4.3): all members apply the same entry at this index.
-    pub fn claim_applied(&self, cx: &mut impl Cx) {
+    pub fn claim_applied(&self, cx: &mut dyn Cx) {
         let value = || self.digest() ^ mix(self.id.term.0);
         cx.agree("all apply the same entry at an index", self.id.index.0, &value);
     }

@@ -14,7 +14,7 @@ use crate::snapshot::Received;
 
 impl Raft {
     /// Recognizes the leader of this term, abandons any candidacy and defers elections (R §5.2).
-    fn accept_leader(&mut self, cx: &mut impl Cx, leader: NodeId) {
+    fn accept_leader(&mut self, cx: &mut dyn Cx, leader: NodeId) {
         if self.is_leader() {
             cx.broken("a term has one leader");
             cx.halt(format!("both {leader:?} and this member are leaders in term {}", self.term.0));
@@ -27,7 +27,7 @@ impl Raft {
     }
 
     /// Handles an `AppendEntries` request.
-    pub(crate) fn on_append(&mut self, cx: &mut impl Cx, from: NodeId, append: Append) {
+    pub(crate) fn on_append(&mut self, cx: &mut dyn Cx, from: NodeId, append: Append) {
         self.accept_leader(cx, from);
         let Append { prev, commit, round, entries } = append;
         let last = entries.last().map_or(prev.index, |entry| entry.id.index);
@@ -69,7 +69,7 @@ impl Raft {
     /// Appends entries after `prev` and returns the index up to which the log matches the leader's.
     /// Only conflicting entries are removed, because a delayed message may contain fewer entries
     /// than have arrived since.
-    fn take_in(&mut self, cx: &mut impl Cx, prev: Index, entries: Vec<Entry>) -> Index {
+    fn take_in(&mut self, cx: &mut dyn Cx, prev: Index, entries: Vec<Entry>) -> Index {
         let mut upto = prev;
         for entry in entries {
             let index = entry.id.index;
@@ -97,7 +97,7 @@ impl Raft {
         upto
     }
 
-    fn put(&mut self, cx: &mut impl Cx, entry: Entry, replaces: bool) -> Result<(), DiskError> {
+    fn put(&mut self, cx: &mut dyn Cx, entry: Entry, replaces: bool) -> Result<(), DiskError> {
         if replaces {
             let index = entry.id.index;
             if index <= self.commit {
@@ -115,14 +115,14 @@ impl Raft {
     }
 
     /// Handles a heartbeat. Its commit index covers only entries that this member is known to have.
-    pub(crate) fn on_beat(&mut self, cx: &mut impl Cx, from: NodeId, commit: Index, round: u64) {
+    pub(crate) fn on_beat(&mut self, cx: &mut dyn Cx, from: NodeId, commit: Index, round: u64) {
         self.accept_leader(cx, from);
         self.commit_upto(commit);
         self.tell_early(cx, from, (self.term, Body::BeatReply { round }));
     }
 
     /// Handles a snapshot part from the leader.
-    pub(crate) fn on_snapshot(&mut self, cx: &mut impl Cx, from: NodeId, part: &Part) {
+    pub(crate) fn on_snapshot(&mut self, cx: &mut dyn Cx, from: NodeId, part: &Part) {
         self.accept_leader(cx, from);
         if part.last.index <= self.commit && self.keeps(Rule::SnapshotForward) {
             // The snapshot is stale: this member has already committed everything in it.

@@ -29,7 +29,7 @@ impl Raft {
     /// Takes a snapshot of the state after entry `applied`, with the bytes that `fill` supplies.
     /// Once it is durable, the entries that it covers can be compacted. Does nothing while another
     /// snapshot is being written, sent or received.
-    pub fn keep_snapshot(&mut self, cx: &mut impl Cx, applied: Index, fill: Fill<'_>) {
+    pub fn keep_snapshot(&mut self, cx: &mut dyn Cx, applied: Index, fill: Fill<'_>) {
         if self.begin_snapshot(cx, applied) {
             fill(&mut |bytes: &[u8]| self.extend_snapshot(cx, bytes));
             self.end_snapshot(cx);
@@ -39,7 +39,7 @@ impl Raft {
     /// Begins a snapshot of the state after entry `applied`. Supply its bytes with
     /// [`Raft::extend_snapshot`], in this step or later ones. Returns `false` if it cannot begin,
     /// for example while another snapshot is being written, sent or received.
-    pub fn begin_snapshot(&mut self, cx: &mut impl Cx, applied: Index) -> bool {
+    pub fn begin_snapshot(&mut self, cx: &mut dyn Cx, applied: Index) -> bool {
         let is_sending = matches!(&self.role, Role::Leader(leader) if leader.is_sending());
         let Some(term) = self.log.term_at(applied) else { return false };
         if let Err(error) = self.snapshots.forget_incoming(&mut cx.disk(), self.commit) {
@@ -57,7 +57,7 @@ impl Raft {
     /// Returns the progress of the snapshot being written. A snapshot is abandoned if the disk
     /// fills up or the leader sends a newer one.
     #[must_use]
-    pub fn draft(&self, cx: &impl Cx) -> Draft {
+    pub fn draft(&self, cx: &dyn Cx) -> Draft {
         match self.snapshots.drafted() {
             None => Draft::None,
             Some(written) if written > cx.durable() => Draft::Waits,
@@ -66,14 +66,14 @@ impl Raft {
     }
 
     /// Appends bytes to the snapshot being written. Does nothing if it was abandoned.
-    pub fn extend_snapshot(&mut self, cx: &mut impl Cx, bytes: &[u8]) {
+    pub fn extend_snapshot(&mut self, cx: &mut dyn Cx, bytes: &[u8]) {
         let written = self.snapshots.extend(&mut cx.disk(), bytes);
         self.drafted(cx, written);
     }
 
     /// Finishes the snapshot being written. Once it is durable, the entries that it covers can be
     /// compacted. Returns `false` if it was abandoned.
-    pub fn end_snapshot(&mut self, cx: &mut impl Cx) -> bool {
+    pub fn end_snapshot(&mut self, cx: &mut dyn Cx) -> bool {
         if self.snapshots.drafted().is_none() {
             return false;
         }
@@ -89,7 +89,7 @@ impl Raft {
         true
     }
 
-    fn drafted(&mut self, cx: &mut impl Cx, outcome: Result<(), DiskError>) -> bool {
+    fn drafted(&mut self, cx: &mut dyn Cx, outcome: Result<(), DiskError>) -> bool {
         match &outcome {
             Ok(()) => {}
             // The disk is full, so keep the log and the previous snapshot.
@@ -106,7 +106,7 @@ impl Raft {
 /// Installing durable snapshots.
 impl Raft {
     /// Installs the pending snapshot if it is covered by the durable position.
-    pub(crate) fn settle(&mut self, cx: &mut impl Cx, durable: Position) {
+    pub(crate) fn settle(&mut self, cx: &mut dyn Cx, durable: Position) {
         match self.snapshots.settle(&mut cx.disk(), durable) {
             Ok(true) => self.use_snapshot(cx),
             Ok(false) => {}
@@ -115,7 +115,7 @@ impl Raft {
     }
 
     /// Switches to a new snapshot, local or from the leader, and discards the entries it covers.
-    fn use_snapshot(&mut self, cx: &mut impl Cx) {
+    fn use_snapshot(&mut self, cx: &mut dyn Cx) {
         let last = self.snapshot().last;
         let has_it = self.log.term_at(last.index) == Some(last.term);
         if has_it && self.keeps(Rule::KeepSuffix) {
@@ -144,7 +144,7 @@ impl Raft {
     }
 
     /// Advances the commit index to the installed snapshot and acknowledges it to the leader.
-    fn replaced(&mut self, cx: &mut impl Cx) {
+    fn replaced(&mut self, cx: &mut dyn Cx) {
         if self.snapshot().last.index < self.commit {
             cx.broken("a state never goes back");
         }

@@ -194,7 +194,7 @@ impl Leader {
 impl Raft {
     /// Becomes the leader after winning an election. Appends a no-op entry, which commits any
     /// entries left over from earlier terms (R §8).
-    pub(crate) fn lead(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn lead(&mut self, cx: &mut dyn Cx) {
         let last = self.log.last().index;
         let others = self.log.members().everybody().into_iter().filter(|&node| node != self.me);
         self.role = Role::Leader(alloc::boxed::Box::new(Leader {
@@ -223,7 +223,7 @@ impl Raft {
 
     /// Steps down unless a majority has responded since the last check. Such a leader may have been
     /// replaced, and would keep its clients waiting in vain (D §6.2).
-    pub(crate) fn count_followers(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn count_followers(&mut self, cx: &mut dyn Cx) {
         let me = self.me;
         let Role::Leader(leader) = &self.role else { return };
         let is_heard = |node: NodeId| {
@@ -245,7 +245,7 @@ impl Raft {
     /// Sends heartbeats to followers that were not sent entries, and to those that have not
     /// responded since the last quorum check: unlike an append response, a heartbeat response does
     /// not wait for the disk. Also resends unacknowledged entries.
-    pub(crate) fn beat(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn beat(&mut self, cx: &mut dyn Cx) {
         cx.arm(self.config.beat, Timer::Beat(self.term));
         let Role::Leader(leader) = &mut self.role else { return };
         let (round, commit) = (leader.reads.round(), self.commit);
@@ -273,7 +273,7 @@ impl Raft {
 
     /// Sends the commit index to each follower as soon as it has those entries, instead of with the
     /// next heartbeat. Use this when the followers' clients are waiting for the commit.
-    pub fn tell_commit(&mut self, cx: &mut impl Cx) {
+    pub fn tell_commit(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &mut self.role else { return };
         leader.urgent = self.commit;
         let has_it = leader.followers.iter().filter(|(_, it)| it.matched >= self.commit);
@@ -281,7 +281,7 @@ impl Raft {
         ready.into_iter().for_each(|node| self.tell_one(cx, node));
     }
 
-    fn tell_one(&self, cx: &mut impl Cx, to: NodeId) {
+    fn tell_one(&self, cx: &mut dyn Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(follower) = leader.followers.get(&to) else { return };
         let commit = commit_told(follower, self.commit, &self.config);
@@ -305,7 +305,7 @@ impl Raft {
     /// leader's disk does not delay replication (D §10.2.1).
     pub(crate) fn add(
         &mut self,
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         kind: Kind,
         data: Bytes,
     ) -> Result<Placed, Denied> {
@@ -344,7 +344,7 @@ impl Raft {
     }
 
     /// Sends each follower its missing entries, subject to flow control.
-    pub fn flush(&mut self, cx: &mut impl Cx) {
+    pub fn flush(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
         let wants =
@@ -358,7 +358,7 @@ impl Raft {
         }
     }
 
-    fn send_entries(&mut self, cx: &mut impl Cx, to: NodeId) {
+    fn send_entries(&mut self, cx: &mut dyn Cx, to: NodeId) {
         let last = self.log.last().index;
         loop {
             let Role::Leader(leader) = &mut self.role else { return };
@@ -405,7 +405,7 @@ impl Raft {
     /// Handles a follower's response to an append request.
     pub(crate) fn on_append_reply(
         &mut self,
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         from: NodeId,
         outcome: Appended,
         round: u64,
@@ -459,7 +459,7 @@ impl Raft {
 
     /// Handles a follower's rejection of the entries after `prev`. `has` holds the conflicting term
     /// and its first index, or term 0 if the follower's log is too short.
-    fn refused(&mut self, cx: &mut impl Cx, from: NodeId, prev: Index, has: (Term, Index)) {
+    fn refused(&mut self, cx: &mut dyn Cx, from: NodeId, prev: Index, has: (Term, Index)) {
         let keeps = |rule: Rule| rule.holds(self.config.without);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
@@ -484,7 +484,7 @@ impl Raft {
     }
 
     /// Counts the leader's own entries toward the majority once they are durable.
-    pub(crate) fn count_own(&mut self, cx: &mut impl Cx, durable: Position) {
+    pub(crate) fn count_own(&mut self, cx: &mut dyn Cx, durable: Position) {
         let Role::Leader(leader) = &mut self.role else { return };
         while let Some(&(position, index)) = leader.writing.front()
             && position <= durable
@@ -497,7 +497,7 @@ impl Raft {
 
     /// Commits the last entry stored on a majority, if it is from the current term. Entries from
     /// earlier terms are committed only indirectly (R §5.4.2, Figure 8).
-    fn maybe_commit(&mut self, cx: &mut impl Cx) {
+    fn maybe_commit(&mut self, cx: &mut dyn Cx) {
         let (me, is_strict) = (self.me, self.keeps(Rule::OwnTermCommits));
         let Role::Leader(leader) = &self.role else { return };
         if self.commit == self.log.last().index {

@@ -143,7 +143,7 @@ impl Raft {
     /// # Errors
     /// Fails if the disk is unreadable or corrupt. The member must not participate in that case.
     pub fn open(
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         me: NodeId,
         config: Config,
         members: &Members,
@@ -192,7 +192,7 @@ impl Raft {
     }
 
     /// Handles one input.
-    pub fn step(&mut self, cx: &mut impl Cx, input: Input) {
+    pub fn step(&mut self, cx: &mut dyn Cx, input: Input) {
         match input {
             Input::Message { from, message } => self.on_message(cx, from, message),
             // The leader may have timed out, or an election may have failed.
@@ -213,7 +213,7 @@ impl Raft {
 
     /// Dispatches a message. A newer term is adopted first (R §5.1), unless the message is a vote
     /// request that would disrupt a healthy leader.
-    fn on_message(&mut self, cx: &mut impl Cx, from: NodeId, Message { term, body }: Message) {
+    fn on_message(&mut self, cx: &mut dyn Cx, from: NodeId, Message { term, body }: Message) {
         match body {
             Body::Recover { nonce } => return self.on_recover(cx, from, nonce),
             Body::RecoverReply { nonce } => {
@@ -271,7 +271,7 @@ impl Raft {
     }
 
     /// Becomes or remains a follower, of `leader` if known.
-    pub(crate) fn follow(&mut self, cx: &mut impl Cx, term: Term, leader: Option<NodeId>) {
+    pub(crate) fn follow(&mut self, cx: &mut dyn Cx, term: Term, leader: Option<NodeId>) {
         if term > self.term {
             self.enter(term);
         }
@@ -298,7 +298,7 @@ impl Raft {
 
     /// Persists the term and vote together, at most once per step. The step's messages are held
     /// until this write is durable.
-    fn save(&mut self, cx: &mut impl Cx) {
+    fn save(&mut self, cx: &mut dyn Cx) {
         if self.saved.is_some() {
             return;
         }
@@ -322,7 +322,7 @@ impl Raft {
 
     /// Sends a message once all writes so far and all writes of this step are durable, including
     /// that of [`Raft::save`].
-    pub(crate) fn tell(&self, cx: &mut impl Cx, to: NodeId, body: Body) {
+    pub(crate) fn tell(&self, cx: &mut dyn Cx, to: NodeId, body: Body) {
         let message = Message { term: self.term, body };
         if self.keeps(Rule::DurableFirst) {
             cx.send(to, message);
@@ -332,12 +332,12 @@ impl Raft {
     }
 
     /// Returns whether the term and vote are durable.
-    pub(crate) fn is_saved(&self, cx: &impl Cx) -> bool {
+    pub(crate) fn is_saved(&self, cx: &dyn Cx) -> bool {
         self.saved.is_some_and(|saved| saved <= cx.durable())
     }
 
     /// Sends a message that requires only the term to be durable.
-    pub(crate) fn tell_early(&self, cx: &mut impl Cx, to: NodeId, (term, body): (Term, Body)) {
+    pub(crate) fn tell_early(&self, cx: &mut dyn Cx, to: NodeId, (term, body): (Term, Body)) {
         let message = Message { term, body };
         if self.is_saved(cx) {
             cx.send_early(to, message);
@@ -348,7 +348,7 @@ impl Raft {
     }
 
     /// Handles a disk error. A full disk is not fatal, because cleanup can be retried later.
-    pub(crate) fn failed(&mut self, cx: &mut impl Cx, what: &str, error: &DiskError) {
+    pub(crate) fn failed(&mut self, cx: &mut dyn Cx, what: &str, error: &DiskError) {
         if *error == DiskError::Full {
             self.is_full = true;
             return;
@@ -366,7 +366,7 @@ impl Raft {
         term == self.term && matches!(self.role, Role::Leader(_))
     }
 
-    pub(crate) fn synced(&mut self, cx: &mut impl Cx, durable: Position) {
+    pub(crate) fn synced(&mut self, cx: &mut dyn Cx, durable: Position) {
         self.count_own_vote(cx);
         self.count_own(cx, durable);
         self.settle(cx, durable);
@@ -379,7 +379,7 @@ impl Raft {
     ///
     /// # Errors
     /// Returns [`Denied`] if the command was not appended.
-    pub fn propose(&mut self, cx: &mut impl Cx, command: &[u8]) -> Result<Placed, Denied> {
+    pub fn propose(&mut self, cx: &mut dyn Cx, command: &[u8]) -> Result<Placed, Denied> {
         self.add(cx, Kind::Command, Bytes::from(command))
     }
 
@@ -426,7 +426,7 @@ impl Raft {
     /// Fails if the disk is unreadable or corrupt.
     pub fn entries(
         &self,
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         from: Index,
         bytes: usize,
     ) -> Result<Vec<Entry>, DiskError> {
@@ -462,7 +462,7 @@ impl Raft {
     ///
     /// # Errors
     /// Fails if the disk is unreadable or corrupt.
-    pub fn snapshot_piece(&self, cx: &mut impl Cx, n: u32) -> Result<Option<Bytes>, DiskError> {
+    pub fn snapshot_piece(&self, cx: &mut dyn Cx, n: u32) -> Result<Option<Bytes>, DiskError> {
         // Skip the first part, which holds the metadata.
         let part = self.snapshots.part(cx.disk(), n.saturating_add(1))?;
         Ok(part.map(|part| part.data))

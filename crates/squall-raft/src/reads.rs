@@ -38,7 +38,7 @@ impl Raft {
     ///
     /// # Errors
     /// Fails if this member is not the leader.
-    pub fn read(&mut self, cx: &mut impl Cx, token: u64) -> Result<(), Denied> {
+    pub fn read(&mut self, cx: &mut dyn Cx, token: u64) -> Result<(), Denied> {
         let is_trusting = !self.keeps(Rule::ConfirmReads);
         let Role::Leader(leader) = &mut self.role else {
             return Err(Denied::NotLeader(self.leader));
@@ -70,7 +70,7 @@ impl Raft {
     }
 
     /// Starts a round if reads are waiting and no round is in progress.
-    pub(crate) fn ask_for_reads(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn ask_for_reads(&mut self, cx: &mut dyn Cx) {
         let (term, commit) = (self.term, self.commit);
         let may_read =
             |first: Index| commit >= first || !Rule::ReadAfterFirst.holds(self.config.without);
@@ -97,7 +97,7 @@ impl Raft {
     }
 
     /// Records that a follower has acknowledged this leader in `round`.
-    pub(crate) fn follower_answers(&mut self, cx: &mut impl Cx, from: NodeId, round: u64) {
+    pub(crate) fn follower_answers(&mut self, cx: &mut dyn Cx, from: NodeId, round: u64) {
         let is_strict = self.keeps(Rule::CountRounds);
         let Role::Leader(leader) = &mut self.role else { return };
         let round = if is_strict { round } else { leader.reads.round };
@@ -106,7 +106,7 @@ impl Raft {
         self.confirm(cx);
     }
 
-    fn confirm(&mut self, cx: &mut impl Cx) {
+    fn confirm(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let current = leader.reads.round;
         let round = |node: NodeId| {

@@ -38,7 +38,7 @@ pub(crate) struct Recovery {
 
 impl Recovery {
     /// Loads the recovery state from disk, if a recovery is in progress.
-    pub(crate) fn open(cx: &mut impl Cx) -> Result<Option<Self>, DiskError> {
+    pub(crate) fn open(cx: &mut dyn Cx) -> Result<Option<Self>, DiskError> {
         let Some(cell) = cx.disk().get(CELL)?.filter(|cell| !cell.is_empty()) else {
             return Ok(None);
         };
@@ -48,7 +48,7 @@ impl Recovery {
         Ok(Some(Self { begun: Term(begun), ..Self::asking(cx) }))
     }
 
-    fn asking(cx: &impl Cx) -> Self {
+    fn asking(cx: &dyn Cx) -> Self {
         Self { nonce: cx.random().next_u64(), ..Self::default() }
     }
 
@@ -62,7 +62,7 @@ impl Raft {
     /// Starts recovery as the replacement for a member with the same ID that lost its disk. The
     /// member neither votes nor campaigns until it has caught up, which requires a response from
     /// every other member. Does nothing unless the disk is empty.
-    pub fn recover(&mut self, cx: &mut impl Cx) {
+    pub fn recover(&mut self, cx: &mut dyn Cx) {
         let is_blank = self.term == Term(0) && self.log.last() == EntryId::default();
         if !is_blank || self.recovery.is_some() || !self.keeps(Rule::RecoverFirst) {
             return;
@@ -73,7 +73,7 @@ impl Raft {
     }
 
     /// Asks all other members for their terms.
-    pub(crate) fn ask_terms(&self, cx: &mut impl Cx) {
+    pub(crate) fn ask_terms(&self, cx: &mut dyn Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| it.is_asking()) else { return };
         for node in self.log.members().everybody().into_iter().filter(|&node| node != self.me) {
             self.tell(cx, node, Body::Recover { nonce: recovery.nonce });
@@ -82,7 +82,7 @@ impl Raft {
 
     /// Responds to a recovery request with this member's durable term. A member that is itself
     /// recovering sends `RecoverToo` while it collects terms, and then nothing until it is done.
-    pub(crate) fn on_recover(&self, cx: &mut impl Cx, from: NodeId, nonce: u64) {
+    pub(crate) fn on_recover(&self, cx: &mut dyn Cx, from: NodeId, nonce: u64) {
         match &self.recovery {
             None => self.tell(cx, from, Body::RecoverReply { nonce }),
             Some(ours) if ours.is_asking() => self.tell(cx, from, Body::RecoverToo { nonce }),
@@ -92,7 +92,7 @@ impl Raft {
 
     pub(crate) fn on_recover_reply(
         &mut self,
-        cx: &mut impl Cx,
+        cx: &mut dyn Cx,
         from: NodeId,
         nonce: u64,
         term: Option<Term>,
@@ -122,7 +122,7 @@ impl Raft {
     }
 
     /// Ends recovery once the member has every entry that it may have acknowledged.
-    pub(crate) fn end_recovery(&mut self, cx: &mut impl Cx) {
+    pub(crate) fn end_recovery(&mut self, cx: &mut dyn Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| !it.is_asking()) else { return };
         if self.log.term_at(self.commit).is_some_and(|term| term >= recovery.begun) {
             cx.mark("raft: a member that had lost its disk counts again");
@@ -131,7 +131,7 @@ impl Raft {
         }
     }
 
-    fn keep_recovery(&mut self, cx: &mut impl Cx) {
+    fn keep_recovery(&mut self, cx: &mut dyn Cx) {
         let mut cell = alloc::vec::Vec::new();
         self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.begun.0));
         if let Err(error) = cx.disk().put(CELL, &cell) {

@@ -47,12 +47,12 @@ mod remark;
 mod told_time;
 
 use squall_disk::{FileDevice, MemoryDevice, Store};
-use squall_node::Node;
+use squall_node::{Driver, Launcher, Node, Rules};
 
 pub use json::Json;
 pub use options::{Options, ServeError};
 pub use outside::{Outside, Stdio};
-use process::{Process, Storage};
+use process::{Process, Start, Storage};
 pub use told_time::ToldTime;
 
 /// Runs a node on stdin and stdout until stdin is closed.
@@ -60,9 +60,21 @@ pub use told_time::ToldTime;
 /// # Errors
 /// Returns an error if the disk or stdout fails.
 pub fn serve<N: Node>(factory: impl Fn() -> N, options: &Options) -> Result<(), ServeError> {
+    serve_stdio(&|identity| Box::new(Driver::new(factory(), identity, Rules::default())), options)
+}
+
+/// Like [`serve`], for a node whose type is erased.
+///
+/// # Errors
+/// If the disk or stdout fails.
+pub fn serve_launcher(launcher: &Launcher, options: &Options) -> Result<(), ServeError> {
+    serve_stdio(&|identity| launcher.start(identity, Rules::default()), options)
+}
+
+fn serve_stdio(start: Start<'_>, options: &Options) -> Result<(), ServeError> {
     let is_virtual = options.timer && std::env::var_os("SQUALL_TURNS").is_some_and(|it| it == "1");
     // In virtual time, a kill loses nothing that has reached the OS, so skip the fsyncs.
-    let process = Process::new(factory, options, open_disk(options, !is_virtual)?);
+    let process = Process::new(start, options, open_disk(options, !is_virtual)?);
     match (options.timer, is_virtual) {
         (true, true) => turn(&mut ToldTime::new(Stdio::new()).saying_turns(), process),
         (true, false) => turn(&mut ToldTime::new(Stdio::new()), process),
@@ -79,7 +91,8 @@ pub fn serve_in<N: Node>(
     factory: impl Fn() -> N,
     options: &Options,
 ) -> Result<(), ServeError> {
-    turn(outside, Process::new(factory, options, open_disk(options, true)?))
+    let start: Start<'_> = &|identity| Box::new(Driver::new(factory(), identity, Rules::default()));
+    turn(outside, Process::new(start, options, open_disk(options, true)?))
 }
 
 fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>, ServeError> {
@@ -91,9 +104,9 @@ fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>
 }
 
 /// Runs turns until the input ends. Each turn waits, steps the node, syncs and writes.
-fn turn<N: Node, F: Fn() -> N>(
+fn turn(
     outside: &mut dyn Outside,
-    mut process: Process<N, F>,
+    mut process: Process<'_>,
 ) -> Result<(), ServeError> {
     let mut input = Lines::default();
     loop {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use squall_disk::{Device, Store};
 use squall_node::{
-    Arrival, Check, Disk, DiskError, Driver, DriverInput, Effect, Effects, EventNo, Form, Identity,
-    Instant, Lineage, Moment, Node, Outgoing, Position, Refusal, Roster, Rules, Timers, code,
+    Arrival, Check, Disk, DiskError, Drive, DriverInput, Effect, Effects, EventNo, Form, Identity,
+    Instant, Lineage, Moment, Outgoing, Position, Refusal, Roster, Timers, code,
     draw_key, error_body, hash_text, splice_ids,
 };
 use squall_wire::{BINARY_NAME, Line, decode_binary, parse_line, write_binary, write_node_line};
@@ -40,14 +40,17 @@ impl<D: Device> Storage for Store<D> {
     }
 }
 
+/// Creates the node's driver once `init` has arrived.
+pub(crate) type Start<'n> = &'n dyn Fn(Identity) -> Box<dyn Drive + 'n>;
+
 /// A process, before and after `init`.
-pub(crate) struct Process<N: Node, F> {
-    factory: F,
+pub(crate) struct Process<'n> {
+    start: Start<'n>,
     seed: u64,
     disk: Box<dyn Storage>,
     /// Whether the disk outlives the process.
     is_durable: bool,
-    life: Option<Life<N>>,
+    life: Option<Life<'n>>,
     /// Lines that arrived before `init`.
     early: Vec<Vec<u8>>,
     fx: Effects,
@@ -60,18 +63,18 @@ pub(crate) struct Process<N: Node, F> {
 }
 
 /// An initialized node.
-struct Life<N: Node> {
-    driver: Driver<N>,
+struct Life<'n> {
+    driver: Box<dyn Drive + 'n>,
     name: String,
     key: Lineage,
     events: u64,
     timers: Timers,
 }
 
-impl<N: Node, F: Fn() -> N> Process<N, F> {
-    pub(crate) fn new(factory: F, options: &Options, disk: Box<dyn Storage>) -> Self {
+impl<'n> Process<'n> {
+    pub(crate) fn new(start: Start<'n>, options: &Options, disk: Box<dyn Storage>) -> Self {
         Self {
-            factory,
+            start,
             seed: options.seed,
             disk,
             is_durable: options.data.is_some(),
@@ -200,7 +203,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         }
     }
 
-    fn begin(&mut self, init: &Init<'_>) -> Result<Life<N>, DiskError> {
+    fn begin(&mut self, init: &Init<'_>) -> Result<Life<'n>, DiskError> {
         // With an in-memory disk, there is never a previous incarnation.
         let incarnation = if self.is_durable { self.disk.count_life()? } else { 0 };
         let mut roster = Roster::new();
@@ -216,7 +219,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
         let name = init.node_id.clone().into_owned();
         let key = draw_key(self.seed, DOMAIN_STDIO, hash_text(&name), u64::from(incarnation));
         Ok(Life {
-            driver: Driver::new((self.factory)(), identity, Rules::default()),
+            driver: (self.start)(identity),
             name,
             key: Lineage(key),
             events: 0,
@@ -302,7 +305,7 @@ impl<N: Node, F: Fn() -> N> Process<N, F> {
     }
 }
 
-impl<N: Node> Life<N> {
+impl Life<'_> {
     /// Appends a message as a line.
     fn write(&self, message: &Outgoing, body: &mut Vec<u8>, out: &mut Vec<u8>) {
         let to = self.driver.name(message.to).unwrap_or_default();

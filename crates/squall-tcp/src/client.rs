@@ -21,9 +21,7 @@ const UNSENT_BYTES_MAX: usize = 1 << 20;
 /// - `asking` is the total size of its unanswered requests.
 /// - `window` limits the outstanding requests. It grows with each response, if their size permits.
 #[derive(Debug)]
-pub(crate) struct Client<C> {
-    /// The door's per-connection state.
-    pub(crate) state: C,
+pub(crate) struct Client {
     pub(crate) actor: ActorId,
     pub(crate) stage: Stage,
     /// Whether reading is paused by flow control and must be resumed later.
@@ -67,11 +65,10 @@ pub(crate) enum Stage {
     Drains,
 }
 
-impl<C: Default> Client<C> {
+impl Client {
     /// Creates a client whose name has already been used for `asked` requests.
     pub(crate) fn new(actor: ActorId, asked: u64) -> Self {
         Self {
-            state: C::default(),
             actor,
             stage: Stage::Talks,
             is_held: false,
@@ -86,9 +83,7 @@ impl<C: Default> Client<C> {
             window: WINDOW_START,
         }
     }
-}
 
-impl<C> Client<C> {
     /// Returns the ID of the latest request.
     pub(crate) const fn asked(&self) -> u64 {
         self.asked

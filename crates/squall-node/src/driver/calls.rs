@@ -1,16 +1,12 @@
 //! The call table: requests, retries, replies and quorums.
 
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::core::{Core, Draft, Gate, with_ids};
-use super::timers::Due;
-use super::{Arrival, Token};
-use crate::ctx::{Ask, name_of};
-use crate::{
-    ActorId, CallError, Duration, Effect, Effects, Input, Node, Policy, Position, Quorum,
-    QuorumOutcome, QuorumResult, Refusal, Wire, code, scan_error,
-};
+use super::base::{Base, Draft, Gate, with_ids};
+use super::Token;
+use crate::{ActorId, Duration, Effects, Need, Policy, Position, Quorum, QuorumResult};
 
 /// The id of a call, unique within one incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,8 +17,7 @@ const ATTEMPTS_REMEMBERED_MAX: usize = 256;
 
 /// An open call.
 #[derive(Clone)]
-pub(super) struct Call<P, M> {
-    pending: P,
+pub(super) struct Call {
     draft: Draft,
     policy: Policy,
     /// The position that must be durable before any attempt is sent.
@@ -31,77 +26,111 @@ pub(super) struct Call<P, M> {
     msg_ids: Vec<u64>,
     timer: Option<Token>,
     hedge: Option<Token>,
-    whom: Recipients<M>,
+    whom: Recipients,
 }
 
 /// The recipients of a call.
 #[derive(Clone)]
-enum Recipients<M> {
+enum Recipients {
     One(ActorId),
-    Many(Round<M>),
+    Many(Round),
 }
 
 /// A quorum call.
 #[derive(Clone)]
-struct Round<M> {
+struct Round {
     peers: Vec<ActorId>,
     quorum: Quorum,
     /// Whether the caller's own vote has yet to be counted.
     awaits_self: bool,
-    counts: Option<fn(&M) -> bool>,
-    answers: Vec<(ActorId, M)>,
-    refusals: Vec<(ActorId, Refusal)>,
 }
 
-impl<N: Node> Core<N> {
-    pub(crate) fn call(
-        &mut self,
-        to: ActorId,
-        message: &N::Message,
-        policy: Policy,
-        pending: N::Pending,
-        fx: &mut Effects,
-    ) {
-        self.open(Recipients::One(to), message, policy, pending, fx);
+/// The purpose of a call's timer.
+#[derive(Clone, Copy)]
+pub(super) enum CallTimer {
+    /// The current attempt has timed out.
+    Attempt(CallId),
+    /// The backoff before the next attempt has elapsed.
+    Retry(CallId),
+    /// A hedged copy of the request is due.
+    Hedge(CallId),
+}
+
+impl Base {
+    /// Starts a call to one recipient.
+    pub(super) fn open_call(&mut self, to: ActorId, draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+        self.open(Recipients::One(to), draft, policy, fx)
     }
 
-    pub(crate) fn call_quorum(
-        &mut self,
-        ask: Ask<'_, N>,
-        message: &N::Message,
-        pending: N::Pending,
-        fx: &mut Effects,
-    ) {
-        let awaits_self = ask.peers.contains(&self.me) || ask.need.has_member(self.me);
-        let mut peers: Vec<_> = ask.peers.iter().copied().filter(|&p| p != self.me).collect();
+    /// Starts a quorum call.
+    pub(super) fn open_quorum(&mut self, (peers, need): (&[ActorId], Need), draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+        let awaits_self = peers.contains(&self.me) || need.has_member(self.me);
+        let mut peers: Vec<_> = peers.iter().copied().filter(|&p| p != self.me).collect();
         peers.sort_unstable();
         peers.dedup();
-        let round = Round {
-            quorum: Quorum::new(ask.need, peers.len() + usize::from(awaits_self)),
-            peers,
-            awaits_self,
-            counts: ask.counts,
-            answers: Vec::new(),
-            refusals: Vec::new(),
-        };
-        self.open(Recipients::Many(round), message, ask.policy, pending, fx);
+        let quorum = Quorum::new(need, peers.len() + usize::from(awaits_self));
+        self.open(Recipients::Many(Round { peers, quorum, awaits_self }), draft, policy, fx)
     }
+
+    /// Whether a quorum call is still waiting for a response from this peer.
+    pub(super) fn awaits(&mut self, id: CallId, peer: ActorId) -> bool {
+        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else { return false };
+        round.peers.contains(&peer) && !round.quorum.has_heard(peer)
+    }
+
+    /// Counts a peer's response to a quorum call.
+    pub(super) fn count(&mut self, id: CallId, peer: ActorId, is_yes: bool) {
+        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else { return };
+        if is_yes {
+            round.quorum.yes(peer);
+        } else {
+            round.quorum.no(peer);
+        }
+        self.judge(id);
+    }
+
+    /// Handles a timer if it belongs to an open call, and returns whether it did.
+    pub(super) fn call_timer(&mut self, token: Token, fx: &mut Effects) -> bool {
+        match self.call_timers.remove(&token) {
+            Some(CallTimer::Attempt(call)) => self.attempt_over(call, fx),
+            Some(CallTimer::Retry(call)) => self.attempt(call, fx),
+            Some(CallTimer::Hedge(call)) => self.copy(call, fx),
+            None => return false,
+        }
+        true
+    }
+
+    /// Removes a call and cancels its timers.
+    pub(super) fn close(&mut self, id: CallId) {
+        let Some(call) = self.calls.remove(&id) else { return };
+        self.quorums.remove(&id);
+        for msg_id in &call.msg_ids {
+            self.by_msg.remove(msg_id);
+        }
+        for token in [call.timer, call.hedge].into_iter().flatten() {
+            self.call_timers.remove(&token);
+        }
+    }
+
+    fn finish(&mut self, id: CallId, result: QuorumResult) {
+        self.close(id);
+        self.finished.push((id, result));
+    }
+
+    fn arm_due(&mut self, after: Duration, due: CallTimer, name: Option<String>, fx: &mut Effects) -> Token {
+        let token = self.request_timer(after, name, fx);
+        self.call_timers.push(token, due);
+        token
+    }
+
 
     fn open(
         &mut self,
-        whom: Recipients<N::Message>,
-        message: &N::Message,
-        policy: Policy,
-        pending: N::Pending,
-        fx: &mut Effects,
-    ) {
-        let mut body = Vec::new();
-        message.encode(&mut body);
-        let draft = Draft { name: name_of(message), form: message.form(), body };
+        whom: Recipients,
+        draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
         self.call_ids += 1;
         let id = CallId(self.call_ids);
         let call = Call {
-            pending,
             draft,
             policy,
             position: None,
@@ -117,19 +146,20 @@ impl<N: Node> Core<N> {
         self.calls.push(id, call);
         self.fresh.push(id);
         self.attempt(id, fx);
+        id
     }
 
     /// Starts the next attempt of a call, addressed to every recipient that has not replied yet.
-    pub(super) fn attempt(&mut self, id: CallId, fx: &mut Effects) {
+    fn attempt(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         call.attempts = call.attempts.saturating_add(1);
         let (timeout, is_first) = (call.policy.timeout, call.attempts == 1);
         let hedge_after = call.policy.hedge_after.filter(|_| is_first);
         let label = fx.observing.then(|| format!("timeout of {}", call.draft.name));
         self.copy(id, fx);
-        let timer = self.arm_due(timeout, Due::Attempt(id), label, fx);
+        let timer = self.arm_due(timeout, CallTimer::Attempt(id), label, fx);
         let hedge =
-            hedge_after.map(|after| self.arm_due(after, Due::Hedge(id), Some("hedge".into()), fx));
+            hedge_after.map(|after| self.arm_due(after, CallTimer::Hedge(id), Some("hedge".into()), fx));
         if let Some(call) = self.calls.get_mut(&id) {
             call.timer = Some(timer);
             call.hedge = hedge.or(call.hedge);
@@ -137,7 +167,7 @@ impl<N: Node> Core<N> {
     }
 
     /// Sends the request with fresh ids.
-    pub(super) fn copy(&mut self, id: CallId, fx: &mut Effects) {
+    fn copy(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let gate = call.position.map(Gate::After);
         let to: Vec<ActorId> = match &call.whom {
@@ -169,11 +199,11 @@ impl<N: Node> Core<N> {
     }
 
     /// Handles the timeout of an attempt: retries after a backoff, or gives up.
-    pub(super) fn attempt_over(&mut self, id: CallId, fx: &mut Effects) {
+    fn attempt_over(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let policy = call.policy;
         if call.attempts > policy.retries && policy.retries != Policy::FOREVER {
-            self.finish(id, QuorumResult::TimedOut, Err(CallError::Timeout));
+            self.finish(id, QuorumResult::TimedOut);
             return;
         }
         let doublings = (call.attempts - 1).min(32);
@@ -184,54 +214,16 @@ impl<N: Node> Core<N> {
         }
         let half = whole.0 / 2;
         let pause = Duration(half + self.random().below(whole.0 - half + 1));
-        let timer = self.arm_due(pause, Due::Retry(id), Some("retry".into()), fx);
+        let timer = self.arm_due(pause, CallTimer::Retry(id), Some("retry".into()), fx);
         if let Some(call) = self.calls.get_mut(&id) {
             call.timer = Some(timer);
         }
     }
 
-    /// Handles a reply.
-    #[inline(never)]
-    pub(super) fn answer(&mut self, msg_id: u64, arrival: &Arrival<'_>, fx: &mut Effects) {
-        let from = arrival.from;
-        let Some(&id) = self.by_msg.get(&msg_id) else {
-            fx.list.push(Effect::Late { from, in_reply_to: msg_id });
-            return;
-        };
-        let said = if arrival.name == "error" {
-            Err(CallError::Refused(scan_error(arrival.body)))
-        } else {
-            N::Message::decode(arrival.name, arrival.form, arrival.body).map_err(|error| {
-                let text = format!("{}: {error}", arrival.name);
-                fx.list.push(Effect::Undecodable { from, name: arrival.name.into(), error });
-                CallError::Malformed(text)
-            })
-        };
-        let Some(call) = self.calls.get_mut(&id) else { return };
-        match &mut call.whom {
-            Recipients::One(_) => {
-                let outcome = said.map(|message| (from, message));
-                self.finish(id, QuorumResult::Reached, outcome);
-            }
-            Recipients::Many(round) if !round.peers.contains(&from) || round.quorum.has_heard(from) => {
-                fx.list.push(Effect::Late { from, in_reply_to: msg_id });
-            }
-            Recipients::Many(round) => {
-                round.hear(from, said);
-                self.judge(id);
-            }
-        }
-    }
 
-    /// Runs after a handler returns, and records the position that each new call must wait for.
-    #[inline(always)]
-    pub(super) fn settle(&mut self) {
-        if !self.fresh.is_empty() {
-            self.settle_fresh();
-        }
-    }
 
-    fn settle_fresh(&mut self) {
+    /// Records which write position the calls made by the last handler wait for.
+    pub(super) fn settle_fresh(&mut self) {
         let written = self.written;
         for id in core::mem::take(&mut self.fresh) {
             if let Some(call) = self.calls.get_mut(&id) {
@@ -266,59 +258,11 @@ impl<N: Node> Core<N> {
         let Some(call) = self.calls.get_mut(&id) else { return };
         let Recipients::Many(round) = &call.whom else { return };
         if round.quorum.is_reached() {
-            self.finish(id, QuorumResult::Reached, Err(CallError::Timeout));
+            self.finish(id, QuorumResult::Reached);
         } else if round.quorum.is_impossible() {
-            self.finish(id, QuorumResult::Impossible, Err(CallError::Timeout));
+            self.finish(id, QuorumResult::Impossible);
         }
     }
 
-    /// Closes a call and queues its result for the node.
-    fn finish(
-        &mut self,
-        id: CallId,
-        result: QuorumResult,
-        outcome: Result<(ActorId, N::Message), CallError>,
-    ) {
-        let Some(call) = self.calls.remove(&id) else { return };
-        self.quorums.remove(&id);
-        for msg_id in &call.msg_ids {
-            self.by_msg.remove(msg_id);
-        }
-        for token in [call.timer, call.hedge].into_iter().flatten() {
-            self.due.remove(&token);
-        }
-        let pending = call.pending;
-        self.ready.push_back(match call.whom {
-            Recipients::One(_) => Input::Reply { pending, outcome },
-            Recipients::Many(Round { answers, refusals, .. }) => {
-                Input::Quorum { pending, outcome: QuorumOutcome { result, answers, refusals } }
-            }
-        });
-    }
 }
 
-impl<M> Round<M> {
-    /// Records a peer's first reply.
-    fn hear(&mut self, from: ActorId, said: Result<M, CallError>) {
-        let refused = |code, text: &str| Refusal { code, text: text.into() };
-        match said {
-            Ok(message) if self.counts.is_none_or(|counts| counts(&message)) => {
-                self.quorum.yes(from);
-                self.answers.push((from, message));
-            }
-            Ok(_) => {
-                self.quorum.no(from);
-                self.refusals.push((from, refused(code::ABORT, "the answer does not count")));
-            }
-            Err(CallError::Refused(refusal)) => {
-                self.quorum.no(from);
-                self.refusals.push((from, refusal));
-            }
-            Err(CallError::Malformed(text)) => {
-                self.quorum.no(from);
-                self.refusals.push((from, refused(code::CRASH, &text)));
-            }
-            Err(CallError::Timeout) => {}
-        }
-    }
-}

@@ -6,22 +6,24 @@
 //! quorum calls, timers with generations, write positions, held messages, the release rule and
 //! error replies.
 
+mod base;
 mod calls;
 mod core;
+mod erased;
 mod nested;
 mod rows;
-mod timers;
 
 use ::core::fmt;
 use alloc::string::String;
 use alloc::sync::Arc;
 
-pub(crate) use self::core::{Core, Draws, Gate};
+pub(crate) use self::base::{Base, Draws, Gate};
+pub(crate) use self::core::Core;
+pub use self::erased::{Drive, Launcher};
 pub use self::nested::{Nested, Nests};
-use self::timers::Due;
 use crate::{
     ActorId, Ctx, Disk, DiskEvent, Effect, Effects, EventNo, Field, Form, Input, Instant, Lineage,
-    Node, PeerHint, Position, Refusal, Roster, Sender, View, Wire, WireError, code,
+    Node, PeerHint, Position, Roster, Sender, View, Wire,
 };
 
 /// The time, cause and random key of a step.
@@ -152,7 +154,7 @@ impl<N: Node> Driver<N> {
         };
         self.end(before, disk, fx);
         if fx.observing && stepped == Stepped::Taken {
-            self.show(fx);
+            show(self.view(), &mut self.shown, fx);
         }
         stepped
     }
@@ -182,7 +184,8 @@ impl<N: Node> Driver<N> {
             self.handle(input, disk, fx);
         }
         if self.core.halting.is_some() {
-            self.halt(before, fx);
+            self.halted = true;
+            self.core.halt(before, fx);
         }
         self.core.end(fx);
     }
@@ -269,23 +272,13 @@ impl<N: Node> Driver<N> {
     #[inline(always)]
     fn timer(&mut self, token: Token, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
         match self.core.due.remove(&token) {
+            Some(timer) => self.handle(Input::Timer(timer), disk, fx),
+            None if self.core.call_timer(token, fx) => self.core.collect(),
             None => return Stepped::Stale,
-            Some(Due::Timer(timer)) => self.handle(Input::Timer(timer), disk, fx),
-            Some(due) => self.core.go_on(due, fx),
         }
         Stepped::Taken
     }
 
-    /// Halts the node, discarding both held messages and the messages of this step.
-    #[cold]
-    fn halt(&mut self, before: usize, fx: &mut Effects) {
-        let Some(reason) = self.core.halting.take() else { return };
-        self.halted = true;
-        self.core.silence();
-        let said = fx.list.split_off(before);
-        fx.list.extend(said.into_iter().filter(|effect| !matches!(effect, Effect::Send(_))));
-        fx.list.push(Effect::Halt { reason });
-    }
 
     /// Handles an incoming message: either a reply to a call, or a message for the node's handler.
     #[inline(always)]
@@ -298,24 +291,10 @@ impl<N: Node> Driver<N> {
                 let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
                 self.handle(Input::Message { from, body }, disk, fx);
             }
-            Err(error) => self.not_ours(arrival, error, fx),
+            Err(error) => self.core.not_ours(arrival, error, fx),
         }
     }
 
-    /// Handles an undecodable message. If the sender expects a reply, it gets a definite error.
-    fn not_ours(&mut self, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) {
-        if arrival.msg_id.is_some() {
-            let code = match error {
-                WireError::UnknownName => code::NOT_SUPPORTED,
-                WireError::Malformed(_) => code::MALFORMED_REQUEST,
-            };
-            let text = alloc::format!("{}: {error}", arrival.name);
-            let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
-            self.core.refuse(from, &Refusal { code, text }, None, fx);
-        }
-        let name = arrival.name.into();
-        fx.list.push(Effect::Undecodable { from: arrival.from, name, error });
-    }
 
     /// Returns the node's current named values.
     pub fn view(&self) -> View {
@@ -324,21 +303,21 @@ impl<N: Node> Driver<N> {
         view
     }
 
-    /// Reports the named values that have changed or been removed.
-    fn show(&mut self, fx: &mut Effects) {
-        let view = self.view();
-        if view == self.shown {
-            return;
-        }
-        let mut changed = view.clone();
-        changed.fields.retain(|field| !self.shown.fields.contains(field));
-        changed.replicated.retain(|digest| !self.shown.replicated.contains(digest));
-        for name in self.shown.names().filter(|name| !view.names().any(|still| still == *name)) {
-            changed.set(String::from(name), Field::Gone);
-        }
-        self.shown = view;
-        fx.list.push(Effect::View(changed));
+}
+
+/// Emits the fields of `view` that have changed or disappeared since it was last `shown`.
+fn show(view: View, shown: &mut View, fx: &mut Effects) {
+    if view == *shown {
+        return;
     }
+    let mut changed = view.clone();
+    changed.fields.retain(|field| !shown.fields.contains(field));
+    changed.replicated.retain(|digest| !shown.replicated.contains(digest));
+    for name in shown.names().filter(|name| !view.names().any(|still| still == *name)) {
+        changed.set(String::from(name), Field::Gone);
+    }
+    *shown = view;
+    fx.list.push(Effect::View(changed));
 }
 
 /// A node's identity within its cluster.

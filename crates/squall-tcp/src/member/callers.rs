@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use futures_channel::oneshot;
-use squall_node::{ActorId, Arrival, DriverInput, Node, Outgoing, PeerHint};
+use squall_node::{ActorId, Arrival, DriverInput, Outgoing, PeerHint};
 
-use super::{CLIENTS_TURN, Member};
-use crate::door::Door;
+use super::{CLIENTS_TURN, Runtime};
 use crate::requests::{Call, Mailbox};
 
 /// The receiving end of a member's typed handles.
@@ -49,7 +48,7 @@ impl Drop for Callers {
     }
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+impl Runtime<'_> {
     /// Delivers requests from other threads for up to one time slice, skipping canceled ones.
     pub(super) fn hear_callers(&mut self) {
         let (calls, looks) = self.callers.desk.take();
@@ -108,7 +107,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     fn take_leave(&mut self, actor: ActorId) -> Option<Open> {
         let open = self.callers.open.remove(&actor)?;
         self.callers.desk.close(open.size);
-        self.free.push((actor, open.id));
+        self.inbound.free.push((actor, open.id));
         Some(open)
     }
 }

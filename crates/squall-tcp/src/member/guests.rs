@@ -5,15 +5,15 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DiskError, DriverInput, Node, Outgoing, PeerHint, Wire};
+use squall_node::{ActorId, Arrival, DiskError, DriverInput, Outgoing, PeerHint, Wire};
 
-use super::{CLIENTS, MEMBERS, Member};
+use super::door::Encoded;
+use super::{CLIENTS, MEMBERS, Runtime};
 use crate::client::{Client, Stage};
 use crate::connection::{Connection, Filled};
 use crate::directory::Admission;
-use crate::door::{Door, Step, Takes};
+use crate::door::{Step, Takes};
 use crate::frame::{self, Hello};
-use crate::requests::read_answer;
 use crate::secure::Security;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
@@ -25,8 +25,6 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const OPEN_BYTES_MAX: usize = 32 << 20;
 /// Size above which a request counts as large and is subject to [`OPEN_BYTES_MAX`].
 const LONG_BYTES: usize = 4 << 10;
-/// Capacity hints: the typical size of a request, and the typical framing added to a response.
-const USUAL_BYTES: usize = 256;
 const FRAMING_BYTES: usize = 16;
 /// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;
@@ -34,21 +32,21 @@ const STEPS_MAX: usize = 256;
 const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
 /// An incoming connection.
-pub(super) struct Inbound<C> {
+pub(super) struct Inbound {
     pub(super) connection: Connection,
-    pub(super) role: Role<C>,
+    pub(super) role: Role,
 }
 
-pub(super) enum Role<C> {
+pub(super) enum Role {
     /// The peer has not sent its hello yet.
     Stranger,
     /// The peer is not in this group yet. Its messages are ignored until it reconnects.
     Waits,
     Member(ActorId),
-    Client(Client<C>),
+    Client(Client),
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+impl Runtime<'_> {
     /// Accepts all pending connections on the client or member listener.
     pub(super) fn accept(&mut self, is_client: bool) {
         loop {
@@ -59,12 +57,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 Ok(found) => found,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 // No new event will report the pending connection, so retry in the next turn.
-                Err(_) => return self.knocking.push(if is_client { CLIENTS } else { MEMBERS }),
+                Err(_) => return self.inbound.knocking.push(if is_client { CLIENTS } else { MEMBERS }),
             };
-            let clients = self.by_actor.len();
+            let clients = self.inbound.by_actor.len();
             let (count, most) = match is_client {
-                true => (clients, self.clients_max),
-                false => (self.guests.len() - clients, PEER_CONNECTIONS_MAX),
+                true => (clients, self.inbound.clients_max),
+                false => (self.inbound.guests.len() - clients, PEER_CONNECTIONS_MAX),
             };
             if count >= most && is_client {
                 stream.write_all(&self.door.full()).ok();
@@ -77,16 +75,16 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             if count >= most {
                 // Real members send a hello immediately, so evict the oldest silent connection.
                 let is_silent = |guest: &Inbound<_>| matches!(guest.role, Role::Stranger);
-                let silent = self.guests.iter().find(|(_, guest)| is_silent(guest));
+                let silent = self.inbound.guests.iter().find(|(_, guest)| is_silent(guest));
                 let Some((&silent, _)) = silent else { continue };
-                self.guests.remove(&silent);
+                self.inbound.guests.remove(&silent);
                 self.remark(format!(
                     "the member port has reached its limit of {most} connections; closed an idle \
                      one"
                 ));
             }
-            let token = Token(self.next_token);
-            self.next_token += 1;
+            let token = Token(self.inbound.next_token);
+            self.inbound.next_token += 1;
             let interest = Interest::READABLE | Interest::WRITABLE;
             if stream.register(self.poll.registry(), token, interest).is_err() {
                 continue;
@@ -95,33 +93,34 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let Ok(tls) = security.map(Security::guest).transpose() else { continue };
             let connection = Connection::secured(stream, tls);
             let role = if is_client { self.welcome(token) } else { Role::Stranger };
-            self.guests.insert(token, Inbound { connection, role });
+            self.inbound.guests.insert(token, Inbound { connection, role });
         }
     }
 
     /// Allocates a client name, which identifies its session and is unique across members and
     /// incarnations. Also returns the number of requests already made under that name.
     pub(super) fn client(&mut self) -> (ActorId, u64) {
-        if let Some((peer, asked)) = self.free.pop() {
+        if let Some((peer, asked)) = self.inbound.free.pop() {
             // The node may still consider the previous, single-request client connected.
             self.step(DriverInput::PeerGone { peer, hint: PeerHint::Left });
             return (peer, asked);
         }
         let me = &self.options.members[self.options.me].name;
         // No name is free, so the number of names in use is the next unused number.
-        let number = self.by_actor.len() + self.callers.len();
-        (self.driver.meet(&format!("{me}.{:016x}.{number}", self.key.0)), 0)
+        let number = self.inbound.by_actor.len() + self.callers.len();
+        (self.driver.meet(&format!("{me}.{:016x}.{number}", self.time.key.0)), 0)
     }
 
-    fn welcome(&mut self, token: Token) -> Role<D::Client> {
+    fn welcome(&mut self, token: Token) -> Role {
         let (actor, asked) = self.client();
-        self.by_actor.insert(actor, token);
+        self.inbound.by_actor.insert(actor, token);
+        self.door.reset(actor);
         Role::Client(Client::new(actor, asked))
     }
 
     /// Reads and handles input from an incoming connection.
     pub(super) fn hear(&mut self, token: Token) {
-        let Some(mut guest) = self.guests.remove(&token) else { return };
+        let Some(mut guest) = self.inbound.guests.remove(&token) else { return };
         let outcome = match &mut guest.role {
             Role::Client(client) => self.serve(token, &mut guest.connection, client),
             _ => self.listen(token, &mut guest),
@@ -140,7 +139,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     /// Flushes a connection's output, and keeps the connection unless it is finished.
-    fn keep(&mut self, token: Token, mut guest: Inbound<D::Client>) {
+    fn keep(&mut self, token: Token, mut guest: Inbound) {
         if guest.connection.flush().is_err() {
             return self.leave(guest);
         }
@@ -148,9 +147,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             if client.is_backed_up(&guest.connection) {
                 self.watch_stall(token);
             }
-            let has_more = client.is_held && self.door.takes(&client.state) == Takes::Next;
-            if has_more && client.may_ask(&guest.connection) && !self.held.contains(&token) {
-                self.unread.insert(token);
+            let has_more = client.is_held && self.door.takes(client.actor) == Takes::Next;
+            if has_more && client.may_ask(&guest.connection) && !self.inbound.held.contains(&token) {
+                self.inbound.unread.insert(token);
             }
             match client.stage {
                 Stage::HasEnded if !has_more && client.has_heard_all(&guest.connection) => {
@@ -161,34 +160,35 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                     if guest.connection.stream.shutdown(Shutdown::Write).is_err() {
                         return self.leave(guest);
                     }
-                    self.unread.insert(token);
+                    self.inbound.unread.insert(token);
                 }
                 _ => {}
             }
         }
-        self.guests.insert(token, guest);
+        self.inbound.guests.insert(token, guest);
     }
 
     /// Closes an incoming connection.
     pub(super) fn disconnect(&mut self, token: Token) {
-        if let Some(guest) = self.guests.remove(&token) {
+        if let Some(guest) = self.inbound.guests.remove(&token) {
             self.leave(guest);
         }
     }
 
     /// Releases the resources of a closed connection.
-    fn leave(&mut self, guest: Inbound<D::Client>) {
+    fn leave(&mut self, guest: Inbound) {
         if let Role::Client(mut client) = guest.role {
             self.say_gone(&mut client);
-            self.open_bytes -= client.asking();
-            self.by_actor.remove(&client.actor);
-            self.free.push((client.actor, client.asked()));
+            self.inbound.open_bytes -= client.asking();
+            self.inbound.by_actor.remove(&client.actor);
+            self.door.reset(client.actor);
+            self.inbound.free.push((client.actor, client.asked()));
         }
     }
 
     /// Notifies the node, once, that a client will send no more requests. Its blocking requests are
     /// canceled, and those in progress are still answered.
-    fn say_gone(&mut self, client: &mut Client<D::Client>) {
+    fn say_gone(&mut self, client: &mut Client) {
         if !std::mem::replace(&mut client.is_gone, true) {
             let (peer, hint) = (client.actor, PeerHint::Disconnected);
             self.step(DriverInput::PeerGone { peer, hint });
@@ -197,8 +197,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
 
     /// Handles input from another member. An error gives the reason for closing the connection, and
     /// is empty if the peer closed it.
-    fn listen(&mut self, token: Token, guest: &mut Inbound<D::Client>) -> Result<(), String> {
-        let (mut filled, mut is_one) = (guest.connection.fill(&mut self.buffer), true);
+    fn listen(&mut self, token: Token, guest: &mut Inbound) -> Result<(), String> {
+        let (mut filled, mut is_one) = (guest.connection.fill(&mut self.inbound.buffer), true);
         loop {
             let Some((bytes, used)) = frame::next(guest.connection.unread())? else {
                 let is_long = guest.connection.unread().len() > HELLO_BYTES_MAX;
@@ -207,7 +207,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 }
                 // Read a long message in one go; only processing the complete frame is expensive.
                 if is_one && matches!(filled, Ok(Filled::More)) {
-                    filled = guest.connection.fill(&mut self.buffer);
+                    filled = guest.connection.fill(&mut self.inbound.buffer);
                     continue;
                 }
                 break;
@@ -242,7 +242,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             guest.connection.take(used);
         }
         match filled {
-            Ok(Filled::More) => drop(self.unheard.insert(token)),
+            Ok(Filled::More) => drop(self.inbound.unheard.insert(token)),
             Ok(Filled::Drained) => {}
             // The peer's certificate is missing or invalid.
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
@@ -258,9 +258,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         &mut self,
         hello: &Hello,
         connection: &mut Connection,
-    ) -> Result<Role<D::Client>, String> {
+    ) -> Result<Role, String> {
         let greeted = self.greet(hello);
-        let is_of_cluster = hello.cluster == self.cluster;
+        let is_of_cluster = hello.cluster == self.peers.cluster;
         match &greeted {
             Ok(Role::Member(_)) => self.report_refusal(hello.from as usize, ""),
             Err(why) if !why.is_empty() => {
@@ -278,9 +278,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     /// Validates a peer's hello, and drops any connection from its earlier incarnations.
-    fn greet(&mut self, hello: &Hello) -> Result<Role<D::Client>, String> {
-        let (from, count) = (hello.from as usize, self.lives.len());
-        if hello.cluster != self.cluster {
+    fn greet(&mut self, hello: &Hello) -> Result<Role, String> {
+        let (from, count) = (hello.from as usize, self.peers.lives.len());
+        if hello.cluster != self.peers.cluster {
             return Err("the two members have different names in --members".to_owned());
         }
         if from >= count {
@@ -311,7 +311,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             Admission::Waits => return Ok(Role::Waits),
             Admission::Heard => {}
         }
-        if before.disks[from] == hello.disk && hello.incarnation < self.lives[from] {
+        if before.disks[from] == hello.disk && hello.incarnation < self.peers.lives[from] {
             let name = &self.options.members[from].name;
             return Err(format!(
                 "{name} has since been restarted from the same data directory or a copy of it. \
@@ -319,22 +319,22 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                  both and start {name} with an empty directory and --recover {name}"
             ));
         }
-        self.lives[from] = hello.incarnation;
+        self.peers.lives[from] = hello.incarnation;
         if self.directory.hear(hello) {
             self.remember_lives().map_err(|error| error.to_string())?;
         }
         let actor = ActorId(hello.from);
-        self.guests.retain(|_, guest| !matches!(guest.role, Role::Member(it) if it == actor));
+        self.inbound.guests.retain(|_, guest| !matches!(guest.role, Role::Member(it) if it == actor));
         Ok(Role::Member(actor))
     }
 
     /// Records the peers' latest incarnations, without waiting for the write to become durable.
     fn remember_lives(&mut self) -> Result<(), DiskError> {
-        match self.directory.keep_lives(&mut self.store) {
+        match self.directory.keep_lives(&mut self.disk.store) {
             Ok(()) | Err(DiskError::Full) => {}
             Err(error) => return Err(error),
         }
-        self.written = Some(self.now());
+        self.disk.written = Some(self.now());
         self.introduce();
         Ok(())
     }
@@ -342,9 +342,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Durably stores new information about the group before it is used or passed on.
     fn learn(&mut self) -> Result<(), DiskError> {
         self.end_sync();
-        self.directory.keep(&mut self.store)?;
-        let mark = self.store.begin_sync();
-        self.store.end_sync(mark)?;
+        self.directory.keep(&mut self.disk.store)?;
+        let mark = self.disk.store.begin_sync();
+        self.disk.store.end_sync(mark)?;
         if self.directory.group != 0 {
             self.start();
         }
@@ -355,9 +355,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Updates the hello that each link sends when it connects.
     fn introduce(&mut self) {
         let now = self.now();
-        for (at, link) in self.links.iter_mut().enumerate() {
+        for (at, link) in self.peers.links.iter_mut().enumerate() {
             if let Some(link) = link {
-                link.introduce(self.directory.hello(self.cluster, at), now);
+                link.introduce(self.directory.hello(self.peers.cluster, at), now);
             }
         }
     }
@@ -368,12 +368,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         &mut self,
         token: Token,
         connection: &mut Connection,
-        client: &mut Client<D::Client>,
+        client: &mut Client,
     ) -> Result<(), String> {
         client.is_held = false;
         if matches!(client.stage, Stage::Leaves | Stage::Drains) {
             if client.stage == Stage::Drains && self.read(client, connection)? {
-                self.unread.insert(token);
+                self.inbound.unread.insert(token);
             }
             connection.take(connection.unread().len());
             return Ok(());
@@ -381,14 +381,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         // Parse all buffered input before reading more; the rest stays in the socket.
         let mut has_more = client.stage == Stage::Talks;
         for _ in 0..STEPS_MAX {
-            let takes = self.door.takes(&client.state);
+            let takes = self.door.takes(client.actor);
             let takes_next = takes == Takes::Next;
             if !takes_next && client.ends {
                 if takes == Takes::Nothing || !self.door.serves_half_closed() {
                     return Err(String::new());
                 }
                 // The client may be gone, so nothing may block on its behalf.
-                self.door.half_close(&mut client.state);
+                self.door.half_close(client.actor);
                 let last = client.asked();
                 if std::mem::replace(&mut client.hurried, last) != last {
                     self.step(DriverInput::PeerGone {
@@ -404,10 +404,10 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             if client.is_late && self.has_enough() {
                 return self.hold(token, client);
             }
-            match self.door.decode(&mut client.state, connection.unread()) {
+            match self.door.decode(client.actor, connection.unread()) {
                 Step::More if has_more => has_more = self.read(client, connection)?,
                 Step::More => {
-                    if client.stage == Stage::HasEnded && !self.door.half_close(&mut client.state) {
+                    if client.stage == Stage::HasEnded && !self.door.half_close(client.actor) {
                         self.say_gone(client);
                     }
                     return Ok(());
@@ -426,7 +426,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 }
                 Step::Look { used } => {
                     let mut bytes = Vec::new();
-                    self.door.show(&client.state, &self.driver.view(), &mut bytes);
+                    self.door.show(client.actor, &self.driver.view(), &mut bytes);
                     client.say(bytes);
                     connection.take(used);
                 }
@@ -440,17 +440,17 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
             client.tell(connection);
         }
-        self.unread.insert(token);
+        self.inbound.unread.insert(token);
         Ok(())
     }
 
     /// Reads input from a client. Returns whether more may be available.
     fn read(
         &mut self,
-        client: &mut Client<D::Client>,
+        client: &mut Client,
         connection: &mut Connection,
     ) -> Result<bool, String> {
-        match connection.fill(&mut self.buffer) {
+        match connection.fill(&mut self.inbound.buffer) {
             Ok(Filled::More) => Ok(true),
             Ok(Filled::Drained) => Ok(client.ends),
             Ok(Filled::Closed) if client.stage == Stage::Talks => {
@@ -461,79 +461,73 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    fn ask(&mut self, client: &mut Client<D::Client>, request: &N::Message) {
-        let mut body = Vec::with_capacity(USUAL_BYTES);
-        request.encode(&mut body);
-        self.open_bytes += body.len();
-        let id = client.ask(body.len());
-        self.door.asked(&mut client.state, id);
-        self.pass_on(client.actor, id, request, &body);
+    fn ask(&mut self, client: &mut Client, request: &Encoded) {
+        self.inbound.open_bytes += request.body.len();
+        let id = client.ask(request.body.len());
+        self.door.asked(client.actor, id);
+        self.pass_on(client.actor, id, request);
     }
 
     /// Delivers a request to the node.
-    fn pass_on(&mut self, from: ActorId, id: u64, request: &N::Message, body: &[u8]) {
+    fn pass_on(&mut self, from: ActorId, id: u64, request: &Encoded) {
         let arrival = Arrival {
             from,
             msg_id: Some(id),
             in_reply_to: None,
-            name: &request.name(),
-            form: request.form(),
-            body,
+            name: &request.name, form: request.form, body: &request.body,
         };
         self.step(DriverInput::Message(arrival));
     }
 
     /// Delivers the follow-up requests that the door returned instead of responses.
     pub(super) fn ask_instead(&mut self) {
-        for (from, id, request) in std::mem::take(&mut self.instead) {
-            let mut body = Vec::new();
-            request.encode(&mut body);
-            self.pass_on(from, id, &request, &body);
+        for (from, id, request) in std::mem::take(&mut self.inbound.instead) {
+            self.pass_on(from, id, &request);
         }
     }
 
     /// Encodes the node's response and queues it for the client.
     pub(super) fn answer(&mut self, message: &Outgoing) {
-        let Some(&token) = self.by_actor.get(&message.to) else { return };
-        let Some(guest) = self.guests.get_mut(&token) else { return };
+        let Some(&token) = self.inbound.by_actor.get(&message.to) else { return };
+        let Some(guest) = self.inbound.guests.get_mut(&token) else { return };
         let Role::Client(client) = &mut guest.role else { return };
         let Some(id) = message.in_reply_to.filter(|&id| client.awaits(id)) else { return };
-        let answer = read_answer(message);
         let mut bytes = Vec::with_capacity(message.body.len() + FRAMING_BYTES);
-        if let Some(next) = self.door.answer(&mut client.state, id, answer, &mut bytes) {
+        if let Some(next) = self.door.answer(id, message, &mut bytes) {
             let id = client.ask_instead(id);
-            self.door.asked(&mut client.state, id);
-            return self.instead.push((client.actor, id, next));
+            self.door.asked(client.actor, id);
+            return self.inbound.instead.push((client.actor, id, next));
         }
-        self.open_bytes -= client.asking();
-        if self.door.takes(&client.state) == Takes::Nothing {
+        self.inbound.open_bytes -= client.asking();
+        if self.door.takes(client.actor) == Takes::Nothing {
             client.forget();
         } else {
             client.answer(id, bytes);
         }
-        self.open_bytes += client.asking();
+        self.inbound.open_bytes += client.asking();
         client.tell(&mut guest.connection);
-        self.told.insert(token);
+        self.inbound.told.insert(token);
     }
 
     /// Sends an announcement from the node to all subscribed clients.
     pub(super) fn announce(&mut self, message: &Outgoing) {
-        let Ok(news) = read_answer(message) else { return };
+        let Some(announce) = self.door.announcer(message) else { return };
         let mut slow = Vec::new();
-        for (token, guest) in &mut self.guests {
+        for (token, guest) in &mut self.inbound.guests {
             let Role::Client(client) = &mut guest.role else { continue };
             let mut bytes = Vec::new();
-            self.door.announce(&client.state, &news, &mut bytes);
+            announce(client.actor, &mut bytes);
             if bytes.is_empty() || client.stage != Stage::Talks {
                 continue;
             }
             client.say(bytes);
             client.tell(&mut guest.connection);
-            self.told.insert(*token);
+            self.inbound.told.insert(*token);
             if client.unheard(&guest.connection) > ANNOUNCED_BYTES_MAX {
                 slow.push(*token);
             }
         }
+        drop(announce);
         for token in slow {
             self.remark("disconnected a subscriber that does not read its messages".into());
             self.disconnect(token);
@@ -541,24 +535,24 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     /// Pauses a client whose next request is too large to accept now.
-    fn hold(&mut self, token: Token, client: &mut Client<D::Client>) -> Result<(), String> {
+    fn hold(&mut self, token: Token, client: &mut Client) -> Result<(), String> {
         (client.is_held, client.is_late) = (true, true);
-        self.held.insert(token);
+        self.inbound.held.insert(token);
         Ok(())
     }
 
     /// Returns whether large requests must wait for outstanding ones to complete.
     fn has_enough(&self) -> bool {
-        self.open_bytes >= OPEN_BYTES_MAX / self.lives.len()
+        self.inbound.open_bytes >= OPEN_BYTES_MAX / self.peers.lives.len()
     }
 
     /// Flushes each client's output in one write, and resumes paused clients if possible.
     pub(super) fn write(&mut self) {
         if !self.has_enough() {
-            self.unread.append(&mut self.held);
+            self.inbound.unread.append(&mut self.inbound.held);
         }
-        for token in std::mem::take(&mut self.told) {
-            if let Some(guest) = self.guests.remove(&token) {
+        for token in std::mem::take(&mut self.inbound.told) {
+            if let Some(guest) = self.inbound.guests.remove(&token) {
                 self.keep(token, guest);
             }
         }

@@ -1,43 +1,41 @@
 //! A cluster member: the event loop that connects one node to its sockets and files.
 
 mod callers;
+mod disk;
+mod door;
 mod guests;
+mod open;
 mod reports;
 mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::io;
-use std::net::SocketAddr;
 use std::ops::Bound;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration as StdDuration, Instant as StdInstant};
 
 use mio::net::TcpListener;
-use mio::{Events, Poll, Token, Waker};
-use squall_disk::{DirectoryLock, FileDevice, Store, SyncJob, SyncMark};
+use mio::{Events, Poll, Token};
+use squall_disk::{DirectoryLock, FileDevice, Store, SyncMark};
 use squall_node::clock::Hybrid;
 use squall_node::{
-    ActorId, DiskError, Driver, DriverInput, Duration, Effect, Effects, EventNo, Identity, Instant,
-    Lineage, Moment, Node, Outgoing, PeerHint, Position, Roster, Rules, Timers, Wire, draw_key,
-    hash_text,
+    ActorId, DiskError, Drive, DriverInput, Duration, Effect, Effects, EventNo, Instant, Lineage,
+    Moment, Outgoing, PeerHint, Position, Timers,
 };
 
 use self::callers::Callers;
+use self::door::{AnyDoor, Encoded};
 use self::guests::{Inbound, Role};
+pub use self::open::Member;
 use self::reports::Reported;
-use crate::connection::READ_BYTES;
-use crate::directory::{Directory, take};
-use crate::door::Door;
-use crate::handle::{Handle, Handles, Request, Status};
+use crate::directory::Directory;
+use crate::handle::{Handles, Request, Status};
 use crate::links::Link;
 use crate::names::Names;
-use crate::options::{Options, Peer, ServeError};
-use crate::recorder::{At, Recorder, MessageSource};
-use crate::requests::{Mailbox, MemberHandle};
+use crate::options::{Options, ServeError};
+use crate::recorder::{At, MessageSource, Recorder};
 use crate::syncing::Syncer;
-use crate::system::{clients_max, listen, wall_ns};
+use crate::system::wall_ns;
 
 const WAKER: Token = Token(0);
 const MEMBERS: Token = Token(1);
@@ -49,21 +47,41 @@ const LINKS: usize = 3;
 const FOUNDING: Duration = Duration::from_secs(3);
 /// Idle time after which the durable position is recorded on disk.
 const IDLE: Duration = Duration::from_millis(200);
-/// Maximum interval between records of the durable position under continuous writes.
-const REMEMBER_EVERY: Duration = Duration::from_millis(500);
 /// The time slice for clients in each turn, after which members and timers are served again.
 /// Otherwise a busy leader would be mistaken for a dead one.
 const CLIENTS_TURN: Duration = Duration::from_millis(5);
-const DOMAIN_TCP: u64 = 0x7463_705f_6e6f_6465;
 
-/// A node together with its sockets, files and timers.
-pub struct Member<N: Node, D: Door> {
+/// The event loop of a member, compiled once for all nodes and protocols.
+struct Runtime<'a> {
+    driver: &'a mut dyn Drive,
+    door: &'a mut dyn AnyDoor,
+    disk: DiskState,
+    time: Time,
+    inbound: Connections,
+    peers: Peers,
     options: Options,
-    door: D,
-    driver: Driver<N>,
+    poll: Poll,
+    recorder: Option<Recorder>,
+    fx: Effects,
+    members: TcpListener,
+    /// The client listener, or `None` if the door is closed.
+    clients: Option<TcpListener>,
+    /// When each log message was last emitted, for rate limiting.
+    remarked: BTreeMap<String, Instant>,
+    reported: Reported,
+    handles: Handles,
+    callers: Callers,
+    directory: Directory,
+    has_started: bool,
+    /// An operator error that requires this member to stop.
+    mistake: Option<String>,
+    halted: Option<String>,
+}
+
+/// The data files and the sync in progress.
+struct DiskState {
     store: Store<FileDevice>,
     _lock: DirectoryLock,
-    poll: Poll,
     syncer: Syncer,
     syncing: Option<(SyncMark, Position)>,
     /// The result of the current sync, if this thread performed it inline.
@@ -74,44 +92,30 @@ pub struct Member<N: Node, D: Door> {
     /// such record.
     written: Option<Instant>,
     remembered: Instant,
+}
+
+/// The clocks, timers and event counter.
+struct Time {
     timers: Timers,
     started: StdInstant,
     key: Lineage,
     events: u64,
     /// The hybrid logical clock, which timestamps events in causal order.
     clock: Hybrid,
-    recorder: Option<Recorder>,
-    fx: Effects,
-    members: TcpListener,
-    /// The client listener, or `None` if the door is closed.
-    clients: Option<TcpListener>,
-    links: Vec<Option<Link>>,
-    names: Names,
+}
+
+/// The inbound connections of clients and peers, and their backlog.
+struct Connections {
     /// Incoming connections, by token.
-    guests: BTreeMap<Token, Inbound<D::Client>>,
+    guests: BTreeMap<Token, Inbound>,
     clients_max: usize,
-    /// When each log message was last emitted, for rate limiting.
-    remarked: BTreeMap<String, Instant>,
-    reported: Reported,
-    handles: Handles,
-    callers: Callers,
-    /// Disconnected members to which a request was addressed in this turn.
-    unreached: BTreeSet<usize>,
     next_token: usize,
     /// The connection of each client actor.
     by_actor: BTreeMap<ActorId, Token>,
     /// Pending follow-up requests, each with its client and request ID.
-    instead: Vec<(ActorId, u64, N::Message)>,
+    instead: Vec<(ActorId, u64, Encoded)>,
     /// Names of departed clients, available for reuse, each with its last request ID.
     free: Vec<(ActorId, u64)>,
-    /// The latest incarnation number from each member's hello.
-    lives: Vec<u32>,
-    directory: Directory,
-    has_started: bool,
-    cluster: u64,
-    /// An operator error that requires this member to stop.
-    mistake: Option<String>,
-    halted: Option<String>,
     /// Listeners that may still have pending connections.
     knocking: Vec<Token>,
     /// Member connections with unread input.
@@ -128,175 +132,28 @@ pub struct Member<N: Node, D: Door> {
     stalls: BTreeMap<Token, stalls::Stall>,
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
-    /// Locks the data directory, binds the addresses and starts a new incarnation. `node` creates
-    /// the node. Its argument is `true` if the directory replaces a lost one, regardless of the
-    /// current options; a node that has already recovered must ignore it.
-    ///
-    /// # Errors
-    /// Returns a [`ServeError`], having changed nothing except the incarnation count.
-    pub fn open(
-        options: Options,
-        node: impl FnOnce(bool) -> N,
-        door: D,
-    ) -> Result<Self, ServeError> {
-        let founders = options.members.len();
-        Self::open_system(options, None, founders, node, door)
-    }
+/// The outbound connections, and what is known about the other members.
+struct Peers {
+    links: Vec<Option<Link>>,
+    names: Names,
+    /// Disconnected members to which a request was addressed in this turn.
+    unreached: BTreeSet<usize>,
+    /// The latest incarnation number from each member's hello.
+    lives: Vec<u32>,
+    cluster: u64,
+}
 
-    /// Like [`Member::open`], but rejects a data directory that does not belong to `system`.
-    ///
-    /// # Errors
-    /// See [`Member::open`].
-    pub fn open_as(
-        system: &str,
-        options: Options,
-        node: impl FnOnce(bool) -> N,
-        door: D,
-    ) -> Result<Self, ServeError> {
-        let founders = options.members.len();
-        Self::open_system(options, Some(system), founders, node, door)
-    }
+impl Runtime<'_> {
 
-    /// Like [`Member::open_as`], but only the first `founders` members are needed to found the
-    /// cluster; the others may join at any time. `founders` must be the same on all members and
-    /// never change. Members can be appended to the list at any restart.
-    ///
-    /// # Errors
-    /// See [`Member::open`].
-    pub fn open_with_seats(
-        system: &str,
-        options: Options,
-        founders: usize,
-        node: impl FnOnce(bool) -> N,
-        door: D,
-    ) -> Result<Self, ServeError> {
-        Self::open_system(options, Some(system), founders, node, door)
-    }
 
-    fn open_system(
-        options: Options,
-        system: Option<&str>,
-        founders: usize,
-        node: impl FnOnce(bool) -> N,
-        door: D,
-    ) -> Result<Self, ServeError> {
-        let data = options.data.clone();
-        Self::try_open(options, system, founders, node, door).map_err(|error| match error {
-            ServeError::Disk(DiskError::Full) => ServeError::Full(data),
-            ServeError::Disk(DiskError::Corrupt(what)) => {
-                ServeError::Damaged(data, DiskError::Corrupt(what).to_string())
-            }
-            error => error,
-        })
-    }
 
-    #[allow(clippy::disallowed_methods, reason = "a real member uses the system clocks")]
-    fn try_open(
-        options: Options,
-        system: Option<&str>,
-        founders: usize,
-        node: impl FnOnce(bool) -> N,
-        door: D,
-    ) -> Result<Self, ServeError> {
-        let lock = take(&options)?;
-        let poll = Poll::new()?;
-        let names: Vec<_> = options.members.iter().map(|peer| peer.name.as_str()).collect();
-        let (store, directory) = begin_life(&options, system, founders)?;
-        let incarnation = directory.incarnation;
-        let recorder = |at| Recorder::create(at, &names, options.me, incarnation);
-        let recorder = options.trace.as_deref().map(recorder).transpose()?;
-        let mut roster = Roster::new();
-        let ids: Vec<ActorId> = names.iter().map(|name| roster.add(name)).collect();
-        let (me, cluster) = (ids[options.me], hash_text(&names[..founders].join(",")));
-        let link = |(at, peer): (usize, &Peer)| {
-            let hello = directory.hello(cluster, at);
-            (at != options.me).then(|| Link::new(peer.address.clone(), Token(LINKS + at), hello))
-        };
-        let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
-        let desk = Arc::new(Mailbox::new(Arc::clone(&waker)));
-        let identity =
-            Identity { me, roster: Arc::new(roster), members: ids.clone().into(), incarnation };
-        let clients = || listen(&poll, &options.clients.to_string(), CLIENTS);
-        Ok(Self {
-            members: listen(&poll, &options.members[options.me].address, MEMBERS)?,
-            clients: door.is_open().then(clients).transpose()?,
-            links: options.members.iter().enumerate().map(link).collect(),
-            next_token: LINKS + ids.len(),
-            lives: vec![0; ids.len()],
-            handles: Handles::new(Arc::clone(&waker), Arc::clone(&desk), ids.len()),
-            callers: Callers::new(desk),
-            driver: Driver::new(node(directory.recovers), identity, Rules::default()),
-            directory,
-            has_started: false,
-            mistake: None,
-            door,
-            store,
-            _lock: lock,
-            syncer: Syncer::new(Arc::clone(&waker)),
-            names: Names::new(waker),
-            clients_max: clients_max(),
-            remarked: BTreeMap::new(),
-            reported: Reported::default(),
-            unreached: BTreeSet::new(),
-            syncing: None,
-            synced: None,
-            owes_remark: false,
-            written: None,
-            remembered: Instant(0),
-            timers: Timers::default(),
-            started: StdInstant::now(),
-            key: Lineage(draw_key(wall_ns(), DOMAIN_TCP, me.0.into(), incarnation.into())),
-            events: 0,
-            clock: Hybrid::default(),
-            fx: Effects { observing: recorder.is_some(), ..Effects::default() },
-            recorder,
-            guests: BTreeMap::new(),
-            by_actor: BTreeMap::new(),
-            instead: Vec::new(),
-            free: Vec::new(),
-            cluster,
-            halted: None,
-            knocking: Vec::new(),
-            unheard: BTreeSet::new(),
-            unread: BTreeSet::new(),
-            served: CLIENTS,
-            open_bytes: 0,
-            held: BTreeSet::new(),
-            buffer: vec![0; READ_BYTES],
-            told: BTreeSet::new(),
-            stalls: BTreeMap::new(),
-            poll,
-            options,
-        })
-    }
 
-    /// Returns the address of the client listener, including the port if the OS chose it.
-    ///
-    /// # Errors
-    /// Fails if there is no client listener or its address cannot be determined.
-    pub fn clients_address(&self) -> io::Result<SocketAddr> {
-        self.clients.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()
-    }
 
-    /// Returns a handle through which other threads can control the running member.
-    #[must_use]
-    pub fn handle(&self) -> Handle {
-        self.handles.first.clone()
-    }
 
-    /// Returns a handle through which other threads can send requests to the node. `M` is the
-    /// node's message type, or a client-facing subset with the same encoding.
-    #[must_use]
-    pub fn requests<M: Wire>(&self) -> MemberHandle<M> {
-        self.handles.first.requests()
-    }
 
-    /// Serves until `stop` is set.
-    ///
-    /// # Errors
-    /// Returns a [`ServeError`] if the node has to stop.
-    pub fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
+
+    /// Serves until `stop` is set or the node must stop.
+    fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
         if !self.directory.recovers || self.directory.group != 0 {
             self.start();
@@ -312,20 +169,20 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             self.serve_handles();
             for event in &events {
                 let (token, ends) = (event.token(), event.is_read_closed());
-                let guest = self.guests.get_mut(&token);
+                let guest = self.inbound.guests.get_mut(&token);
                 if let Some(Inbound { role: Role::Client(client), .. }) = guest {
                     client.ends |= ends;
-                    self.unread.insert(token);
+                    self.inbound.unread.insert(token);
                     continue;
                 }
                 self.event(token);
                 // The end of the stream may follow the bytes that were just read.
                 if ends {
-                    self.unheard.insert(token);
+                    self.inbound.unheard.insert(token);
                 }
             }
-            let knocking = std::mem::take(&mut self.knocking);
-            for token in knocking.into_iter().chain(std::mem::take(&mut self.unheard)) {
+            let knocking = std::mem::take(&mut self.inbound.knocking);
+            for token in knocking.into_iter().chain(std::mem::take(&mut self.inbound.unheard)) {
                 self.event(token);
             }
             self.hear_in_turn();
@@ -334,7 +191,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             self.hear_syncer();
             // Fire only the timers that were due before this input was read, so that a busy member
             // does not mistake its peers for silent.
-            while let Some(token) = self.timers.pop(now) {
+            while let Some(token) = self.time.timers.pop(now) {
                 self.step(DriverInput::Timer(token));
             }
             self.connect(now);
@@ -345,22 +202,22 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             }
             self.report(now);
             self.end_turn()?;
-            if self.syncing.is_none() && self.written.is_some_and(|at| now.since(at) > IDLE) {
+            if self.disk.syncing.is_none() && self.disk.written.is_some_and(|at| now.since(at) > IDLE) {
                 self.remember()?;
                 self.begin_sync(Position(0));
-                self.written = None;
+                self.disk.written = None;
             }
         }
         self.step(DriverInput::Stop);
         self.end_turn()?;
-        if self.syncing.is_some() {
+        if self.disk.syncing.is_some() {
             self.end_sync();
             self.end_turn()?;
             self.end_sync();
         }
         self.remember()?;
-        let mark = self.store.begin_sync();
-        self.store.end_sync(mark).map_err(ServeError::Disk)
+        let mark = self.disk.store.begin_sync();
+        self.disk.store.end_sync(mark).map_err(ServeError::Disk)
     }
 
     fn status(&self) -> Status {
@@ -374,9 +231,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                 // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::Follow => self.handles.is_followed = true,
-                Request::LimitMemory(bytes) => self.driver.node_mut().limit_memory(bytes),
+                Request::LimitMemory(bytes) => self.driver.limit_memory(bytes),
                 Request::Secure(security) => {
-                    self.links.iter_mut().flatten().for_each(|link| link.secure(security.clone()));
+                    self.peers.links.iter_mut().flatten().for_each(|link| link.secure(security.clone()));
                     self.handles.security = Some(security);
                 }
                 Request::Deafen(to) => {
@@ -402,30 +259,30 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     fn hear_in_turn(&mut self) {
         let begun = self.now();
         while self.now().since(begun) < CLIENTS_TURN {
-            let next = self.unread.range((Bound::Excluded(self.served), Bound::Unbounded)).next();
-            let Some(&token) = next.or_else(|| self.unread.first()) else { return };
-            self.unread.remove(&token);
+            let next = self.inbound.unread.range((Bound::Excluded(self.inbound.served), Bound::Unbounded)).next();
+            let Some(&token) = next.or_else(|| self.inbound.unread.first()) else { return };
+            self.inbound.unread.remove(&token);
             self.event(token);
             // A paused client keeps its place at the front of the line.
-            if !self.held.contains(&token) {
-                self.served = token;
+            if !self.inbound.held.contains(&token) {
+                self.inbound.served = token;
             }
         }
     }
 
     fn now(&self) -> Instant {
-        Instant(u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX))
+        Instant(u64::try_from(self.time.started.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
 
     /// Returns the poll timeout: the time until there is work other than I/O.
     fn patience(&self) -> Option<StdDuration> {
         // Effects requested after the end of the last turn are pending work too.
-        let is_over = self.unread.is_empty() && self.unheard.is_empty() && self.callers.is_heard();
+        let is_over = self.inbound.unread.is_empty() && self.inbound.unheard.is_empty() && self.callers.is_heard();
         if !is_over || !self.fx.list.is_empty() {
             return Some(StdDuration::ZERO);
         }
-        let tries = self.links.iter().flatten().filter_map(Link::next_try);
-        let due = tries.chain(self.timers.next_due()).min()?;
+        let tries = self.peers.links.iter().flatten().filter_map(Link::next_try);
+        let due = tries.chain(self.time.timers.next_due()).min()?;
         Some(StdDuration::from_nanos(due.since(self.now()).0))
     }
 
@@ -435,9 +292,9 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             WAKER => {}
             MEMBERS => self.accept(false),
             CLIENTS => self.accept(true),
-            Token(at) if at < LINKS + self.links.len() => {
+            Token(at) if at < LINKS + self.peers.links.len() => {
                 let now = self.now();
-                let hint = self.links[at - LINKS].as_mut().and_then(|link| link.event(now));
+                let hint = self.peers.links[at - LINKS].as_mut().and_then(|link| link.event(now));
                 if let Some(hint) = hint {
                     self.gone(at - LINKS, hint);
                 }
@@ -449,14 +306,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Reconnects to disconnected members whose backoff has expired.
     fn connect(&mut self, now: Instant) {
         let registry = self.poll.registry();
-        while let Some((at, address)) = self.names.found() {
-            if let Some(link) = &mut self.links[at] {
+        while let Some((at, address)) = self.peers.names.found() {
+            if let Some(link) = &mut self.peers.links[at] {
                 link.found(registry, now, address);
             }
         }
-        for (at, link) in self.links.iter_mut().enumerate() {
+        for (at, link) in self.peers.links.iter_mut().enumerate() {
             if let Some(address) = link.as_mut().and_then(|it| it.maybe_connect(registry, now)) {
-                self.names.ask(at, address);
+                self.peers.names.ask(at, address);
             }
         }
     }
@@ -473,14 +330,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
 
     /// Delivers one input to the node. `sent` is the sender's timestamp, if it is another member.
     fn step_after(&mut self, input: DriverInput<'_>, sent: Option<Hybrid>) {
-        self.events += 1;
+        self.time.events += 1;
         let (now, wall) = (self.now(), wall_ns());
         let stamp = match sent {
-            Some(sent) => self.clock.receive(wall, sent),
-            None => self.clock.tick(wall),
+            Some(sent) => self.time.clock.receive(wall, sent),
+            None => self.time.clock.tick(wall),
         };
         let at = At { now, stamp };
-        let mut event = self.events;
+        let mut event = self.time.events;
         if let Some(recorder) = &mut self.recorder {
             let from = match &input {
                 DriverInput::Message(it) => self.driver.name(it.from),
@@ -488,10 +345,10 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             };
             event = recorder.event(at, &input, from.map(|name| MessageSource { name, sent }));
         }
-        let lineage = self.key.child(self.events);
+        let lineage = self.time.key.child(self.time.events);
         let moment = Moment { now, wall, event: EventNo(event), lineage };
         let before = self.fx.list.len();
-        self.driver.step(moment, input, &mut self.store, &mut self.fx);
+        self.driver.step(moment, input, &mut self.disk.store, &mut self.fx);
         if let Some(recorder) = &mut self.recorder {
             recorder.step(at, event, &self.fx.list[before..]);
         }
@@ -500,24 +357,24 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Ends the turn by executing the node's effects and flushing all output.
     fn end_turn(&mut self) -> Result<(), ServeError> {
         self.carry_out();
-        while let Some(outcome) = self.synced.take() {
+        while let Some(outcome) = self.disk.synced.take() {
             self.sync_ended(outcome);
             self.carry_out();
         }
         let now = self.now();
         self.ask_instead();
         self.write();
-        for at in 0..self.links.len() {
-            if self.links[at].as_mut().is_some_and(|link| link.flush(now)) {
+        for at in 0..self.peers.links.len() {
+            if self.peers.links[at].as_mut().is_some_and(|link| link.flush(now)) {
                 self.gone(at, PeerHint::Disconnected);
             }
         }
-        for at in std::mem::take(&mut self.unreached) {
+        for at in std::mem::take(&mut self.peers.unreached) {
             self.gone(at, PeerHint::Refused);
         }
         // Do this last, because no response depends on it.
-        if std::mem::take(&mut self.owes_remark) {
-            self.store.vouch();
+        if std::mem::take(&mut self.disk.owes_remark) {
+            self.disk.store.vouch();
         }
         if let Some(Err(error)) = self.recorder.as_mut().map(Recorder::flush) {
             (self.options.remark)(&format!("stopped writing the trace: {error}"));
@@ -527,7 +384,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             return Err(ServeError::Foreign(why));
         }
         match self.halted.take() {
-            Some(reason) if self.store.is_damaged() => {
+            Some(reason) if self.disk.store.is_damaged() => {
                 Err(ServeError::Damaged(self.options.data.clone(), reason))
             }
             Some(reason) => Err(ServeError::Halted(self.options.data.clone(), reason)),
@@ -536,14 +393,14 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     fn carry_out(&mut self) {
-        if self.syncing.is_none() {
+        if self.disk.syncing.is_none() {
             self.driver.flush(&mut self.fx);
         }
         let (mut effects, now) = (std::mem::take(&mut self.fx.list), self.now());
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(message) => self.send(now, &message),
-                Effect::Arm { token, after, .. } => self.timers.arm(now, after, token),
+                Effect::Arm { token, after, .. } => self.time.timers.arm(now, after, token),
                 Effect::Sync { upto, .. } => self.begin_sync(upto),
                 Effect::Halt { reason } => self.halted = Some(reason),
                 _ => {}
@@ -555,8 +412,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     }
 
     fn send(&mut self, now: Instant, message: &Outgoing) {
-        let stamp = self.clock.tick(wall_ns());
-        let link = self.links.get_mut(message.to.index()).and_then(Option::as_mut);
+        let stamp = self.time.clock.tick(wall_ns());
+        let link = self.peers.links.get_mut(message.to.index()).and_then(Option::as_mut);
         let mut is_reached = true;
         let said = link.map(|link| {
             is_reached = link.is_up(now);
@@ -566,7 +423,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             self.handles.sent[message.to.index()] += 1;
         }
         if !is_reached && message.msg_id.is_some() {
-            self.unreached.insert(message.to.index());
+            self.peers.unreached.insert(message.to.index());
         }
         if let Some(recorder) = &mut self.recorder {
             let to = self.driver.name(message.to).unwrap_or_default();
@@ -580,101 +437,17 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         }
     }
 
-    /// Records the durable position, so that corruption can be distinguished from a power loss.
-    /// This is postponed while the disk is full.
-    fn remember(&mut self) -> Result<(), DiskError> {
-        self.remembered = self.now();
-        match self.store.remember() {
-            Err(DiskError::Full) => Ok(()),
-            done => done,
-        }
-    }
 
-    fn begin_sync(&mut self, upto: Position) {
-        let now = self.now();
-        self.written = Some(now);
-        if now.since(self.remembered) > REMEMBER_EVERY {
-            // The sync detects a failing disk.
-            self.remember().ok();
-        }
-        let mark = self.store.begin_sync();
-        self.syncing = Some((mark, upto));
-        let Some(job) = self.store.device_mut().job() else { return };
-        if self.has_one_client_only() && job.is_short() {
-            // Handing off to the sync thread and back would add a third to the sync time.
-            self.synced = Some(sync_here(&job));
-        } else {
-            self.syncer.begin(job);
-        }
-    }
 
-    /// Returns whether this thread can block on a short sync without delaying anyone else.
-    fn has_one_client_only(&self) -> bool {
-        let is_alone = self.options.members.len() == 1 && self.callers.is_heard();
-        is_alone && self.guests.len() + self.callers.len() <= 1
-    }
 
-    /// Waits for the sync in progress, if any.
-    fn end_sync(&mut self) {
-        if self.syncing.is_some() {
-            let outcome = self.synced.take().unwrap_or_else(|| self.syncer.wait());
-            self.sync_ended(outcome);
-        }
-    }
 
-    fn hear_syncer(&mut self) {
-        if let Some(outcome) = self.syncer.outcome() {
-            self.sync_ended(outcome);
-        }
-    }
 
-    /// Reports a finished sync to the node. After a failed sync, no write can be trusted.
-    fn sync_ended(&mut self, outcome: Result<(), DiskError>) {
-        let Some((mark, upto)) = self.syncing.take() else { return };
-        self.store.device_mut().done(outcome);
-        match self.store.end_sync_first(mark) {
-            Ok(()) => {
-                self.owes_remark = true;
-                self.step(DriverInput::Synced(upto));
-            }
-            Err(error) => {
-                (self.options.remark)(&format!(
-                    "this member is stopping because a disk sync failed: {error}"
-                ));
-                self.step(DriverInput::SyncFailed);
-            }
-        }
-    }
 }
 
 #[allow(
     clippy::disallowed_methods,
     reason = "this blocks only the client that is waiting for the sync"
 )]
-fn sync_here(job: &SyncJob) -> Result<(), DiskError> {
-    job.sync()
-}
 
-/// Opens a member's files and increments its incarnation count.
-fn begin_life(
-    options: &Options,
-    system: Option<&str>,
-    founders: usize,
-) -> Result<(Store<FileDevice>, Directory), ServeError> {
-    let (mut store, mut directory) = Directory::open(options, system, founders)?;
-    directory.incarnation = store.count_life()?;
-    if let Some(number) = options.fail_sync {
-        // Do not count the syncs performed during startup.
-        store.device_mut().fail_sync(number + STARTING_SYNCS);
-    }
-    Ok((store, directory))
-}
 
-/// Number of syncs before the node's first one; see [`Store::count_life`].
-const STARTING_SYNCS: u64 = 1;
 
-impl<N: Node, D: Door> fmt::Debug for Member<N, D> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Member").field("driver", &self.driver).finish_non_exhaustive()
-    }
-}

@@ -1,9 +1,8 @@
 //! A member's log output: one line per state change.
 
-use squall_node::{Duration, Instant, Node};
+use squall_node::{Duration, Instant};
 
-use super::Member;
-use crate::door::Door;
+use super::Runtime;
 use crate::links::Reachability;
 
 /// Interval between checks for changes to report.
@@ -50,7 +49,7 @@ impl Space {
     }
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+impl Runtime<'_> {
     /// Logs a message, unless the same one was logged recently.
     pub(super) fn remark(&mut self, text: String) {
         let now = self.now();
@@ -76,7 +75,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         // Until the group is founded, only the missing members are reported.
         if is_told {
             let members = self.options.members.iter().zip(&self.directory.disks);
-            for (link, (peer, &disk)) in self.links.iter_mut().zip(members) {
+            for (link, (peer, &disk)) in self.peers.links.iter_mut().zip(members) {
                 // Do not report a member that has never connected.
                 let Some(link) = link.as_mut().filter(|_| disk != 0) else { continue };
                 match link.news(now) {
@@ -102,7 +101,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             say(&summary);
             self.reported.summary = summary;
         }
-        let is_full = squall_node::Disk::is_nearly_full(&mut self.store);
+        let is_full = squall_node::Disk::is_nearly_full(&mut self.disk.store);
         if let Some(is_full) = self.reported.space.change(now, is_full) {
             let data = self.options.data.display();
             say(&match is_full {
@@ -120,7 +119,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// Logs that a member was rejected, or accepted again if `reason` is empty. Each change is
     /// logged once, however often the member retries.
     pub(super) fn report_refusal(&mut self, from: usize, reason: &str) {
-        self.reported.refusals.resize(self.lives.len(), String::new());
+        self.reported.refusals.resize(self.peers.lives.len(), String::new());
         let Some(last) = self.reported.refusals.get_mut(from) else { return };
         if last == reason {
             return;

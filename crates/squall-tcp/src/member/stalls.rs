@@ -5,13 +5,12 @@
 //! is buffered, without being executed, until it reads again or the buffer is full.
 
 use mio::Token;
-use squall_node::{Duration, Instant, Node};
+use squall_node::{Duration, Instant};
 
-use super::Member;
+use super::Runtime;
 use super::guests::{Inbound, Role};
 use crate::client::Stage;
 use crate::connection::Filled;
-use crate::door::Door;
 
 /// How long a client must go without reading before its input is buffered.
 const STALLED_AFTER: Duration = Duration::from_millis(200);
@@ -31,19 +30,19 @@ pub(super) struct Stall {
     input: usize,
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+impl Runtime<'_> {
     /// Starts watching a client whose replies pile up.
     pub(super) fn watch_stall(&mut self, token: Token) {
         let since = self.now();
-        self.stalls.entry(token).or_insert(Stall { since, output: 0, input: 0 });
+        self.inbound.stalls.entry(token).or_insert(Stall { since, output: 0, input: 0 });
     }
 
     /// Reads from the stalled clients.
     pub(super) fn relieve_stalled(&mut self, now: Instant) {
-        let mut buffered: usize = self.stalls.values().map(|stall| stall.input).sum();
-        for (token, mut stall) in std::mem::take(&mut self.stalls) {
+        let mut buffered: usize = self.inbound.stalls.values().map(|stall| stall.input).sum();
+        for (token, mut stall) in std::mem::take(&mut self.inbound.stalls) {
             let Some(Inbound { connection, role: Role::Client(client) }) =
-                self.guests.get_mut(&token)
+                self.inbound.guests.get_mut(&token)
             else {
                 continue;
             };
@@ -61,7 +60,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
             let mut may_read = now.since(stall.since) >= STALLED_AFTER;
             while may_read {
                 let before = connection.unread().len();
-                may_read = matches!(connection.fill(&mut self.buffer), Ok(Filled::More));
+                may_read = matches!(connection.fill(&mut self.inbound.buffer), Ok(Filled::More));
                 let added = connection.unread().len() - before;
                 buffered += added;
                 if client.stage == Stage::Talks && added > 0 && buffered > INPUT_BYTES_MAX {
@@ -73,12 +72,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
                     connection.take(connection.unread().len());
                     // Read one chunk per turn, so that a client that never stops cannot block the
                     // member.
-                    self.unread.extend(may_read.then_some(token));
+                    self.inbound.unread.extend(may_read.then_some(token));
                     break;
                 }
             }
             (stall.output, stall.input) = (connection.waiting(), connection.unread().len());
-            self.stalls.insert(token, stall);
+            self.inbound.stalls.insert(token, stall);
         }
     }
 }

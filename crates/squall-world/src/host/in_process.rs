@@ -2,14 +2,13 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use squall_disk::{Harm, MemoryDevice, Store, SyncMark};
 use squall_node::{
-    ActorId, Arrival, Bytes, DiskError, Driver, DriverInput, Effect, Form, Identity, Instant,
-    Moment, Node, Outgoing, PeerHint, Roster, Rules, Stepped, View,
+    ActorId, Arrival, Bytes, DiskError, Drive, Driver, DriverInput, Effect, Form, Identity, Instant,
+    Launcher, Moment, Node, Outgoing, PeerHint, Roster, Rules, Stepped, View,
 };
 
 use super::clock::LocalClock;
@@ -17,8 +16,8 @@ use super::{Finding, Host, HostInput, Life, Line, Notice, Output, Outputs, Progr
 use crate::Envelope;
 use crate::faults::Skew;
 
-/// A function that copies a host whose node can be cloned.
-type Fork<N> = fn(&InProcess<N>) -> Box<dyn Host>;
+/// Copies a driver.
+type Fork<D> = fn(&D) -> Option<D>;
 
 /// A function that creates the node for each incarnation.
 pub type Factory<N> = Arc<dyn Fn() -> N + Send + Sync>;
@@ -35,21 +34,23 @@ pub fn is_in_node() -> bool {
     IN_NODE.get()
 }
 
-/// A host for one node or service that runs in this process, with its own simulated disk.
-pub struct InProcess<N: Node> {
+/// An in-process host that is specialized for one node type. It avoids a dynamic call per step;
+/// [`Hosted::launching`] compiles faster.
+pub type InProcess<N> = Hosted<Driver<N>>;
+
+/// A node or service that runs inside this process, with its own simulated disk and clock.
+pub struct Hosted<D> {
     me: ActorId,
     roster: Arc<Roster>,
     members: Arc<[ActorId]>,
-    factory: Factory<N>,
-    rules: Rules,
-    driver: Option<Driver<N>>,
+    start: Arc<dyn Fn(Identity) -> D + Send + Sync>,
+    driver: Option<D>,
     disk: Store<MemoryDevice>,
     syncing: Option<SyncMark>,
     /// The result of a completed sync that has not been delivered to the node yet.
     ended: Option<Result<(), DiskError>>,
     clock: LocalClock,
-    fork: Option<Fork<N>>,
-    node: PhantomData<N>,
+    fork: Option<Fork<D>>,
 }
 
 /// Runs a node's own code, catching panics.
@@ -70,21 +71,8 @@ impl<N: Node + 'static> InProcess<N> {
         factory: Factory<N>,
         rules: Rules,
     ) -> Self {
-        let disk = Store::new(MemoryDevice::new());
-        Self {
-            me,
-            roster,
-            members,
-            factory,
-            rules,
-            driver: None,
-            disk,
-            syncing: None,
-            ended: None,
-            clock: LocalClock::default(),
-            fork: None,
-            node: PhantomData,
-        }
+        let start = move |identity| Driver::new(factory(), identity, rules);
+        Self::starting(me, roster, members, Arc::new(start))
     }
 
     /// Makes the host cloneable, so that its World can be forked.
@@ -94,29 +82,27 @@ impl<N: Node + 'static> InProcess<N> {
         N: Clone,
         N::Message: Clone,
     {
-        Self { fork: Some(Self::duplicate), ..self }
+        Self { fork: Some(|driver| Some(driver.clone())), ..self }
+    }
+}
+
+impl Hosted<Box<dyn Drive>> {
+    /// Creates the host of any node. Its World can be cloned if the launcher is cloneable.
+    #[must_use]
+    pub fn launching(me: ActorId, roster: Arc<Roster>, members: Arc<[ActorId]>, launcher: Launcher, rules: Rules) -> Box<dyn Host> {
+        let fork = launcher.is_cloneable().then_some(Drive::fork as Fork<Box<dyn Drive>>);
+        let start = move |identity| launcher.start(identity, rules);
+        Box::new(Self { fork, ..Self::starting(me, roster, members, Arc::new(start)) })
+    }
+}
+
+impl<D: Drive> Hosted<D> {
+    fn starting(me: ActorId, roster: Arc<Roster>, members: Arc<[ActorId]>, start: Arc<dyn Fn(Identity) -> D + Send + Sync>) -> Self {
+        let (disk, clock) = (Store::new(MemoryDevice::new()), LocalClock::default());
+        let (driver, syncing, ended, fork) = (None, None, None, None);
+        Self { me, roster, members, start, driver, disk, syncing, ended, clock, fork }
     }
 
-    fn duplicate(&self) -> Box<dyn Host>
-    where
-        N: Clone,
-        N::Message: Clone,
-    {
-        Box::new(Self {
-            me: self.me,
-            roster: Arc::clone(&self.roster),
-            members: Arc::clone(&self.members),
-            factory: Arc::clone(&self.factory),
-            rules: self.rules,
-            driver: self.driver.clone(),
-            disk: self.disk.clone(),
-            syncing: self.syncing,
-            ended: self.ended.clone(),
-            clock: self.clock,
-            fork: self.fork,
-            node: PhantomData,
-        })
-    }
 
     /// Steps the node with an infrequent kind of input.
     #[inline(never)]
@@ -200,7 +186,7 @@ impl<N: Node + 'static> InProcess<N> {
     }
 }
 
-impl<N: Node + 'static> Host for InProcess<N> {
+impl<D: Drive + 'static> Host for Hosted<D> {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Message { envelope, name: "init", .. } if envelope.msg_id.is_some() => {
@@ -257,7 +243,7 @@ impl<N: Node + 'static> Host for InProcess<N> {
                 };
                 (self.syncing, self.ended) = (None, None);
                 self.disk.restart();
-                self.driver = Some(Driver::new((self.factory)(), identity, self.rules));
+                self.driver = Some((self.start)(identity));
                 self.drive_with(at, DriverInput::Start, out);
             }
             Life::Kill { power } => {
@@ -310,12 +296,25 @@ impl<N: Node + 'static> Host for InProcess<N> {
     }
 
     fn fork(&self) -> Option<Box<dyn Host>> {
-        self.fork.map(|fork| fork(self))
+        let fork = self.fork?;
+        let driver = match &self.driver {
+            Some(driver) => Some(fork(driver)?),
+            None => None,
+        };
+        Some(Box::new(Self {
+            roster: Arc::clone(&self.roster),
+            members: Arc::clone(&self.members),
+            start: Arc::clone(&self.start),
+            driver,
+            disk: self.disk.clone(),
+            ended: self.ended.clone(),
+            ..*self
+        }))
     }
 }
 
-impl<N: Node> fmt::Debug for InProcess<N> {
+impl<D> fmt::Debug for Hosted<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("InProcess").field("driver", &self.driver).finish_non_exhaustive()
+        f.debug_struct("Hosted").field("me", &self.me).finish_non_exhaustive()
     }
 }

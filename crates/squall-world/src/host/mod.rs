@@ -18,7 +18,7 @@ use squall_node::{
     View,
 };
 
-pub use self::in_process::{Factory, InProcess, is_in_node};
+pub use self::in_process::{Factory, Hosted, InProcess, is_in_node};
 pub use self::process::{
     Births, Guard, LINE_BYTES_MAX, LOG_BYTES_MAX, OWN_TIME, Place, ProcessHost, ProcessSpec,
     Processes, Unstartable, WRITE_QUEUE_BYTES_MAX, guard_main,

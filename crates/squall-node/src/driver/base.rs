@@ -1,0 +1,458 @@
+//! The part of a driver that does not depend on the node's types: identity, write positions, held
+//! outputs and outgoing messages. It is compiled once for all nodes.
+
+use alloc::borrow::Cow;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::cell::Cell;
+
+use super::calls::{Call, CallId, CallTimer};
+use super::rows::Rows;
+use super::{Arrival, Identity, Moment, Rules, Token};
+use crate::ctx::name_of;
+use crate::effect::SPARE_BYTES_MAX;
+use crate::{
+    ActorId, Bytes, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing, QuorumResult,
+    Position, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key, error_body, hash_text, mix,
+    splice_ids, word,
+};
+
+/// The release condition of a message that does not wait for all writes up to the end of its step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gate {
+    /// Send immediately.
+    Now,
+    /// Send once the writes up to this position are durable.
+    After(Position),
+}
+
+/// A message that is waiting for a sync.
+#[derive(Clone)]
+pub(crate) struct Held {
+    position: Position,
+    since: Instant,
+    message: Outgoing,
+}
+
+const DOMAIN_STEP: u64 = 0x6e6f_6465_5f73_7465;
+const DOMAIN_BUGGIFY: u64 = 0x6275_6767_6966_7931;
+const TAG_TIMER: u64 = 0x7469_6d65_7200_0000;
+const TAG_SYNC: u64 = 0x7379_6e63_0000_0000;
+
+/// Invariants:
+/// - `durable <= written`; `syncing` lies between them.
+/// - A held message has a position above `durable`.
+/// - Every id in `by_msg` belongs to a call in `calls`.
+#[derive(Clone)]
+pub(crate) struct Base {
+    pub(crate) me: ActorId,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) members: Arc<[ActorId]>,
+    pub(crate) incarnation: u32,
+    pub(crate) rules: Rules,
+
+    pub(crate) at: Moment,
+    draws: Cell<u64>,
+    armed: u64,
+    buggified: BTreeMap<&'static str, u64>,
+    names: NameHash,
+    /// The reason for halting, if the node halts at the end of this step.
+    pub(crate) halting: Option<String>,
+    /// The goals that have already been declared to the runtime.
+    pub(crate) goals: BTreeSet<&'static str>,
+    said: Vec<(ActorId, u64, u64)>,
+    /// The index of the first effect of this step that may have to wait for a sync.
+    first: usize,
+    /// The indices and gates of the messages that do not wait for all writes.
+    gated: Vec<(usize, Gate)>,
+
+    pub(crate) written: Position,
+    pub(crate) durable: Position,
+    syncing: Option<Position>,
+    tell: bool,
+    told_at: Vec<Position>,
+    pub(super) held: Vec<Held>,
+
+    pub(super) tokens: u64,
+    pub(super) call_timers: Rows<Token, CallTimer>,
+
+    pub(super) msg_ids: u64,
+    pub(super) call_ids: u64,
+    pub(super) calls: Rows<CallId, Call>,
+    /// The open quorum calls.
+    pub(super) quorums: BTreeSet<CallId>,
+    pub(super) by_msg: BTreeMap<u64, CallId>,
+    pub(super) fresh: Vec<CallId>,
+
+    /// Calls that have ended, in order, and that the node has not been given yet.
+    pub(super) finished: Vec<(CallId, QuorumResult)>,
+    scratch: Vec<u8>,
+    /// Whether the previous message was too large for a recycled buffer.
+    said_much: bool,
+}
+
+/// The source of a step's random number generators. Each request from the node gets a new one.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Draws {
+    pub(crate) lineage: u64,
+    pub(crate) actor: u64,
+    pub(crate) next: u64,
+}
+
+impl Draws {
+    pub(crate) const fn random(self) -> Random {
+        Random::new(draw_key(self.lineage, DOMAIN_STEP, self.actor, self.next))
+    }
+}
+
+/// A cache of the hash of the last static name, since a node sends the same few names repeatedly.
+#[derive(Clone, Copy, Default)]
+struct NameHash {
+    place: (usize, usize),
+    hash: u64,
+}
+
+impl NameHash {
+    #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
+    #[inline(always)]
+    fn hash(&mut self, name: &Cow<'static, str>) -> u64 {
+        let Cow::Borrowed(fixed) = name else { return hash_text(name) };
+        let place = (fixed.as_ptr() as usize, fixed.len());
+        if self.place != place {
+            *self = Self { place, hash: hash_text(fixed) };
+        }
+        self.hash
+    }
+}
+
+/// An encoded message that has no recipient yet.
+#[derive(Clone, Default)]
+pub(super) struct Draft {
+    pub(super) name: Cow<'static, str>,
+    pub(super) form: Form,
+    /// The body, without message ids.
+    pub(super) body: Vec<u8>,
+}
+
+impl Base {
+    pub(super) fn new(identity: Identity, rules: Rules) -> Self {
+        let Identity { me, roster, members, incarnation } = identity;
+        let at =
+            Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage::default() };
+        Self {
+            me,
+            roster,
+            members,
+            incarnation,
+            rules,
+            at,
+            draws: Cell::new(0),
+            armed: 0,
+            buggified: BTreeMap::new(),
+            names: NameHash::default(),
+            halting: None,
+            goals: BTreeSet::new(),
+            said: Vec::new(),
+            first: 0,
+            gated: Vec::new(),
+            written: Position(0),
+            durable: Position(0),
+            syncing: None,
+            tell: false,
+            told_at: Vec::new(),
+            held: Vec::new(),
+            tokens: 0,
+            call_timers: Rows::new(),
+            // Incarnations use disjoint ids, so that a reply to an earlier one cannot match a call.
+            msg_ids: (u64::from(incarnation) << 32).max(1),
+            call_ids: 0,
+            calls: Rows::new(),
+            quorums: BTreeSet::new(),
+            by_msg: BTreeMap::new(),
+            fresh: Vec::new(),
+            finished: Vec::new(),
+            scratch: Vec::new(),
+            said_much: false,
+        }
+    }
+
+    /// Begins a step whose first effect will have index `first`.
+    #[inline]
+    pub(super) fn begin(&mut self, at: Moment, first: usize) {
+        debug_assert!(
+            self.gated.is_empty(),
+            "the previous step left messages neither sent nor held"
+        );
+        (self.at, self.first) = (at, first);
+        self.draws.set(0);
+        self.armed = 0;
+        self.said.clear();
+    }
+
+    #[inline]
+    pub(crate) fn random(&self) -> Random {
+        let draws = self.draws();
+        self.set_draws(Draws { next: draws.next + 1, ..draws });
+        draws.random()
+    }
+
+    pub(crate) fn draws(&self) -> Draws {
+        let actor = u64::from(self.me.0);
+        Draws { lineage: self.at.lineage.0, actor, next: self.draws.get() }
+    }
+
+    pub(crate) fn set_draws(&self, draws: Draws) {
+        self.draws.set(draws.next);
+    }
+
+    pub(crate) fn buggify(&mut self, name: &'static str) -> bool {
+        let Some(seed) = self.rules.buggify else { return false };
+        // Counts restart in each incarnation, so include it in the key to get different draws.
+        let life = u64::from(self.incarnation) << 32 | u64::from(self.me.0);
+        let site = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), life);
+        let count = self.buggified.entry(name).or_insert(0);
+        *count += 1;
+        let enabled = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), u64::MAX) >> 62 == 0;
+        enabled && word(site, *count, 0) >> 62 == 0
+    }
+
+    // ---- disk positions and the release rule ----
+
+    /// Counts any unsynced writes of the previous incarnation as the first write of this one.
+    pub(super) fn adopt(&mut self, is_dirty: bool) {
+        if is_dirty {
+            self.written = Position(1);
+        }
+    }
+
+    pub(crate) fn tell_when_durable(&mut self) {
+        self.tell = true;
+    }
+
+    /// Ends a step: messages that must wait for a sync are held, and the rest stay in `fx`.
+    #[inline(always)]
+    pub(super) fn end(&mut self, fx: &mut Effects) {
+        if self.written > self.durable {
+            self.hold(fx);
+        }
+        self.gated.clear();
+        self.tell = false;
+    }
+
+    fn hold(&mut self, fx: &mut Effects) {
+        if self.tell {
+            self.told_at.push(self.written);
+        }
+        if self.rules.release_before_sync {
+            return;
+        }
+        let (written, durable, since) = (self.written, self.durable, self.at.now);
+        let first = self.first.min(fx.list.len());
+        let mut gates = self.gated.drain(..).peekable();
+        let (mut place, position) = (first, Cell::new(Position(0)));
+        let waits = |effect: &mut Effect| {
+            let gate = gates.next_if(|&(gated, _)| gated == place);
+            place += 1;
+            position.set(match gate {
+                None => written,
+                Some((_, Gate::Now)) => Position(0),
+                Some((_, Gate::After(position))) => position.min(written),
+            });
+            matches!(effect, Effect::Send(_)) && position.get() > durable
+        };
+        for effect in fx.list.extract_if(first.., waits) {
+            let Effect::Send(message) = effect else { continue };
+            self.held.push(Held { position: position.get(), since, message });
+        }
+    }
+
+    /// Discards all messages that have not been sent yet.
+    fn silence(&mut self) {
+        self.held.clear();
+        self.gated.clear();
+    }
+
+    /// Halts the node, discarding both held messages and the messages of this step.
+    #[cold]
+    pub(super) fn halt(&mut self, before: usize, fx: &mut Effects) {
+        let Some(reason) = self.halting.take() else { return };
+        self.silence();
+        let said = fx.list.split_off(before);
+        fx.list.extend(said.into_iter().filter(|effect| !matches!(effect, Effect::Send(_))));
+        fx.list.push(Effect::Halt { reason });
+    }
+
+    /// Handles an undecodable message. If the sender expects a reply, it gets a definite error.
+    pub(super) fn not_ours(&mut self, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) {
+        if arrival.msg_id.is_some() {
+            let code = match error {
+                WireError::UnknownName => code::NOT_SUPPORTED,
+                WireError::Malformed(_) => code::MALFORMED_REQUEST,
+            };
+            let text = alloc::format!("{}: {error}", arrival.name);
+            let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
+            self.refuse(from, &Refusal { code, text }, None, fx);
+        }
+        let name = arrival.name.into();
+        fx.list.push(Effect::Undecodable { from: arrival.from, name, error });
+    }
+
+    #[inline]
+    pub(super) fn flush(&mut self, fx: &mut Effects) {
+        if self.written > self.durable && self.syncing.is_none() {
+            self.syncing = Some(self.written);
+            fx.list.push(self.sync_effect(self.written));
+        }
+    }
+
+    fn sync_effect(&self, upto: Position) -> Effect {
+        Effect::Sync { upto, lineage: self.at.lineage.child(TAG_SYNC ^ u64::from(self.me.0)) }
+    }
+
+    /// Handles a completed sync: releases the messages that were waiting for it, in their original
+    /// order.
+    /// Returns whether the node asked to be notified.
+    pub(super) fn synced(&mut self, upto: Position, fx: &mut Effects) -> bool {
+        debug_assert!(upto <= self.written, "a sync cannot cover future writes");
+        self.syncing = None;
+        self.durable = self.durable.max(upto);
+        let durable = self.durable;
+        for held in self.held.extract_if(.., |held| held.position <= durable) {
+            let mut message = held.message;
+            message.held_from = Some(held.since);
+            fx.list.push(Effect::Send(message));
+        }
+        self.first = fx.list.len();
+        let asked = self.told_at.len();
+        self.told_at.retain(|&position| position > self.durable);
+        self.count_self();
+        self.told_at.len() < asked
+    }
+
+    // ---- sending messages ----
+
+    pub(crate) fn say(
+        &mut self,
+        to: ActorId,
+        in_reply_to: Option<u64>,
+        message: &impl Wire,
+        gate: Option<Gate>,
+        fx: &mut Effects,
+    ) {
+        let (ids, form) = ((None, in_reply_to), message.form());
+        let mut body = fx.buffer();
+        // Encode into the scratch buffer and copy if ids must be spliced in, or if a small buffer
+        // would otherwise have to grow repeatedly.
+        let has_ids = form == Form::Json && in_reply_to.is_some();
+        if has_ids || self.said_much || body.capacity() == 0 {
+            self.scratch.clear();
+            message.encode(&mut self.scratch);
+            with_ids(&self.scratch, form, ids, &mut body);
+        } else {
+            message.encode(&mut body);
+        }
+        self.said_much = body.len() > SPARE_BYTES_MAX;
+        self.leave((to, gate), ids, (name_of(message), form), body, fx);
+    }
+
+    pub(crate) fn refuse(
+        &mut self,
+        to: Sender,
+        refusal: &Refusal,
+        gate: Option<Gate>,
+        fx: &mut Effects,
+    ) {
+        self.scratch.clear();
+        error_body(refusal, &mut self.scratch);
+        let (ids, form) = ((None, to.msg_id), Form::Json);
+        let mut body = fx.buffer();
+        with_ids(&self.scratch, form, ids, &mut body);
+        self.leave((to.actor, gate), ids, ("error".into(), form), body, fx);
+    }
+
+    /// Adds a message to the effects. A JSON body must already contain the ids.
+    #[inline(always)]
+    pub(super) fn leave(
+        &mut self,
+        (to, gate): (ActorId, Option<Gate>),
+        (msg_id, in_reply_to): (Option<u64>, Option<u64>),
+        (name, form): (Cow<'static, str>, Form),
+        body: Vec<u8>,
+        fx: &mut Effects,
+    ) {
+        if let Some(gate) = gate {
+            self.gated.push((fx.list.len(), gate));
+        }
+        let name_hash = self.names.hash(&name);
+        let lineage = self.descend(to, name_hash);
+        let message = fx.add_message();
+        message.to = to;
+        (message.msg_id, message.in_reply_to) = (msg_id, in_reply_to);
+        (message.name, message.form) = (name, form);
+        message.body = Bytes::from(body);
+        (message.cause, message.lineage) = (self.at.event, lineage);
+    }
+
+    /// Sends an inner node's message immediately and unchanged.
+    pub(super) fn pass_on(&mut self, mut message: Outgoing, fx: &mut Effects) {
+        self.gated.push((fx.list.len(), Gate::Now));
+        let name_hash = self.names.hash(&message.name);
+        message.cause = self.at.event;
+        message.lineage = self.descend(message.to, name_hash);
+        fx.list.push(Effect::Send(message));
+    }
+
+    /// Derives a message's lineage from the step's lineage, the recipient, the hash of the message
+    /// name, and the number of earlier messages in this step with the same name and recipient.
+    #[inline(always)]
+    fn descend(&mut self, to: ActorId, name: u64) -> Lineage {
+        let ordinal = match self.said.iter_mut().find(|(a, n, _)| (*a, *n) == (to, name)) {
+            Some((_, _, count)) => {
+                *count += 1;
+                *count
+            }
+            None => {
+                self.said.push((to, name, 0));
+                0
+            }
+        };
+        self.at.lineage.child(mix(name ^ mix(u64::from(to.0))).wrapping_add(ordinal))
+    }
+
+    #[inline]
+    fn next_token(&mut self) -> (Token, Lineage) {
+        self.tokens += 1;
+        self.armed += 1;
+        let tag = TAG_TIMER ^ mix(u64::from(self.me.0)).wrapping_add(self.armed);
+        (Token(self.tokens), self.at.lineage.child(tag))
+    }
+
+    /// Asks the runtime for a timer, and returns its token.
+    #[inline]
+    pub(super) fn request_timer(&mut self, after: Duration, mut name: Option<String>, fx: &mut Effects) -> Token {
+        let (token, lineage) = self.next_token();
+        fx.add(|| Effect::Arm { token, after, lineage, name: name.take() });
+        token
+    }
+}
+
+/// Copies a body into an empty buffer. A JSON body gets the ids as its first keys.
+pub(super) fn with_ids(
+    body: &[u8],
+    form: Form,
+    ids: (Option<u64>, Option<u64>),
+    out: &mut Vec<u8>,
+) {
+    /// Maximum size in bytes of both ids and their keys.
+    const IDS_BYTES_MAX: usize = 66;
+    match form {
+        Form::Json if ids != (None, None) => {
+            out.reserve_exact(body.len() + IDS_BYTES_MAX);
+            splice_ids(body, ids.0, ids.1, out);
+        }
+        Form::Json | Form::Binary => out.extend_from_slice(body),
+    }
+}
+

@@ -1,0 +1,159 @@
+//! Drivers with their node type erased, so that each runtime is compiled once for all nodes.
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use core::fmt;
+
+use super::{Driver, DriverInput, Identity, Moment, Rules, Stepped};
+use crate::{ActorId, Disk, Effects, Node, View};
+
+/// The interface between a runtime and a [`Driver`] of any node type.
+pub trait Drive {
+    /// See [`Driver::step`].
+    fn step(&mut self, at: Moment, input: DriverInput<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped;
+
+    /// See [`Driver::flush`].
+    fn flush(&mut self, fx: &mut Effects);
+
+    /// See [`Driver::view`].
+    fn view(&self) -> View;
+
+    /// See [`Driver::meet`].
+    fn meet(&mut self, name: &str) -> ActorId;
+
+    /// See [`Driver::name`].
+    fn name(&self, actor: ActorId) -> Option<&str>;
+
+    /// See [`Node::limit_memory`].
+    fn limit_memory(&mut self, bytes: usize);
+
+    /// Returns an independent copy, or `None` if the node cannot be cloned.
+    fn fork(&self) -> Option<Box<dyn Drive>> {
+        None
+    }
+}
+
+/// Implements the required methods of [`Drive`] by calling those of `$target` on `$driver`.
+macro_rules! forward {
+    ($this:ident => $target:ty, $($driver:tt)+) => {
+        #[inline(always)]
+        fn step(
+            &mut $this,
+            at: Moment,
+            input: DriverInput<'_>,
+            disk: &mut dyn Disk,
+            fx: &mut Effects,
+        ) -> Stepped {
+            <$target>::step(&mut $($driver)+, at, input, disk, fx)
+        }
+
+        #[inline]
+        fn flush(&mut $this, fx: &mut Effects) {
+            <$target>::flush(&mut $($driver)+, fx);
+        }
+
+        fn view(&$this) -> View {
+            <$target>::view(&$($driver)+)
+        }
+
+        fn meet(&mut $this, name: &str) -> ActorId {
+            <$target>::meet(&mut $($driver)+, name)
+        }
+
+        fn name(&$this, actor: ActorId) -> Option<&str> {
+            <$target>::name(&$($driver)+, actor)
+        }
+    };
+}
+
+impl<N: Node> Drive for Driver<N> {
+    forward!(self => Self, *self);
+
+    fn limit_memory(&mut self, bytes: usize) {
+        self.node.limit_memory(bytes);
+    }
+}
+
+impl Drive for Box<dyn Drive> {
+    forward!(self => dyn Drive, **self);
+
+    fn limit_memory(&mut self, bytes: usize) {
+        (**self).limit_memory(bytes);
+    }
+
+    fn fork(&self) -> Option<Box<dyn Drive>> {
+        (**self).fork()
+    }
+}
+
+/// A driver whose node can be cloned.
+struct Cloneable<N: Node>(Driver<N>);
+
+impl<N: Node + Clone + 'static> Drive for Cloneable<N>
+where
+    N::Message: Clone,
+{
+    forward!(self => Driver<N>, self.0);
+
+    fn limit_memory(&mut self, bytes: usize) {
+        self.0.node.limit_memory(bytes);
+    }
+
+    fn fork(&self) -> Option<Box<dyn Drive>> {
+        Some(Box::new(Self(self.0.clone())))
+    }
+}
+
+type Start = dyn Fn(Identity, Rules) -> Box<dyn Drive> + Send + Sync;
+
+/// Creates the driver for each incarnation of a node.
+///
+/// The node's code is compiled in the crate that creates its launcher, and nowhere else.
+#[derive(Clone)]
+pub struct Launcher {
+    start: Arc<Start>,
+    is_cloneable: bool,
+}
+
+impl Launcher {
+    /// Creates a launcher for a node that cannot be cloned, such as an async one.
+    pub fn new<N: Node + 'static>(make: impl Fn() -> N + Send + Sync + 'static) -> Self {
+        let start = move |identity, rules| -> Box<dyn Drive> { Box::new(Driver::new(make(), identity, rules)) };
+        Self { start: Arc::new(start), is_cloneable: false }
+    }
+
+    /// Creates a launcher whose drivers support [`Drive::fork`].
+    pub fn cloneable<N: Node + Clone + 'static>(make: impl Fn() -> N + Send + Sync + 'static) -> Self
+    where
+        N::Message: Clone,
+    {
+        let start = move |identity, rules| -> Box<dyn Drive> { Box::new(Cloneable(Driver::new(make(), identity, rules))) };
+        Self { start: Arc::new(start), is_cloneable: true }
+    }
+
+    /// Wraps each driver in another, which must support [`Drive::fork`] if the inner one does.
+    #[must_use]
+    pub fn wrapped(self, wrap: fn(Box<dyn Drive>, &Identity) -> Box<dyn Drive>) -> Self {
+        let Self { start, is_cloneable } = self;
+        let start = move |identity: Identity, rules| wrap(start(identity.clone(), rules), &identity);
+        Self { start: Arc::new(start), is_cloneable }
+    }
+
+    /// Creates the driver of one incarnation.
+    #[must_use]
+    pub fn start(&self, identity: Identity, rules: Rules) -> Box<dyn Drive> {
+        (self.start)(identity, rules)
+    }
+
+    /// Whether its drivers support [`Drive::fork`].
+    #[must_use]
+    pub const fn is_cloneable(&self) -> bool {
+        self.is_cloneable
+    }
+}
+
+impl fmt::Debug for Launcher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Launcher").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,81 @@
+//! Syncs of a member's data files.
+
+use squall_disk::SyncJob;
+use squall_node::{DiskError, DriverInput, Duration, Position};
+
+use super::Runtime;
+
+/// Maximum interval between records of the durable position under continuous writes.
+const REMEMBER_EVERY: Duration = Duration::from_millis(500);
+
+impl Runtime<'_> {
+    /// Records the durable position, so that corruption can be distinguished from a power loss.
+    /// This is postponed while the disk is full.
+    pub(super) fn remember(&mut self) -> Result<(), DiskError> {
+        self.disk.remembered = self.now();
+        match self.disk.store.remember() {
+            Err(DiskError::Full) => Ok(()),
+            done => done,
+        }
+    }
+
+    pub(super) fn begin_sync(&mut self, upto: Position) {
+        let now = self.now();
+        self.disk.written = Some(now);
+        if now.since(self.disk.remembered) > REMEMBER_EVERY {
+            // The sync detects a failing disk.
+            self.remember().ok();
+        }
+        let mark = self.disk.store.begin_sync();
+        self.disk.syncing = Some((mark, upto));
+        let Some(job) = self.disk.store.device_mut().job() else { return };
+        if self.has_one_client_only() && job.is_short() {
+            // Handing off to the sync thread and back would add a third to the sync time.
+            self.disk.synced = Some(sync_here(&job));
+        } else {
+            self.disk.syncer.begin(job);
+        }
+    }
+
+    /// Waits for the sync in progress, if any.
+    pub(super) fn end_sync(&mut self) {
+        if self.disk.syncing.is_some() {
+            let outcome = self.disk.synced.take().unwrap_or_else(|| self.disk.syncer.wait());
+            self.sync_ended(outcome);
+        }
+    }
+
+    pub(super) fn hear_syncer(&mut self) {
+        if let Some(outcome) = self.disk.syncer.outcome() {
+            self.sync_ended(outcome);
+        }
+    }
+
+    /// Reports a finished sync to the node. After a failed sync, no write can be trusted.
+    pub(super) fn sync_ended(&mut self, outcome: Result<(), DiskError>) {
+        let Some((mark, upto)) = self.disk.syncing.take() else { return };
+        self.disk.store.device_mut().done(outcome);
+        match self.disk.store.end_sync_first(mark) {
+            Ok(()) => {
+                self.disk.owes_remark = true;
+                self.step(DriverInput::Synced(upto));
+            }
+            Err(error) => {
+                (self.options.remark)(&format!(
+                    "this member is stopping because a disk sync failed: {error}"
+                ));
+                self.step(DriverInput::SyncFailed);
+            }
+        }
+    }
+
+    /// Returns whether this thread can block on a short sync without delaying anyone else.
+    fn has_one_client_only(&self) -> bool {
+        let is_alone = self.options.members.len() == 1 && self.callers.is_heard();
+        is_alone && self.inbound.guests.len() + self.callers.len() <= 1
+    }
+}
+
+fn sync_here(job: &SyncJob) -> Result<(), DiskError> {
+    job.sync()
+}
