@@ -8,9 +8,9 @@ use squall_stdio::{Json, Options, ServeError, serve};
 
 #[derive(Default)]
 struct Chat {
-    /// By room: number, user and text of each message.
+    /// The messages of each room, as sequence number, user and text.
     rooms: BTreeMap<String, Vec<Value>>,
-    /// By room, user and id: a message that comes again is the same one.
+    /// Sequence numbers by room, user and message id, used to deduplicate retries.
     places: BTreeMap<[String; 3], usize>,
 }
 

@@ -10,7 +10,7 @@ struct Clocks {
 }
 
 impl Clocks {
-    /// The number of an event is its stamp.
+    /// Records an event, using its position in the list as its timestamp.
     fn write_down(&mut self, what: &str, letter: &Value) {
         self.events.push(json!([what, letter, self.events.len() + 1]));
     }

@@ -8,7 +8,7 @@ use squall_stdio::{Json, Options, ServeError, serve};
 
 #[derive(Default)]
 struct Logs {
-    /// The place of a message is its offset.
+    /// The log for each key. A message's index is its offset.
     logs: BTreeMap<String, Vec<Value>>,
     committed: BTreeMap<String, Value>,
 }

@@ -32,7 +32,11 @@ impl Node for Store {
                 ctx.reply(from, &Json(json!({ "type": "read_ok", "value": value })));
             }
             "cas" if self.values[&key] != body["from"] => {
-                ctx.refuse(from, code::PRECONDITION_FAILED, "it has another value");
+                ctx.refuse(
+                    from,
+                    code::PRECONDITION_FAILED,
+                    "the current value does not match `from`",
+                );
             }
             "cas" => {
                 self.values.insert(key, body["to"].clone());

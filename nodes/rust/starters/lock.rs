@@ -18,7 +18,7 @@ impl Node for Lock {
         let Input::Message { from, body } = input else { return };
         match body.kind() {
             "lock" if self.holder.is_some_and(|holder| holder != from.actor) => {
-                ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "somebody holds the lock");
+                ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "another client holds the lock");
             }
             "lock" => {
                 self.holder = Some(from.actor);

@@ -27,7 +27,7 @@ struct Job {
 
 #[derive(Default)]
 struct Queue {
-    /// The id of a job is its place.
+    /// All jobs, indexed by id.
     jobs: Vec<Job>,
     tokens: u64,
 }
@@ -40,15 +40,15 @@ impl Job {
 }
 
 impl Queue {
-    /// The answer to a request, or the code and the text of an error.
+    /// Returns the response to a request, or an error code and message.
     fn answer(&mut self, now: Instant, body: &Json) -> Result<Value, (u64, &'static str)> {
         let number = |name: &str| body[name].as_u64().unwrap_or(0);
         let is_over = |job: &&mut Job| job.state == State::Reserved && job.end <= now;
-        // Their workers were too slow, or are gone.
+        // Reclaim jobs whose lease has expired because the worker is slow or has crashed.
         self.jobs.iter_mut().filter(is_over).for_each(Job::end_attempt);
         let place = usize::try_from(number("id")).unwrap_or(usize::MAX);
         let its = |job: &&mut Job| job.state == State::Reserved && job.token == number("token");
-        let late = (code::PRECONDITION_FAILED, "the lease is over");
+        let late = (code::PRECONDITION_FAILED, "the lease has expired");
         match body.kind() {
             "enqueue" => {
                 let waiting = self.jobs.iter().filter(|job| job.state == State::Waiting).count();
@@ -76,7 +76,7 @@ impl Queue {
                 let is_ready = |job: &Job| job.state == State::Waiting && job.ready <= now;
                 let ready = self.jobs.iter_mut().enumerate().filter(|(_, job)| is_ready(job));
                 let best = ready.min_by_key(|(_, job)| job.priority.as_u64());
-                let (id, job) = best.ok_or((code::NOT_YET, "nothing is ready"))?;
+                let (id, job) = best.ok_or((code::NOT_YET, "no job is ready"))?;
                 self.tokens += 1;
                 (job.state, job.token) = (State::Reserved, self.tokens);
                 job.lease = Duration::from_millis(number("lease_ms"));

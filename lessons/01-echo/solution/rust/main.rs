@@ -1,4 +1,4 @@
-//! Sends back what it is sent. Every answer carries the number of its request.
+//! An echo node. Every reply carries the id of its request.
 
 use std::error::Error;
 use std::io::stdin;
@@ -6,9 +6,9 @@ use std::io::stdin;
 use serde_json::{Value, json};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut name = Value::Null; // who this node is: the first message tells it
+    let mut name = Value::Null; // this node's name, set by `init`
 
-    // One line, one message.
+    // Each line is one message.
     for line in stdin().lines() {
         let message: Value = serde_json::from_str(&line?)?;
         let body = &message["body"];
@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Every line on stdout is a message. Notes for yourself: `eprintln!(…)`
+/// Sends a message by printing it to stdout. For debug output, use `eprintln!`.
 fn send(src: &Value, dest: &Value, body: Value) {
     println!("{}", json!({ "src": src, "dest": dest, "body": body }));
 }

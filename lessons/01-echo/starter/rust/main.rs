@@ -1,4 +1,4 @@
-//! Your first node. It says hello when it is started, and answers nothing else yet.
+//! Your first node. So far, it replies only to `init`.
 
 use std::error::Error;
 use std::io::stdin;
@@ -6,9 +6,9 @@ use std::io::stdin;
 use serde_json::{Value, json};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut name = Value::Null; // who this node is: the first message tells it
+    let mut name = Value::Null; // this node's name, set by `init`
 
-    // One line, one message.
+    // Each line is one message.
     for line in stdin().lines() {
         let message: Value = serde_json::from_str(&line?)?;
         let body = &message["body"];
@@ -22,7 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Every line on stdout is a message. Notes for yourself: `eprintln!(…)`
+/// Sends a message by printing it to stdout. For debug output, use `eprintln!`.
 fn send(src: &Value, dest: &Value, body: Value) {
     println!("{}", json!({ "src": src, "dest": dest, "body": body }));
 }

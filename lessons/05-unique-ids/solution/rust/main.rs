@@ -1,4 +1,4 @@
-//! An id is the name of the node, the number of its life, and a count.
+//! Generates ids from the node's name, its incarnation number and a counter.
 
 use serde_json::json;
 use squall_node::{Ctx, Input, Never, Node, code};
@@ -7,8 +7,8 @@ use squall_stdio::{Json, Options, ServeError, serve};
 #[derive(Default)]
 struct Ids {
     name: String,
-    life: u64,  // how often this node was started
-    count: u64, // how many ids it has given in this life
+    life: u64,  // the incarnation: how many times this node has started
+    count: u64, // the number of ids issued since the last start
 }
 
 impl Node for Ids {
@@ -18,11 +18,12 @@ impl Node for Ids {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // This comes once at each start, before any client asks.
+            // Delivered once at each start, before any request.
             Input::Start => {
                 self.name = ctx.name(ctx.me()).expect("every node has a name").to_owned();
-                // One more empty record at each start, on disk. The first one gets the number 1.
-                self.life = ctx.disk().append("starts", 0, 0, &[]).expect("the disk works");
+                // Append an empty record to disk at each start. Records are numbered from 1.
+                self.life =
+                    ctx.disk().append("starts", 0, 0, &[]).expect("disk I/O should succeed");
             }
             Input::Message { from, body } if body.kind() == "generate" => {
                 self.count += 1;

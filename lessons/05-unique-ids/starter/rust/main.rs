@@ -1,4 +1,4 @@
-//! Counts, and puts its own name in front. No other node has this name.
+//! Generates ids by prefixing a counter with the node's unique name.
 
 use serde_json::json;
 use squall_node::{Ctx, Input, Never, Node, code};
@@ -7,7 +7,7 @@ use squall_stdio::{Json, Options, ServeError, serve};
 #[derive(Default)]
 struct Ids {
     name: String,
-    count: u64, // how many ids this node has given
+    count: u64, // the number of ids issued so far
 }
 
 impl Node for Ids {
@@ -17,7 +17,7 @@ impl Node for Ids {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // This comes once at each start, before any client asks.
+            // Delivered once at each start, before any request.
             Input::Start => {
                 self.name = ctx.name(ctx.me()).expect("every node has a name").to_owned();
             }

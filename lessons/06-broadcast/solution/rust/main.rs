@@ -1,4 +1,4 @@
-//! Flooding: whoever hears something new tells everybody else, once.
+//! Flooding: a node forwards each new value to all its peers, once.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use squall_stdio::{Json, Options, ServeError, serve};
 
 #[derive(Default)]
 struct Broadcast {
-    values: BTreeSet<i64>, // everything that this node knows
+    values: BTreeSet<i64>, // all values that this node has seen
 }
 
 impl Node for Broadcast {
@@ -21,7 +21,7 @@ impl Node for Broadcast {
         match body.kind() {
             "topology" => ctx.reply(from, &Json(json!({ "type": "topology_ok" }))),
             "broadcast" => {
-                let value = body["message"].as_i64().expect("a value is a number");
+                let value = body["message"].as_i64().expect("the value should be an integer");
                 self.learn(ctx, vec![value]);
                 ctx.reply(from, &Json(json!({ "type": "broadcast_ok" })));
             }
@@ -29,7 +29,8 @@ impl Node for Broadcast {
                 ctx.reply(from, &Json(json!({ "type": "read_ok", "messages": self.values })));
             }
             "tell" => {
-                let heard = from_value(body["values"].clone()).expect("values are numbers");
+                let heard =
+                    from_value(body["values"].clone()).expect("the values should be integers");
                 self.learn(ctx, heard);
             }
             _ => ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
@@ -38,11 +39,11 @@ impl Node for Broadcast {
 }
 
 impl Broadcast {
-    /// Only what is new is passed on. This is what ends the flood.
+    /// Stores and forwards new values. Ignoring known values is what stops the flood.
     fn learn(&mut self, ctx: &mut Ctx<'_, Self>, heard: Vec<i64>) {
         let mut news = Vec::new();
         for value in heard {
-            // `insert` says whether the value is new.
+            // `insert` returns true if the value is new.
             if self.values.insert(value) {
                 news.push(value);
             }

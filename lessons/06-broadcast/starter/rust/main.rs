@@ -1,4 +1,4 @@
-//! Answers every request, but remembers nothing.
+//! Replies to every request, but stores nothing.
 
 use serde_json::json;
 use squall_node::{Ctx, Input, Never, Node, code};
@@ -6,7 +6,7 @@ use squall_stdio::{Json, Options, ServeError, serve};
 
 #[derive(Default)]
 struct Broadcast {
-    // What this node has to remember belongs here.
+    // Add the node's state here.
 }
 
 impl Node for Broadcast {

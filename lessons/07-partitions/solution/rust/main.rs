@@ -1,4 +1,4 @@
-//! Flooding is fast. Repeating everything, once a second, brings back what was lost.
+//! Flooding spreads values quickly. Resending all values once a second repairs any losses.
 
 use std::collections::BTreeSet;
 
@@ -10,22 +10,22 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Broadcast {
-    values: BTreeSet<i64>, // everything that this node knows
+    values: BTreeSet<i64>, // all values that this node has seen
 }
 
 impl Node for Broadcast {
     type Message = Json;
-    type Timer = (); // one timer is enough, so it needs no name
+    type Timer = (); // there is only one timer, so it needs no id
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // This comes once at each start, before any message.
+            // Delivered once at each start, before any message.
             Input::Start => {
                 self.load(ctx);
                 ctx.arm(REPEAT_INTERVAL, ());
             }
-            // A timer rings only once, so it is set again each time.
+            // A timer fires only once, so rearm it each time.
             Input::Timer(()) => {
                 self.repeat(ctx);
                 ctx.arm(REPEAT_INTERVAL, ());
@@ -41,7 +41,7 @@ impl Broadcast {
         match body.kind() {
             "topology" => ctx.reply(from, &Json(json!({ "type": "topology_ok" }))),
             "broadcast" => {
-                let value = body["message"].as_i64().expect("a value is a number");
+                let value = body["message"].as_i64().expect("the value should be an integer");
                 self.learn(ctx, vec![value]);
                 ctx.reply(from, &Json(json!({ "type": "broadcast_ok" })));
             }
@@ -49,18 +49,19 @@ impl Broadcast {
                 ctx.reply(from, &Json(json!({ "type": "read_ok", "messages": self.values })));
             }
             "tell" => {
-                let heard = from_value(body["values"].clone()).expect("values are numbers");
+                let heard =
+                    from_value(body["values"].clone()).expect("the values should be integers");
                 self.learn(ctx, heard);
             }
             _ => ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
         }
     }
 
-    /// Whoever hears something new tells everybody else, once.
+    /// Stores new values and forwards them to all peers, once.
     fn learn(&mut self, ctx: &mut Ctx<'_, Self>, heard: Vec<i64>) {
         let mut news = Vec::new();
         for value in heard {
-            // `insert` says whether the value is new.
+            // `insert` returns true if the value is new.
             if self.values.insert(value) {
                 save(ctx, value);
                 news.push(value);
@@ -71,19 +72,19 @@ impl Broadcast {
         }
     }
 
-    /// Whoever missed something hears it now. For the others nothing is new.
+    /// Resends all values (anti-entropy), so that peers that missed one catch up.
     fn repeat(&self, ctx: &mut Ctx<'_, Self>) {
         let known: Vec<i64> = self.values.iter().copied().collect();
         tell_everybody(ctx, &known);
     }
 
-    /// Takes in what a former life of this node wrote, one value in each record.
+    /// Loads the values saved before the last restart, one per record.
     fn load(&mut self, ctx: &mut Ctx<'_, Self>) {
         let loaded = ctx.disk().read_all("values", |record| {
             let bytes = record.payload.try_into().expect("`save` wrote eight bytes");
             self.values.insert(i64::from_le_bytes(bytes));
         });
-        loaded.expect("the disk works");
+        loaded.expect("disk I/O should succeed");
     }
 }
 
@@ -93,9 +94,9 @@ fn tell_everybody(ctx: &mut Ctx<'_, Broadcast>, known: &[i64]) {
     }
 }
 
-/// The library holds back messages and answers until the value is on disk.
+/// Writes a value to disk. The library holds outgoing messages until the write is durable.
 fn save(ctx: &mut Ctx<'_, Broadcast>, value: i64) {
-    ctx.disk().append("values", 0, 0, &value.to_le_bytes()).expect("the disk works");
+    ctx.disk().append("values", 0, 0, &value.to_le_bytes()).expect("disk I/O should succeed");
 }
 
 fn main() -> Result<(), ServeError> {

@@ -1,4 +1,4 @@
-//! The flooding of lesson 6. It holds as long as no message is lost.
+//! The flooding node from lesson 6. It is correct as long as no message is lost.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use squall_stdio::{Json, Options, ServeError, serve};
 
 #[derive(Default)]
 struct Broadcast {
-    values: BTreeSet<i64>, // everything that this node knows
+    values: BTreeSet<i64>, // all values that this node has seen
 }
 
 impl Node for Broadcast {
     type Message = Json;
-    type Timer = (); // one timer is enough, so it needs no name
+    type Timer = (); // there is only one timer, so it needs no id
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // This comes once at each start, before any message.
+            // Delivered once at each start, before any message.
             Input::Start => {}
             Input::Message { from, body } => self.on_message(ctx, from, &body),
             _ => {}
@@ -31,7 +31,7 @@ impl Broadcast {
         match body.kind() {
             "topology" => ctx.reply(from, &Json(json!({ "type": "topology_ok" }))),
             "broadcast" => {
-                let value = body["message"].as_i64().expect("a value is a number");
+                let value = body["message"].as_i64().expect("the value should be an integer");
                 self.learn(ctx, vec![value]);
                 ctx.reply(from, &Json(json!({ "type": "broadcast_ok" })));
             }
@@ -39,18 +39,19 @@ impl Broadcast {
                 ctx.reply(from, &Json(json!({ "type": "read_ok", "messages": self.values })));
             }
             "tell" => {
-                let heard = from_value(body["values"].clone()).expect("values are numbers");
+                let heard =
+                    from_value(body["values"].clone()).expect("the values should be integers");
                 self.learn(ctx, heard);
             }
             _ => ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
         }
     }
 
-    /// Whoever hears something new tells everybody else, once.
+    /// Stores new values and forwards them to all peers, once.
     fn learn(&mut self, ctx: &mut Ctx<'_, Self>, heard: Vec<i64>) {
         let mut news = Vec::new();
         for value in heard {
-            // `insert` says whether the value is new.
+            // `insert` returns true if the value is new.
             if self.values.insert(value) {
                 news.push(value);
             }
