@@ -1,10 +1,11 @@
-//! A kept run is judged again.
+//! `squall analyze`: checking a saved run again.
 
 use std::fs;
 
 use crate::shell::Shell;
 
-/// Runs whose verdicts depend on all that a run leaves: faults, findings, figures, a cut end.
+/// Runs whose verdicts depend on every kind of saved data: faults, findings, metrics and an early
+/// end.
 const RUNS: &[&str] = &[
     "-w broadcast --nemesis partition,kill --nemesis-interval 1 --assert msgs-per-op<1000",
     "-w lin-kv --impl abd --nemesis partition,kill,drop --nemesis-interval 1 --rate 50",

@@ -1,5 +1,5 @@
-//! What `squall check` says of files that are damaged, cut off, or no histories: every code, on
-//! real bytes, with its place.
+//! How `squall check` reports corrupt or truncated files, and files that are not histories. The
+//! tests use real bytes and check each error code and location.
 
 use std::fs;
 
@@ -9,12 +9,12 @@ const W: &str = r#"{"type":"invoke","process":0,"f":"write","value":1}"#;
 const W_OK: &str = r#"{"type":"ok","process":0,"f":"write","value":1}"#;
 const R: &str = r#"{"type":"invoke","process":1,"f":"read","value":null}"#;
 const R_OK: &str = r#"{"type":"ok","process":1,"f":"read","value":1}"#;
-/// What it wants to write is missing. Its index says nothing about its line.
+/// A compare-and-set without its new value. Its index is unrelated to its line number.
 const CAS: &str = r#"{"index":5000,"type":"invoke","process":2,"f":"cas","value":7}"#;
 const HEADER: &str = r#"{"v":1,"type":"history"}"#;
 const R_INFO: &str = r#"{"type":"info","process":1,"f":"read","value":null}"#;
 
-/// A file, its name, the exit code, and what must be said of it.
+/// A file's contents and name, with the expected exit code and output fragments.
 struct Case {
     bytes: Vec<u8>,
     name: &'static str,
@@ -78,7 +78,7 @@ fn bad_lines_can_be_left_out_and_then_nothing_has_held() {
     let ended = shell.run("check bad.jsonl --skip-bad-lines");
     ended.assert_code(2).assert_says("2 lines that are not events were skipped");
     ended.assert_says("E01 at line 2").assert_says("E02 at line 4");
-    // What is broken without them is broken.
+    // A violation in the remaining lines is still reported.
     fs::write(shell.path("bad.jsonl"), lines.replace(R_OK, &R_OK.replace(":1}", ":2}"))).unwrap();
     shell.run("check bad.jsonl --skip-bad-lines").assert_code(1);
 }
@@ -129,7 +129,7 @@ fn every_kind_of_damage_is_told_with_its_code_and_place() {
     }
 }
 
-/// What PowerShell and old editors write is read as any other file, from a file and from a pipe.
+/// UTF-16, as written by PowerShell and old editors, is accepted from both a file and a pipe.
 #[test]
 fn files_in_utf_16_are_ordinary_files() {
     let shell = Shell::new();
@@ -155,7 +155,7 @@ fn files_in_utf_16_are_ordinary_files() {
     }
 }
 
-/// The order of the lines counts, and whoever joined two logs hears why that may be wrong.
+/// Line order determines event order. For concatenated logs, a note warns that this may be wrong.
 #[test]
 fn joined_logs_are_judged_in_their_order_with_a_note() {
     let shell = Shell::new();

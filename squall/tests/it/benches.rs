@@ -1,4 +1,4 @@
-//! `squall bench`: combinations side by side.
+//! `squall bench`: comparing combinations of flag values.
 
 use std::fs;
 
@@ -20,7 +20,7 @@ fn every_combination_has_a_line_with_its_figures() {
     for values in [["3", "10"], ["3", "100"], ["5", "10"], ["5", "100"]] {
         assert_eq!(of(values)[2], "held", "{ended:#?}");
     }
-    // The slower messages are, the later the last node has a value.
+    // With a higher latency, a value takes longer to reach every node.
     let stable = |values| of(values)[9].parse::<u64>().unwrap();
     let (fast, slow) = (stable(["5", "10"]), stable(["5", "100"]));
     assert!(slow > fast + 100, "{fast} and {slow}: {ended:#?}");
@@ -29,7 +29,7 @@ fn every_combination_has_a_line_with_its_figures() {
     }
 }
 
-/// A figure of the comparison is that of the same test alone.
+/// The metrics in the comparison match those of the same test run on its own.
 #[test]
 fn a_combination_is_the_run_that_test_makes() {
     let shell = Shell::new();
@@ -67,7 +67,7 @@ fn what_is_broken_has_its_line_and_decides_the_exit_code() {
     ended.assert_says("assert ok-count<1 is false").assert_says("squall replay store/echo/");
 }
 
-/// A list among the values is written with `+`, none at all with nothing.
+/// In `--vary`, `+` separates the items of a list, and an empty value is an empty list.
 #[test]
 fn values_with_commas_can_vary() {
     let shell = Shell::new();

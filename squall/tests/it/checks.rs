@@ -1,4 +1,4 @@
-//! `squall check`: histories of anybody, judged in the shell.
+//! `squall check`: checking histories from any tool on the command line.
 
 use std::fs;
 use std::io::Write;
@@ -15,11 +15,11 @@ const GOOD: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
 {"type":"ok","process":1,"f":"read","value":3}
 "#;
 
-/// A shell with histories in it.
+/// Returns a shell whose directory contains sample histories.
 fn shell() -> Shell {
     let shell = Shell::new();
     fs::write(shell.path("good.jsonl"), GOOD).unwrap();
-    // What was written is another value than what was read.
+    // The read returns a different value from the one that was written.
     let bad = GOOD.replacen("\"value\":3", "\"value\":4", 2);
     fs::write(shell.path("bad.jsonl"), bad).unwrap();
     fs::write(shell.path("empty.edn"), "\n").unwrap();
@@ -42,7 +42,7 @@ fn a_file_is_recognised_judged_and_explained() {
     let ended = shell.run("check bad.jsonl");
     ended.assert_code(1).assert_says("✗ broken  bad.jsonl");
     ended.assert_says("thin-air-read: client 1 read 3, but nobody wrote it");
-    // The worst of several decides, and they are told in their order.
+    // The worst verdict determines the exit code, and files are reported in argument order.
     let ended = shell.run("check bad.jsonl good.jsonl --jobs 2");
     ended.assert_code(1);
     assert!(ended.out.find("bad.jsonl") < ended.out.find("good.jsonl"), "{ended:#?}");
@@ -64,7 +64,8 @@ fn a_process_may_go_on_if_the_user_says_so() {
     ended.assert_code(1).assert_says("client \"0/2\" read 7");
 }
 
-/// A core is judged as the whole was, though nothing of it says so any more.
+/// A core is checked with the same settings as the full history, even though its operations no
+/// longer imply them.
 #[test]
 fn a_part_of_a_history_says_how_it_is_judged() {
     let shell = Shell::new();
@@ -76,10 +77,10 @@ fn a_part_of_a_history_says_how_it_is_judged() {
         fs::write(shell.path("etcd.log"), text).unwrap();
         shell.run("check etcd.log --core core.jsonl").assert_code(1).assert_says(says);
         shell.run("check core.jsonl").assert_code(1).assert_says(says);
-        // Unless something else is asked.
+        // Explicit flags override those settings.
         shell.run("check core.jsonl --nil-read any --failed-cas drop").assert_code(2);
     }
-    // What a register holds at first is no value out of thin air.
+    // Reading a register's initial value is not a thin-air read.
     let txn = |process: u8, asked: &str, done: &str| {
         let event =
             |kind, value| format!("{{:process {process} :type {kind} :f :txn :value {value}}}\n");
@@ -106,7 +107,8 @@ fn a_core_does_not_overwrite_its_history() {
     assert_eq!(shell.read("bad.jsonl"), before);
 }
 
-/// As a program would write it that has never seen Jepsen's pairs.
+/// A program that does not follow Jepsen's `[key value]` convention puts the key in a separate
+/// field.
 #[test]
 fn a_key_may_have_a_field_of_its_own() {
     let shell = Shell::new();
@@ -136,7 +138,8 @@ fn the_next_commands_ask_for_the_same() {
     let ended = shell.run("check nil.jsonl");
     ended.assert_code(2).assert_says("squall check nil.jsonl --nil-read initial");
     shell.run("check nil.jsonl --nil-read initial").assert_code(1);
-    // A rule that was typed gives way, and nobody is told to read nil where nothing was read.
+    // The suggested flag replaces the one that the user passed. There is no hint about nil reads if
+    // the history has no reads.
     let ended = shell.run("check nil.jsonl --nil-read any --model register");
     ended.assert_says(
         "squall check nil.jsonl --model register --nil-read initial  if a read of nil",
@@ -149,7 +152,7 @@ fn the_next_commands_ask_for_the_same() {
         assert!(!ended.out.contains("squall check"), "{ended:#?}");
         assert!(!ended.out.contains("nil"), "{ended:#?}");
     }
-    // What is a core already is not overwritten.
+    // The suggested command does not overwrite a file that is already a core.
     shell.run("check bad.jsonl --core core.jsonl").assert_code(1);
     shell.run("check core.jsonl").assert_says("squall check core.jsonl --core smaller.jsonl");
     let ended = shell.run("check good.jsonl --steps 1");
@@ -183,7 +186,8 @@ fn the_lines_of_json_are_one_a_file_and_the_verdict() {
     assert!(lines[0]["stats"]["peak_bytes"].as_u64().is_some_and(|bytes| bytes > 1 << 20));
     assert_eq!(lines[1]["anomalies"][0]["class"], "thin-air-read");
     assert_eq!(ended.verdict()["verdict"], "broken");
-    // A file that cannot be read says so in its line, and does not hide that another is broken.
+    // An unreadable file gets an error in its own line, and does not mask a violation in another
+    // file.
     let ended = shell.run("check cut.jsonl bad.jsonl --json");
     ended.assert_code(1);
     assert!(ended.json()[0]["error"].as_str().unwrap().contains("E01"));
@@ -224,7 +228,7 @@ fn the_standard_input_is_a_file_too() {
         let mut command = shell.command(line);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
-        // Who refuses at once does not read it.
+        // The write may fail, because a command that exits early never reads its input.
         drop(child.stdin.take().unwrap().write_all(GOOD.as_bytes()));
         Ended::of(line, child.wait_with_output().unwrap())
     };
@@ -286,7 +290,7 @@ fn a_single_file_that_cannot_be_judged_has_its_line_too() {
     assert_eq!(ended.json()[1]["exit"], 66);
 }
 
-/// Session 1 saw one of two writes of a transaction; there is no real time in this form.
+/// Session 1 sees only one of a transaction's two writes. This format has no real-time order.
 const FRACTURED: &str = "w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n";
 
 #[test]
@@ -308,7 +312,7 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
     );
     let held = "transactions on registers satisfy their consistency model: ";
     for (line, code, words) in [
-        // Without real time the strongest promise is about sessions.
+        // Without real-time order, the strongest checkable model is a session guarantee.
         ("good.plume", 0, &[held, "strong-session-serializable", "judged as rw-register"][..]),
         (
             "good.plume --consistency-models strict-serializable",
@@ -357,7 +361,7 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
     }
 }
 
-/// As elle-cli takes them: no invocations, no functions.
+/// The format that elle-cli accepts: no invocations and no function names.
 #[test]
 fn transactions_of_which_only_the_end_is_known() {
     let shell = shell();
@@ -377,7 +381,7 @@ fn transactions_of_which_only_the_end_is_known() {
     }
 }
 
-/// Nobody knows in which order three writes came; one of them was read.
+/// The order of three writes is unknown, and only one of them is read.
 #[test]
 fn how_much_of_a_history_was_judged_is_told() {
     let shell = shell();
@@ -390,7 +394,7 @@ fn how_much_of_a_history_was_judged_is_told() {
     assert!(line["stats"]["ms"].is_u64(), "{line}");
     let note = line["note"].as_str().unwrap();
     assert!(note.starts_with("the order of most writes is unknown"), "{line}");
-    // What is no transaction has neither.
+    // A history without transactions has neither coverage nor a note.
     let line = &shell.run("check good.jsonl --json").json()[0];
     assert!(line["coverage"].is_null() && line["note"].is_null(), "{line}");
 }
@@ -421,7 +425,7 @@ fn the_history_of_a_kept_run_is_judged_as_the_run_was() {
     let help = shell.run("test --help").out;
     for workload in workloads {
         assert!(help.contains(workload), "{workload} is missing in {help}");
-        // The node of this one has its diary in memory.
+        // The `clocks` node keeps its log in memory, so it cannot survive a kill.
         let kill = if workload == "clocks" { "" } else { ",kill" };
         for faults in ["", &*format!("--nemesis partition{kill}")] {
             let options = format!("--node-count 3 --time-limit 20 --seed 1 {faults}");
@@ -432,14 +436,14 @@ fn the_history_of_a_kept_run_is_judged_as_the_run_was() {
                 events.code == Some(0) || events.code == code,
                 "{workload} {faults}: {events:#?}"
             );
-            // It lacks times, and which reads were the last ones.
+            // The text format has no timestamps and does not mark the final reads.
             let text = shell.run("check store/latest/history.txt");
             assert!([Some(0), Some(2)].contains(&text.code), "{workload} {faults}: {text:#?}");
         }
     }
 }
 
-/// `$HISTORIES_DIR`, else `../shared/data/histories` beside the workspace.
+/// Returns `$HISTORIES_DIR`, or by default `../shared/data/histories` relative to the workspace.
 #[expect(clippy::print_stdout, reason = "a skipped test must say so")]
 fn histories() -> Option<PathBuf> {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/histories");
@@ -495,7 +499,7 @@ fn real_histories_get_their_verdicts() {
     assert_eq!(air["title"], "T1 read 3 in key :x, which nobody wrote");
 }
 
-/// Events as `process type function value`, with the key of each in a field, if there is one.
+/// Converts `process type function value` lines to JSON events, with a `key` field if one is given.
 fn events(lines: &[&str], key: Option<u8>) -> String {
     let line = |line: &&str| {
         let [process, kind, f, value] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else {
@@ -508,8 +512,8 @@ fn events(lines: &[&str], key: Option<u8>) -> String {
     lines.iter().map(line).collect()
 }
 
-/// Nothing is guessed that a verdict depends on: the user is asked, and the flag that is named
-/// decides.
+/// The checker never guesses when the verdict depends on it. It asks the user, naming the flag that
+/// resolves the ambiguity.
 #[test]
 fn what_a_file_does_not_say_is_asked() {
     let shell = Shell::new();
@@ -558,7 +562,7 @@ fn what_a_file_does_not_say_is_asked() {
     let asked = shell.run("check vars.jsonl");
     assert!(asked.assert_code(65).err.contains("call the field `key`"), "{asked:#?}");
     shell.run("check vars.jsonl --no-independent").assert_code(1);
-    // A field for the key says it all, and so does the header of one of our own runs.
+    // A `key` field removes the ambiguity, as does the header of a history that squall wrote.
     let field = ["0 invoke write 6", "0 ok write 6", "0 invoke cas [6,7]", "0 ok cas [6,7]"];
     fs::write(shell.path("field.jsonl"), events(&field, Some(6))).unwrap();
     shell.run("check field.jsonl").assert_code(0).assert_says("each key by itself");
@@ -631,7 +635,8 @@ fn numbers_are_equal_if_they_are_and_a_text_is_named() {
     assert!(!lines("13").assert_code(1).out.contains("was written as"));
 }
 
-/// Also if only a read shows that there was something, as the write had no answer yet.
+/// This applies even if the write is still pending, so that only a read shows that the value
+/// existed.
 #[test]
 fn a_value_that_is_gone_is_noted() {
     let shell = Shell::new();

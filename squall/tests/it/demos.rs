@@ -1,4 +1,4 @@
-//! `squall demo`: what is shown breaks, and holds once it is mended.
+//! `squall demo`: every demo violates its guarantee, and passes with `--fixed`.
 
 use crate::shell::Shell;
 

@@ -1,5 +1,5 @@
-//! What is written down is what the program does: `squall doc`, the help, the page for those who
-//! use Maelstrom.
+//! Checks that the documentation matches the program: `squall doc`, the help text and the page for
+//! Maelstrom users.
 
 use crate::shell::Shell;
 
@@ -61,7 +61,7 @@ fn the_help_names_every_fault() {
     assert!(words.any(|word| word == "--nemesis"));
 }
 
-/// The flags of `maelstrom test`, as its own help has them.
+/// The flags of `maelstrom test`, as listed in its help text.
 const FLAGS_OF_MAELSTROM: &[&str] = &[
     "availability",
     "bin",

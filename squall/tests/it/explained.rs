@@ -1,8 +1,10 @@
-//! Runs `testscripts/check/*`: a broken history, the command that judges it, and what that says.
+//! Runs `testscripts/check/*`. Each script holds an invalid history, the command that checks it and
+//! the expected output.
 //!
-//! Of every one the core is broken in the same way, and is right without any of its operations.
+//! The core of each history must show the same anomaly, and removing any one of its operations must
+//! remove the violation.
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` writes the outputs anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` regenerates the expected output.
 
 use std::fs;
 use std::path::Path;
@@ -39,7 +41,7 @@ fn broken_histories_are_explained() {
     }
 }
 
-/// Without the time that it took.
+/// Strips the elapsed time from the output.
 fn untimed(said: &str) -> String {
     let line = |line: &str| match line.rsplit_once("), ") {
         Some((before, _)) if line.ends_with(" s") => format!("{before})"),
@@ -48,12 +50,12 @@ fn untimed(said: &str) -> String {
     said.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// How many lines stand below the first sentence.
+/// Counts the lines of explanation below the first sentence.
 fn lines_below(said: &str) -> usize {
     said.lines().filter(|line| line.starts_with("        ")).count()
 }
 
-/// The core is as broken as the whole, and right without any of its operations.
+/// Asserts that the core shows the same anomaly as the full history, and that it is minimal.
 fn judge_core(shell: &Shell, history: &str, script: &Path) {
     let ended = shell.run("check history.jsonl --core core.jsonl --json");
     let class = ended.json()[0]["anomalies"][0]["class"].as_str().unwrap().to_owned();

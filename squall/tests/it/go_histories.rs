@@ -1,5 +1,5 @@
-//! Histories as Porcupine, etcd and Jepsen tests write them. Each form is tried with a right and a
-//! stale read.
+//! Histories in the formats of Porcupine, etcd and Jepsen. Each format is tested with a correct
+//! read and a stale read.
 
 use std::fs;
 
@@ -11,14 +11,16 @@ fn check(file: &str, history: &str, flags: &str) -> Ended {
     shell.run(&format!("check {file} {flags}"))
 }
 
-/// `READ` in the history is what its last read returns.
+/// Checks the history with a correct and a stale value in place of `READ`, the result of its last
+/// read.
 #[track_caller]
 fn assert_judged(file: &str, history: &str, flags: &str, [right, stale]: [&str; 2]) {
     check(file, &history.replace("READ", right), flags).assert_code(0);
     check(file, &history.replace("READ", stale), flags).assert_code(1);
 }
 
-/// A stale read among puts and gets alone could also be a queue at work.
+/// The model is explicit because, with only puts and gets, a stale read could also be valid queue
+/// behavior.
 const KV: &str = "--model kv-delete";
 
 const NESTED: &str = r#"

@@ -1,10 +1,10 @@
-//! `--junit`: what servers of continuous integration read.
+//! `--junit`: XML reports for CI servers.
 
 use std::fs;
 
 use crate::shell::Shell;
 
-/// A run is a test case; what is not held is no passed test.
+/// Each run is a test case, which passes only if the verdict is `held`.
 #[test]
 fn every_run_is_a_test_case() {
     for (test, code, expected) in [

@@ -1,4 +1,4 @@
-//! What is kept of a run, and what is not kept of one that could not be finished.
+//! The files saved for a run, and the cleanup when saving fails.
 
 use std::fs;
 use std::path::Path;
@@ -49,7 +49,7 @@ fn a_run_is_kept_with_links_to_the_latest() {
     let edn = shell.read("store/latest/history.edn");
     assert!(edn.lines().all(|line| line.starts_with('{') && line.ends_with('}')), "{edn}");
     assert!(shell.read("store/latest/results.edn").contains(":valid? true"));
-    // A second run takes the links over, also within the same moment.
+    // A second run updates the links, even if it has the same timestamp.
     let first = fs::read_link(shell.path("store/latest")).unwrap();
     shell.run("test -w echo --time-limit 1").assert_code(0);
     assert_ne!(first, fs::read_link(shell.path("store/latest")).unwrap());
@@ -77,7 +77,8 @@ fn what_cannot_be_written_leaves_nothing_half_done() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 1").assert_code(0);
     let latest = fs::read_link(shell.path("store/latest")).unwrap();
-    // So many blocks of 512 bytes: not the plan, not the trace, not the lines of a sweep.
+    // The limits, in 512-byte blocks, are too small for the plan, the trace and a sweep's results,
+    // respectively.
     for (blocks, line) in
         [(1, RUN.to_owned()), (40, RUN.to_owned()), (1, "test echo --seeds 0..40".to_owned())]
     {
@@ -107,7 +108,7 @@ fn a_run_without_room_for_its_pictures_is_kept_and_judged() {
     assert!(!left.iter().any(|name| name.ends_with(".png")), "half a picture is none: {left:?}");
 }
 
-/// As on a disk that is full: no file may grow beyond so many blocks.
+/// Runs a command with files limited to `blocks` blocks, to simulate a full disk.
 fn with_small_files(shell: &Shell, blocks: u32, line: &str) -> Ended {
     let script = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"");
     let mut command = Command::new("sh");

@@ -1,4 +1,5 @@
-//! `squall learn` before a program is judged: reading, beginning, answering.
+//! The parts of `squall learn` that run no program: reading lessons, starting them and answering
+//! questions.
 
 use std::fs;
 use std::io::Write;
@@ -45,7 +46,7 @@ fn a_lesson_begins_in_a_folder_of_its_own() {
     shell.run("learn start 7 --lang ts").assert_code(0).assert_says("cd 07-partitions");
     assert!(shell.read("07-partitions/README.md").contains("squall learn check"));
     assert!(shell.path("07-partitions/squall.js").is_file());
-    // The next lesson goes on in the same language.
+    // The next lesson defaults to the same language.
     shell.run("learn start 8").assert_code(0).assert_says("This is typescript");
     let own = shell.read("07-partitions/node.ts");
     let again = shell.run("learn start 7 --lang typescript");

@@ -1,5 +1,5 @@
-//! The binary as a user meets it, in virtual time: what it says to wrong words, how it ends, what
-//! it keeps, and that it does the same again.
+//! End-to-end tests of the binary in virtual time: usage errors, exit codes, saved runs and
+//! reproducibility.
 
 #![cfg(unix)]
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]

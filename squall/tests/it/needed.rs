@@ -1,4 +1,5 @@
-//! What was needed to break a promise is told, kept as a plan, and repeated.
+//! Shrinking: the faults and operations needed for a violation are reported, saved as a plan and
+//! replayed.
 
 use std::fs;
 
@@ -6,7 +7,7 @@ use serde_json::Value;
 
 use crate::shell::{BROKEN, Shell};
 
-/// Nodes that answer reads from memory while the network is cut.
+/// A test whose nodes serve reads from memory during a partition.
 const STALE: &str =
     "test lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 FLAGS -- --without ask";
 
@@ -37,7 +38,7 @@ fn the_advice_is_about_needed_faults() {
     let ended = shell.run(&stale("--seed 5").replace("partition", "partition,kill"));
     ended.assert_code(1).assert_says("needed     1 of 5 faults").assert_says("were partitioned");
     assert!(!ended.out.contains("were killed"), "{ended:#?}");
-    // Without the smallest plan, any fault before may be the cause.
+    // Without the minimal plan, any earlier fault could be the cause.
     shell.run("analyze latest").assert_says("were killed");
 }
 

@@ -1,6 +1,6 @@
-//! Runs `testscripts/play/*`: words that somebody types, and what they are answered.
+//! Runs `testscripts/play/*`: interactive commands and their expected responses.
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` writes the answers anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` regenerates the expected responses.
 
 use std::fs;
 use std::io::Write;
@@ -8,11 +8,11 @@ use std::process::Stdio;
 
 use crate::shell::{Ended, Shell, repository};
 
-/// Types the words of a script, of which the first line is the command.
+/// Runs the command on the script's first line, and feeds it the script's input lines.
 fn play(shell: &Shell, script: &str) -> Ended {
     let (first, rest) = script.split_once('\n').unwrap();
     let line = format!("{} --no-page", first.strip_prefix("$ squall ").unwrap());
-    // Arguments of the nodes come last.
+    // Node arguments must come last.
     let line = match line.split_once(" -- ") {
         Some((flags, args)) => {
             format!("{flags} --no-page -- {}", args.trim_end_matches(" --no-page"))
@@ -36,7 +36,7 @@ fn words_are_answered_and_the_run_can_be_repeated() {
         let shell = Shell::new();
         let ended = play(&shell, &text);
         ended.assert_code(i32::from(ended.out.contains("\n✗ broken")));
-        // What follows has the time that it took, and the name of its folder.
+        // The rest of the output varies: it includes the elapsed time and the directory name.
         let (story, _) = ended.out.split_once("\n  took ").unwrap_or_else(|| panic!("{ended:#?}"));
         let said = format!("{}\n{story}\n", text.lines().next().unwrap());
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
@@ -67,7 +67,7 @@ fn what_was_done_is_kept_if_nobody_says_finish() {
     play(&shell, "$ squall play echo --seed 1\n> wait 1s\n").assert_code(0);
     assert!(!shell.path("store").exists(), "nobody has done anything");
     let ended = play(&shell, "$ squall play echo --seed 1\n> kill n1\n> wait 1s\n");
-    // The only request was answered by nobody.
+    // The only request got no response.
     ended.assert_code(2).assert_says("kept in");
     shell.run("replay latest").assert_says("✓ the same run");
 }

@@ -1,4 +1,4 @@
-//! A kept run happens again.
+//! `squall replay`: repeating a saved run.
 
 use std::fs;
 
@@ -25,7 +25,7 @@ fn a_run_is_repeated_however_it_is_named() {
     fs::copy(shell.path("store/latest/plan.json"), shell.path("plan.json")).unwrap();
     let ended = shell.run("replay plan.json");
     ended.assert_code(0).assert_says("? there is no earlier run of this plan to compare with");
-    // It is a run of its own, kept like any other.
+    // A plan replayed from a separate file is a new run, and is saved like any other.
     ended.assert_says("  kept in    store/broadcast/");
     shell.run("replay -1").assert_code(0).assert_says("✓ the same run");
     let json = shell.run("replay plan.json --json --store elsewhere").verdict();
@@ -105,7 +105,7 @@ fn a_plan_that_was_changed_is_a_run_of_its_own() {
     fs::write(shell.path("store/latest/plan.json"), plan.replace("\"0x1\"", "\"0x2\"")).unwrap();
     let ended = shell.run("replay latest");
     ended.assert_code(0).assert_says("? the plan has been changed since its run");
-    // What the plan expects is compared with what happens.
+    // The plan's expected verdict is compared with the actual one.
     let expects = |verdict: &str| {
         let with = format!("{{\n  \"expect\": {{\"verdict\": \"{verdict}\"}},");
         fs::write(shell.path("plan.json"), plan.replacen('{', &with, 1)).unwrap();
@@ -158,7 +158,7 @@ fn a_plan_with_too_many_nodes_is_refused() {
     assert!(ended.assert_code(65).err.replace(',', "").contains("10000"), "{ended:#?}");
 }
 
-/// ac70c69 saved this run; `raft-txn` sends other messages today.
+/// This run was saved by commit ac70c69. The messages of `raft-txn` have changed since then.
 #[test]
 fn a_run_of_a_built_in_node_that_has_changed_replays_to_its_verdict() {
     let shell = Shell::new();

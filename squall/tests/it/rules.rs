@@ -1,5 +1,5 @@
-//! Every rule that an embedded node can leave away: without it clients see what it is for, and with
-//! it they do not.
+//! Tests every rule that can be disabled in a built-in node: clients observe an anomaly without the
+//! rule, and none with it.
 
 use std::thread;
 
@@ -9,7 +9,7 @@ use crate::shell::Shell;
 
 const SEEDS: u64 = 20;
 
-/// The first seed that shows the anomaly, and which others it has shown by then.
+/// Returns the first seed that shows the rule's anomaly when the rule is disabled.
 fn shown(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
     (0..SEEDS).find(|seed| {
         let ended = shell.run(&format!("{command} --seed {seed} -- --without {}", rule.name));
@@ -41,7 +41,7 @@ fn each_rule_keeps_an_anomaly_away() {
     assert!(unseen.is_empty(), "not shown by {SEEDS} seeds: {unseen:?}");
 }
 
-/// Groups move all the time, but for `r2w2`: it keeps only a weaker promise then.
+/// Groups are moved constantly, except at level `r2w2`, whose guarantee is weaker during a move.
 #[test]
 fn each_level_of_the_store_keeps_its_promise_and_breaks_the_next_stronger_one() {
     const STORM: &str = "--rate 50 --time-limit 10 --nemesis-interval 1 --seeds 0..20 --nemesis";

@@ -1,4 +1,4 @@
-//! A folder of its own, in which the binary is run as a user would.
+//! Runs the binary in a temporary directory, as a user would.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::Value;
 
-/// The binary.
+/// Path of the binary under test.
 pub(crate) const SQUALL: &str = env!("CARGO_BIN_EXE_squall");
 
-/// The last lines of reports.
+/// The closing lines of reports.
 pub(crate) const HELD: &str = "Everything looks good! ヽ(‘ー`)ノ";
 pub(crate) const BROKEN: &str = "Analysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻";
 pub(crate) const UNKNOWN: &str = "Errors occurred during analysis, but no anomalies found. ಠ~ಠ";
 
-/// A folder that goes with its owner.
+/// A temporary working directory, removed on drop.
 #[derive(Debug)]
 pub(crate) struct Shell(PathBuf);
 
@@ -38,11 +38,12 @@ impl Shell {
         fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
     }
 
-    /// A command with the words of this line; words with blanks are added by the caller.
+    /// Builds a command by splitting `line` on whitespace. The caller must add any arguments that
+    /// contain spaces.
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = Command::new(SQUALL);
         command.args(line.split_whitespace()).current_dir(&self.0).stdin(Stdio::null());
-        // Whatever it leaves behind goes with the folder.
+        // Ensures that leftover temporary files are removed with the directory.
         command.env("TMPDIR", &self.0);
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("SQUALL_") {
@@ -63,7 +64,7 @@ impl Drop for Shell {
     }
 }
 
-/// What a command came to.
+/// The exit code and output of a finished command.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub(crate) line: String,
@@ -82,35 +83,35 @@ impl Ended {
         }
     }
 
-    /// It ended with this code.
+    /// Asserts that the command exited with `code`.
     #[track_caller]
     pub(crate) fn assert_code(&self, code: i32) -> &Self {
         assert_eq!(self.code, Some(code), "{self:#?}");
         self
     }
 
-    /// Its output ends with this line.
+    /// Asserts that the last line of standard output is `closing`.
     #[track_caller]
     pub(crate) fn assert_closing(&self, closing: &str) -> &Self {
         assert_eq!(self.out.lines().last(), Some(closing), "{self:#?}");
         self
     }
 
-    /// Its output says this.
+    /// Asserts that standard output contains `text`.
     #[track_caller]
     pub(crate) fn assert_says(&self, text: &str) -> &Self {
         assert!(self.out.contains(text), "{text:?} is not in {self:#?}");
         self
     }
 
-    /// The JSON lines that it printed, and nothing else.
+    /// Parses standard output, which must consist only of JSON lines.
     #[track_caller]
     pub(crate) fn json(&self) -> Vec<Value> {
         let read = |line| serde_json::from_str(line).unwrap_or_else(|e| panic!("{e}: {self:#?}"));
         self.out.lines().map(read).collect()
     }
 
-    /// Its last line, which is the verdict.
+    /// Returns the last JSON line, which must be the verdict.
     #[track_caller]
     pub(crate) fn verdict(&self) -> Value {
         let last = self.json().pop().unwrap_or_else(|| panic!("no line: {self:#?}"));
@@ -120,7 +121,7 @@ impl Ended {
     }
 }
 
-/// The file in the repository.
+/// Resolves a path relative to the repository root.
 pub(crate) fn repository(inside: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(inside)
 }

@@ -1,4 +1,4 @@
-//! `squall new` writes what is missing, and nothing over what is there.
+//! `squall new` creates starter files and never overwrites existing ones.
 
 use std::fs;
 

@@ -1,13 +1,14 @@
-//! Runs `testscripts/report/*`: a command whose run breaks a promise, and how that is told.
+//! Runs `testscripts/report/*`. Each script holds a command whose run violates a guarantee, and the
+//! expected report.
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` writes the outputs anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` regenerates the expected output.
 
 use std::fs;
 use std::path::Path;
 
 use crate::shell::{Ended, Shell};
 
-/// Columns that every terminal has.
+/// The minimum terminal width.
 const COLUMNS: usize = 80;
 
 #[test]
@@ -22,7 +23,7 @@ fn broken_runs_are_told() {
         let shell = Shell::new();
         let ended = shell.run(line.strip_prefix("> squall ").unwrap());
         ended.assert_code(1);
-        // What follows has the time that it took, and the name of its folder.
+        // The rest of the output varies: it includes the elapsed time and the directory name.
         let (story, next) = ended.out.split_once("\n  took ").unwrap();
         let said = format!("{line}\n{story}\n");
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
@@ -37,8 +38,8 @@ fn broken_runs_are_told() {
     }
 }
 
-/// Every command at the end can be typed, every file is there, and the run is told the same again.
-/// What was needed breaks again, too.
+/// Follows the suggestions at the end of a report. The replay must print the same report, the
+/// minimal plan must also fail, and every listed file must exist.
 fn follow(shell: &Shell, next: &str, story: &str) {
     let commands = next.lines().filter_map(|line| Some(line.split_once(" squall ")?.1));
     let commands: Vec<Ended> = commands.map(|command| shell.run(command)).collect();
@@ -52,7 +53,7 @@ fn follow(shell: &Shell, next: &str, story: &str) {
     assert!(files.iter().all(|file| shell.path(file).is_file()), "{next}");
 }
 
-/// A sweep names the first seed that broke, as a command.
+/// A sweep prints the command that runs its first failing seed.
 #[test]
 fn a_broken_seed_can_be_run_alone() {
     let shell = Shell::new();

@@ -1,4 +1,4 @@
-//! Many seeds of one test.
+//! Sweeps: running one test with many seeds.
 
 use crate::shell::{BROKEN, HELD, Shell};
 

@@ -1,10 +1,11 @@
-//! What `squall check` asks or notes where fields of a file may mean several things.
+//! The questions and notes that `squall check` prints when a file's fields are ambiguous.
 
 use std::fs;
 
 use crate::shell::{Ended, Shell};
 
-/// Judges whole operations, one after the other, each without its times and with `'` for `"`.
+/// Checks a sequential history. Each item holds the fields of a complete operation, without
+/// timestamps and with `'` in place of `"`.
 fn judged(operations: &[&str], flags: &str) -> Ended {
     let shell = Shell::new();
     let line = |(at, told): (usize, &&str)| {
@@ -15,7 +16,7 @@ fn judged(operations: &[&str], flags: &str) -> Ended {
     shell.run(&format!("check ops.jsonl {flags}"))
 }
 
-/// It gave no verdict, but said what it needs to know.
+/// Asserts that the command asked for clarification instead of giving a verdict.
 #[track_caller]
 fn assert_asks(ended: &Ended, text: &str) {
     ended.assert_code(65);
@@ -29,7 +30,7 @@ fn a_status_that_nobody_knows_is_asked_for() {
     let asked = "whether a request with `status` \"gnarled\" succeeded";
     assert_asks(&judged(&[&first, put, &read], ""), asked);
     judged(&[&first, &format!("{put},'type':'fail'"), &read], "").assert_code(0);
-    // It makes no difference where the value was read.
+    // If the written value was read, the status is irrelevant.
     let read = read.replace("'value':1", "'value':2");
     judged(&[&first, put, &read], "").assert_code(0);
 }
@@ -52,7 +53,8 @@ fn a_field_of_any_name_may_tell_objects_apart() {
     judged(&keys.iter().map(String::as_str).collect::<Vec<_>>(), "").assert_code(0);
 }
 
-/// `item` beside another value is the object, and without one it is what a queue or a set has.
+/// With a separate value field, `item` may identify the object. Without one, it is an element of a
+/// queue or set.
 #[test]
 fn an_item_beside_a_value_may_be_an_object() {
     let of = |client: &str, f: &str, item: &str, val: u32| {
@@ -68,7 +70,7 @@ fn an_item_beside_a_value_may_be_an_object() {
     assert_asks(&judged(&right.each_ref().map(String::as_str), ""), asked);
     let keys = right.each_ref().map(|line| line.replace("item", "key"));
     judged(&keys.each_ref().map(String::as_str), "").assert_code(0);
-    // A register that all share would hold, and none of their own does.
+    // This history is valid for one shared register, but not for one register per item.
     let mixed = [of("a", "set", "pears", 1), right[1].clone(), of("a", "get", "pears", 2)];
     let again = of("b", "get", "apples", 2);
     let mixed = mixed.each_ref().map(String::as_str);
@@ -76,7 +78,7 @@ fn an_item_beside_a_value_may_be_an_object() {
     let stale = [of("a", "set", "pears", 1), of("b", "set", "pears", 2), right[2].clone()];
     let stale = stale.each_ref().map(String::as_str);
     judged(&stale, "").assert_code(1).assert_says("read 1, but the value was 2");
-    // Broken in either way, but not by the same operations.
+    // Both interpretations are invalid, but because of different operations.
     let both = judged(&[&stale[..], &[&right[1], &right[3]]].concat(), "");
     both.assert_code(1).assert_says("call it `key`: the history is broken then as well");
     let jobs = ["enqueue", "dequeue"].map(|f| format!("'client':'a','op':'{f}','item':7"));
@@ -134,7 +136,7 @@ fn functions_may_have_the_names_of_a_library() {
     judged(&broken.each_ref().map(String::as_str), "").assert_code(1);
 }
 
-/// The promise of the checker says nothing of them, and yet they may show that something is wrong.
+/// These responses are outside the checker's guarantee, but may still reveal a bug.
 #[test]
 fn answers_that_were_not_judged_are_noted() {
     let add = |client: &str, value: u32, total: u32| {

@@ -1,4 +1,4 @@
-//! Flags of Maelstrom that have little to do here, and those that tell of messages.
+//! Maelstrom flags that have no effect in squall, and the flags that log messages.
 
 use crate::shell::Shell;
 
@@ -27,7 +27,7 @@ fn messages_are_told_as_they_are_sent_and_received() {
     assert!(count(sent, " n0 → n1 {\"") > 0);
     assert_eq!(count(sent, " ← "), 0);
     assert_eq!(count(received, " → "), 0);
-    // Nothing is lost here, so that both tell the same messages.
+    // No messages are lost in this run, so both flags log the same messages.
     assert_eq!(count(sent, " → "), count(received, " ← "));
     assert_eq!(count("", "="), 0);
 }

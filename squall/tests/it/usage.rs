@@ -1,10 +1,10 @@
-//! Wrong words get one clear line and the right exit code, and leave nothing behind.
+//! Usage errors print one clear line, exit with the right code and leave no files behind.
 
 use std::fs;
 
 use crate::shell::{Ended, Shell};
 
-/// A command, its exit code, and what its one line must say.
+/// Each case is a command, its exit code and the fragments that its error must contain.
 const WRONG: &[(&str, i32, &[&str])] = &[
     ("tset", 64, &["\"tset\"", "did you mean test?"]),
     ("new pyhton echo", 64, &["language \"pyhton\"", "did you mean python?", "rust"]),
@@ -130,7 +130,8 @@ fn wrong_words_get_one_line_and_their_code() {
     }
 }
 
-/// Names of nodes become names of folders that are emptied: no name may lead elsewhere.
+/// Each node's name is used for a directory that gets emptied, so names must not allow path
+/// traversal.
 #[test]
 fn a_node_cannot_be_called_like_a_folder_of_others() {
     let shell = Shell::new();
@@ -157,7 +158,7 @@ fn a_node_cannot_be_called_like_a_folder_of_others() {
     Ended::of("node echo", seed).assert_code(78);
 }
 
-/// One line that names its speaker.
+/// Asserts that standard error is a single line that starts with the program name.
 #[track_caller]
 fn assert_one_line(ended: &Ended) {
     assert!(ended.err.starts_with("squall: "), "{ended:#?}");

@@ -1,4 +1,4 @@
-//! Verdicts, their exit codes, and the last lines that scripts look for.
+//! Verdicts, their exit codes, and the closing lines that scripts match on.
 
 use crate::shell::{BROKEN, HELD, Shell, UNKNOWN};
 
@@ -28,7 +28,7 @@ fn what_is_broken_ends_with_1_and_says_what_the_clients_saw() {
     shell.run("replay latest").assert_code(1).assert_says("broken").assert_says("the same run");
 }
 
-/// A node whose acknowledgements leave before its disk has what they promise.
+/// A test whose node sends acknowledgements before its writes are durable.
 const BROKEN_LAW: &str = "test -w broadcast --node-count 1 --rate 400 --time-limit 10 \
     --nemesis kill --nemesis-interval 0.25 --law-breaker release-before-sync";
 
@@ -60,7 +60,7 @@ fn an_assertion_is_a_promise() {
     json.assert_code(1);
     assert_eq!(json.verdict()["verdict"], "broken");
     assert_eq!(json.verdict()["asserts"][0]["verdict"], "broken");
-    // It is part of the run: of what is kept, and of what is run again.
+    // The assertion is saved with the run and checked again on replay.
     let results: serde_json::Value =
         serde_json::from_str(&shell.read("store/latest/results.json")).unwrap();
     assert_eq!((&results["verdict"], &results["valid?"]), (&"broken".into(), &false.into()));
@@ -68,7 +68,7 @@ fn an_assertion_is_a_promise() {
     let trace = shell.read("store/latest/trace.jsonl");
     assert!(trace.lines().last().unwrap().contains("\"name\":\"broken\""));
     shell.run("replay latest").assert_code(1).assert_says("✗ assert msgs-per-op<0.01");
-    // Where nothing became stable there is no such figure, and nothing is claimed.
+    // If no value became stable, the metric does not exist and the assertion is inconclusive.
     let idle = "test -w broadcast --rate 0 --assert stable-max<1s";
     shell.run(idle).assert_code(2).assert_says("? assert stable-max<1s");
 }
@@ -92,7 +92,8 @@ fn json_is_json_lines_and_the_verdict_is_the_last() {
 fn json_has_an_end_also_where_there_is_no_run() {
     let shell = Shell::new();
     std::fs::write(shell.path("plain"), "").unwrap();
-    // What was typed is wrong; a program is found only to be none; nothing can be kept.
+    // The cases: a usage error, a program that cannot be started, an unwritable run directory and a
+    // missing run.
     let lines = [
         ("test -w echo --rate -1 --json", 64, &["verdict"][..], "--rate -1"),
         ("test -w echo --bin /bin/sh --node-cwd no --json", 69, &["start", "verdict"], "SQ09 n1"),

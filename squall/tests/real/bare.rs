@@ -1,4 +1,4 @@
-//! Nodes without any library, as somebody would write them from the description of the protocol.
+//! Nodes written from the protocol description alone, without a library.
 
 use squall_workbench::workloads::WORKLOADS;
 
@@ -6,7 +6,8 @@ use crate::running::run;
 use crate::shell::{HELD, Shell, repository};
 use crate::starters::succeeds;
 
-/// Runs a workload with a program that `build` makes, if its language is there.
+/// Builds a program with `build` and runs a workload on it. Skips the test if the toolchain is
+/// missing.
 fn holds(tool: &str, build: &str, load: &str) {
     let shell = Shell::new();
     if !succeeds(tool, &shell.path("")) {

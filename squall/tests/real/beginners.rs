@@ -1,12 +1,12 @@
-//! Mistakes of first programs: each is named, with what to do about it, and none is held without a
-//! word.
+//! Common beginner mistakes. Each must be diagnosed with a suggested fix, and none may pass
+//! silently.
 
 use std::fs;
 
 use crate::running::{Running, each, python, results};
 use crate::shell::Shell;
 
-/// The mistake, the flags, the exit code, the code of its finding, and what a person reads.
+/// A mistake and its flags, followed by the expected exit code, finding code and output fragments.
 type Case = (&'static str, &'static str, i32, &'static str, &'static [&'static str]);
 
 const ECHO: &str = "-w echo --node-count 1 --rate 20 --time-limit 1 --init-timeout 10";

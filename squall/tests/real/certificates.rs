@@ -1,4 +1,4 @@
-//! The certificates of the manual, certificates for servers only, and backups over TLS.
+//! TLS: the certificates from the manual, server-only certificates and backups.
 
 use std::fs;
 use std::process::Stdio;
@@ -8,7 +8,7 @@ use crate::queue::{Program, sign};
 use crate::shell::Shell;
 use crate::starters::succeeds;
 
-/// Sets a key as Python 3.13 would: it verifies strictly by default.
+/// A client that sets a key with strict certificate verification, the default in Python 3.13.
 const STRICT_CLIENT: &str = r#"
 import socket, ssl, sys
 context = ssl.create_default_context(cafile="public/ca.pem")

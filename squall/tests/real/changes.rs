@@ -1,4 +1,4 @@
-//! Long operations on the store, while leaders die and groups move.
+//! Long-running operations on the store while leaders crash and groups move.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};

@@ -1,4 +1,4 @@
-//! `squall run chat`, as clients of others meet it: Python's `websockets`, `ws` of Node.js, and
+//! Tests `squall run chat` with third-party clients: Python's `websockets`, Node.js's `ws` and
 //! `curl`.
 
 use std::fs;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::members::{Cluster, free_port, until};
 use crate::starters::succeeds;
 
-/// Reads and writes frames until this one has come.
+/// A Python client that sends messages through one member and resumes on another.
 const PYTHON: &str = r#"
 import asyncio, json, sys, websockets
 
@@ -47,8 +47,8 @@ async def main(first, second):
 asyncio.run(main(*sys.argv[1:]))
 "#;
 
-/// People who go on at another member: one misses no private message, and what a guest says again
-/// is there once.
+/// Clients that reconnect to another member: a user misses no private message, and a guest's resent
+/// message is stored once.
 const AWAY: &str = r#"
 import asyncio, json, sys, websockets
 
@@ -116,7 +116,7 @@ fn clients_of_others_chat_at_any_member() {
         fs::write(folder.join("chat.py"), PYTHON).unwrap();
         assert!(succeeds(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &folder));
         assert!(succeeds(&format!("{messages} | grep '\"sequence\":2'"), &folder));
-        // The name has an owner now, whose secret cannot be said here.
+        // The name is now registered, and this request cannot supply its token.
         let address = format!("http://{first}/rooms/lobby/messages");
         let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
         assert_eq!(status, "403", "{error}");
@@ -136,7 +136,7 @@ fn clients_of_others_chat_at_any_member() {
     assert!(succeeds(&format!("test $({other}) = 403"), &folder));
 }
 
-/// What `curl` hears with these arguments: the status, and the body.
+/// Runs `curl` with `arguments`, and returns the response status and body.
 fn curl(arguments: &[&str]) -> (String, Value) {
     let mut curl = Command::new("curl");
     let output = curl.args(["-s", "-w", "\n%{http_code}"]).args(arguments).output().unwrap();
@@ -154,7 +154,7 @@ fn programs_that_only_write_need_no_websocket() {
     let post = |at: usize, message: &str| curl(&[&room(at), "-d", message]);
     let hi = r#"{"sender": "ada", "content": "hi", "clientMsgId": "a-1"}"#;
     until("the chat answers", || post(0, hi).0 == "200");
-    // Sent again, also to another member, it is the same message.
+    // A resent message is deduplicated, even by another member.
     let first = json!({ "room": "lobby", "sequence": 1, "clientMsgId": "a-1" });
     assert_eq!(post(1, hi), ("200".to_owned(), first));
     let second = json!({ "room": "lobby", "sequence": 2 });
@@ -172,7 +172,7 @@ fn programs_that_only_write_need_no_websocket() {
         ("400", r#"{"sender": "System", "content": "hi"}"#),
         ("400", r#"{"sender": "ada", "content": 7}"#),
         ("400", &long),
-        // Only a guest itself can speak in its name.
+        // A guest's name is reserved for that guest.
         ("403", r#"{"sender": "user_1", "content": "hi"}"#),
     ] {
         let (heard, error) = post(0, message);
@@ -191,7 +191,7 @@ fn programs_that_only_write_need_no_websocket() {
     assert_eq!((&status[..], error.get("outcome")), ("503", None), "nothing was said: {error}");
 }
 
-/// In a container, a member listens to another address than the one that clients know.
+/// In a container, a member's listening address differs from the address that clients use.
 #[test]
 fn a_member_tells_where_clients_reach_it() {
     let mut cluster = Cluster::of("chat", 1);
@@ -210,7 +210,7 @@ fn a_member_tells_where_clients_reach_it() {
     }
 }
 
-/// Clients of the three steps that the course takes to a chat, each as it speaks there.
+/// One client for each of the course's three chat steps, using that step's protocol.
 const STEPS: &str = r#"
 import asyncio, json, sys, time, websockets
 
@@ -314,8 +314,8 @@ fn clients_of_every_step_are_understood() {
     assert!(succeeds(&format!("python3 steps.py ws://{address}/"), &folder));
 }
 
-/// Says things that no client of the chat would say, each on a new connection, while another client
-/// talks. Raw bytes where a WebSocket library would refuse to write them.
+/// Sends invalid input on fresh connections while another client keeps chatting. Uses raw bytes for
+/// frames that a WebSocket library would refuse to send.
 const NONSENSE: &str = r#"
 import asyncio, json, os, struct, sys, websockets
 
@@ -427,7 +427,7 @@ fn nonsense_is_answered_or_ended_and_others_chat_on() {
     assert!(succeeds(&format!("{rooms} | grep '\"sequence\":302'"), &folder));
 }
 
-/// Somebody types two lines, and the server dies in between: both are there, once.
+/// The server crashes between two lines of input. Each line must be stored exactly once.
 #[test]
 fn the_clients_that_come_with_it_go_on_at_another_server() {
     let mut cluster = Cluster::of("chat", 3);
@@ -479,8 +479,8 @@ fn the_clients_that_come_with_it_go_on_at_another_server() {
     }
 }
 
-/// Somebody comes back, by name, to a member that is alone. What they have asked for is done as
-/// soon as it can be, and what they say again is there once.
+/// A named user reconnects to a member that has no quorum. The requests complete once the quorum is
+/// restored, and a resent message is stored once.
 const ALONE: &str = r#"
 import asyncio, json, pathlib, sys, websockets
 

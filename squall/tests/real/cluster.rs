@@ -1,4 +1,5 @@
-//! Clusters of right nodes: ours in Python, ours as processes, both at once, and somebody else's.
+//! Clusters of correct nodes: our Python nodes, built-in nodes as processes, a mix of both, and
+//! third-party nodes.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -44,21 +45,22 @@ fn our_nodes_hold_as_processes() {
     each(&lines, |line| hold(line));
 }
 
-/// What follows `--` goes to the programs, not to nodes that live in squall itself.
+/// Arguments after `--` go to external programs, not to in-process nodes.
 #[test]
 fn python_nodes_and_ours_hold_together() {
     let Some(broadcast) = python("nodes/python/broadcast.py") else { return };
     let lines = [
         format!("test {PARTED} {broadcast} --bin n0=squall --bin n3=squall -- node broadcast"),
         format!("test {PARTED} {broadcast} --bin n2=squall --bin n4=squall -- node broadcast"),
-        // Nodes that no flag names are ours and live in squall itself.
+        // Nodes without a `--bin` flag are built-in nodes that run in-process.
         format!("test {WHOLE} {}", broadcast.replace("--bin ", "--bin n1=")),
         format!("test {WHOLE} --bin n2=squall -- node broadcast"),
     ];
     each(&lines, |line| hold(line));
 }
 
-/// A handler whose answer is no JSON has failed, and its client is told so at once.
+/// A handler whose response cannot be serialized as JSON fails, and the client gets an error
+/// immediately.
 #[test]
 fn python_nodes_answer_with_an_error_what_they_cannot_write() {
     let Some(node) = python("testscripts/nodes/unwritable.py") else { return };
@@ -69,7 +71,8 @@ fn python_nodes_answer_with_an_error_what_they_cannot_write() {
     assert!(history.contains("crash") && !history.contains("net-timeout"), "{history}");
 }
 
-/// Kills come faster than a life of it can start: no life owes what the one before did not say.
+/// The node is killed faster than it can start. An incarnation must not be blamed for responses
+/// that the previous one never sent.
 #[test]
 fn a_node_that_starts_slowly_holds_under_kills() {
     let Some(echo) = python("nodes/python/echo.py") else { return };
@@ -107,7 +110,7 @@ fn a_run_of_processes_is_repeated_by_its_schedule() {
     ended.assert_code(0);
     ended
         .assert_says("the same faults at the same times, in a new run: held; the run before: held");
-    // It is kept, and can be repeated itself.
+    // The replay is saved too, so it can be replayed in turn.
     assert_eq!(runs(), before + 1);
     let folder = ended.out.lines().find_map(|line| line.split_once("  kept in    "));
     let (_, folder) = folder.unwrap_or_else(|| panic!("{ended:#?}"));
@@ -127,7 +130,7 @@ fn seeds_of_programs_run_one_after_another_until_one_breaks() {
     let ended = run(&shell, &format!("test -w echo --seeds 3..5 {line} echo"));
     ended.assert_code(0).assert_says("seed 0x3\n").assert_says("seed 0x4\n");
     assert!(ended.err.contains("in real time 2 seeds take about"), "{ended:#?}");
-    // These answer no request for an id.
+    // Echo nodes never respond to requests for an id.
     let ended = run(&shell, &format!("test -w unique-ids --seeds 1..3 {line} echo"));
     ended.assert_code(2).assert_says("seed 0x2\n");
 }
@@ -143,7 +146,7 @@ fn what_nodes_print_to_stderr_is_shown_if_asked_for() {
     assert!(shell.read("store/latest/node-logs/n0.log").contains("giving up at request 5"));
 }
 
-/// Programs on somebody else's library, as `.ci/foreign-node.sh` installs them.
+/// Programs that use a third-party library, installed by `.ci/foreign-node.sh`.
 #[test]
 fn foreign_nodes_hold() {
     let Some(folder) = std::env::var_os("FOREIGN_NODES").map(PathBuf::from) else {

@@ -1,4 +1,4 @@
-//! `squall doctor`, on a machine that has what squall needs, and on one that has not.
+//! `squall doctor` on machines with and without squall's prerequisites.
 
 use crate::shell::{Ended, Shell};
 
@@ -22,7 +22,7 @@ fn what_is_missing_is_told_with_what_to_do() {
     let lines = shell.run("doctor --store /proc/store --json");
     assert_eq!(lines.verdict()["exit"], 69);
     assert_eq!(lines.json()[0]["state"], "missing");
-    // Languages are nobody's duty.
+    // Language toolchains are optional.
     let line = "doctor";
     let ended = Ended::of(line, shell.command(line).env("PATH", "").output().unwrap());
     ended.assert_code(0).assert_says("– absent   python");

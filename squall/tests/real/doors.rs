@@ -1,5 +1,4 @@
-//! What comes to a member of `raft-kv` from outside: clients of others, garbage, and files that are
-//! not as it left them.
+//! External input to a `raft-kv` member: third-party clients, garbage and modified data files.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -16,10 +15,10 @@ use crate::members::{Cluster, until};
 use crate::shell::Ended;
 
 const PATIENCE: Duration = Duration::from_secs(20);
-/// A member waits longer than this for a leader.
+/// A timeout that is shorter than a member's wait for a leader.
 const SHORT: Duration = Duration::from_millis(800);
 
-/// What an unmodified program on the library of Redis does.
+/// An ordinary program that uses the unmodified redis-py library.
 const REDIS_PY: &str = r#"
 import sys, redis
 one, two = (int(port) for port in sys.argv[1:])
@@ -105,7 +104,8 @@ fn clients_of_redis_work_as_they_are() {
     }
 }
 
-/// Requests in one piece, and everything that is answered until the member closes.
+/// Sends `requests` in one write, and returns everything received until the member closes the
+/// connection.
 pub(crate) fn talk(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -130,15 +130,15 @@ fn clients_are_answered_whole_however_they_ask() {
     cluster.ask(0, &[b"SET", b"big", &big]);
     for member in &cluster.members {
         let address = member.clients;
-        // More answers than fit anywhere, to a client that asks first and reads then.
+        // The client pipelines its requests, and the responses exceed every buffer.
         let heard = talk(address, &b"GET big\r\n".repeat(150), true);
         assert_eq!(heard.len(), 150 * (big.len() + "$1048576\r\n\r\n".len()));
-        // More requests than are taken at a time.
+        // More requests than a member accepts at once.
         let heard = talk(address, &b"SET k v\r\nPING\r\n".repeat(15_000), true);
         assert_eq!(heard, b"+OK\r\n+PONG\r\n".repeat(15_000));
-        // After the last word the member closes.
+        // The member closes the connection after `QUIT`.
         assert_eq!(talk(address, b"PING\r\nQUIT\r\nPING\r\n", false), b"+PONG\r\n+OK\r\n");
-        // In the order in which they were asked.
+        // Requests take effect in the order in which they were sent.
         let heard =
             talk(address, &b"SET p old\r\nGET p\r\nSET p new\r\nDEL p\r\n".repeat(200), true);
         let heard = String::from_utf8(heard).unwrap();
@@ -164,7 +164,8 @@ fn a_transaction_is_done_whole_and_a_web_page_changes_nothing() {
     assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(b"after".to_vec())));
 }
 
-/// Bytes that are no request and no member's, a half request, a request of impossible size.
+/// Invalid input for both ports: an HTTP request, an oversized request, a truncated request and
+/// binary junk.
 const GARBAGE: [&[u8]; 5] = [
     b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
     b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$999999999999\r\n",
@@ -182,7 +183,7 @@ fn garbage_on_both_ports_harms_nobody() {
     for address in ports {
         for bytes in GARBAGE {
             let mut stream = TcpStream::connect(address).unwrap();
-            // It may be closed before everything is said.
+            // The member may close the connection before the write completes.
             stream.write_all(bytes).ok();
             stream.shutdown(Shutdown::Write).ok();
             stream.read_to_end(&mut Vec::new()).ok();
@@ -208,7 +209,7 @@ fn who_connects_and_says_nothing_keeps_no_member_out() {
 }
 
 impl Cluster {
-    /// Starts a member that will not get far.
+    /// Runs a member that is expected to fail at startup.
     fn refused(&self, at: usize, flags: &str) -> Ended {
         self.refused_as(&self.line(at, flags))
     }
@@ -224,7 +225,7 @@ impl Cluster {
         Ended::of(line, child.wait_with_output().unwrap())
     }
 
-    /// All files of a member, with their bytes. The lock is not one of them.
+    /// Returns the path and contents of each of a member's files, except the lock file.
     fn files(&self, at: usize) -> Vec<(PathBuf, Vec<u8>)> {
         let files = fs::read_dir(self.data(at)).unwrap().map(|file| file.unwrap().path());
         let mut files: Vec<_> = files.filter(|path| !path.ends_with("LOCK")).collect();
@@ -232,7 +233,7 @@ impl Cluster {
         files.into_iter().map(|path| (path.clone(), fs::read(&path).unwrap())).collect()
     }
 
-    /// The newest part of the log of entries.
+    /// Returns the path of the newest Raft log segment.
     fn log(&self, at: usize) -> PathBuf {
         let files = self.files(at).into_iter().map(|(path, _)| path);
         let is_log = |path: &PathBuf| {
@@ -243,7 +244,7 @@ impl Cluster {
     }
 }
 
-/// One clear line, this code, and no byte changed.
+/// Asserts that the command exited with `code` and a one-line error that contains `says`.
 #[track_caller]
 fn assert_refused(ended: &Ended, code: i32, says: &str) {
     ended.assert_code(code);
@@ -339,8 +340,9 @@ fn disks_that_cannot_be_written_are_told() {
     assert_refused(&cluster.refused(0, "--data /proc/nowhere"), 74, "/proc/nowhere/n0");
 }
 
-/// What a member has promised is gone with its files. It must not take part as if there had been
-/// nothing: together with one that was away it would lose what the third knows.
+/// A member that loses its files also loses its votes and acknowledgements. It must not rejoin as
+/// if it were new: together with a lagging member, it could form a majority that discards committed
+/// entries.
 #[test]
 fn a_member_without_its_files_learns_everything_again() {
     let mut cluster = Cluster::started(3);
@@ -352,14 +354,15 @@ fn a_member_without_its_files_learns_everything_again() {
     cluster.start(2, "");
     let refused = cluster.refused(1, "");
     assert_refused(&refused, 78, "n1 has lost its files");
-    // The first try gets nowhere, and later ones know that they have to recover.
+    // The first attempt fails early, but later starts remember that recovery is needed.
     let taken = TcpListener::bind(cluster.members[1].clients).unwrap();
     assert_refused(&cluster.refused(1, "--recover n1"), 69, "cannot be used");
     drop(taken);
     cluster.start(1, "");
     cluster.start(0, "");
     assert_eq!(cluster.ask(1, &[b"GET", b"k"]), Answer::Value(Some(b"precious".to_vec())));
-    // It may answer before it counts again. From then on the other two can be away in turn.
+    // The member may serve requests before it counts toward a quorum again. Once it does, either of
+    // the other two can be down.
     until("its recovery to end", || match cluster.ask(1, &[b"INFO"]) {
         Answer::Value(Some(info)) => !String::from_utf8(info).unwrap().contains("recovering"),
         other => panic!("{other:?}"),
@@ -388,16 +391,15 @@ fn two_of_five_members_recover_at_once() {
     }
 }
 
-/// Who ends in peace has written down what it has: a file that is shorter then, or gone, is told.
-/// Two groups have had the same names and addresses. A member that is started with the files of the
-/// wrong one takes nobody with it, and nobody is told to throw good files away.
+/// Two groups have used the same names and addresses. A member started with the wrong group's files
+/// must not bring down the others, or cause advice to discard valid files.
 #[test]
 fn a_member_with_the_files_of_another_group_stays_alone() {
     let mut cluster = Cluster::started(3);
     let folder = |name: &str| cluster.shell.path(name);
     let (current, first, own) = (folder("raft-kv"), folder("first"), folder("own"));
     let get = |cluster: &Cluster, at: usize| cluster.ask(at, &[b"GET", b"k"]);
-    // Everybody has met everybody.
+    // Make sure that all members have connected to each other.
     (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"first"])));
     (0..3).for_each(|at| cluster.kill(at));
     fs::rename(&current, &first).unwrap();
@@ -418,8 +420,8 @@ fn a_member_with_the_files_of_another_group_stays_alone() {
     until("the right files to be taken", || get(&cluster, 0) == value);
 }
 
-/// A member whose list has other addresses in the places of names calls the wrong ones. They hear
-/// who is meant, and no files are given up for it.
+/// A member whose list swaps two addresses connects to the wrong peers. The handshake names the
+/// intended peer, so no member concludes that its files are invalid.
 #[test]
 fn a_member_with_mixed_up_addresses_harms_nobody() {
     let mut cluster = Cluster::started(3);
@@ -436,7 +438,7 @@ fn a_member_with_mixed_up_addresses_harms_nobody() {
     cluster.ask(1, &[b"SET", b"k", b"w"]);
     cluster.ask(2, &[b"SET", b"k", b"x"]);
     cluster.kill(0);
-    // The order of a list means nothing.
+    // The order of the member list does not matter.
     let (head, tail) = line.split_once("n0=").unwrap();
     let (first, rest) = tail.split_once(',').unwrap();
     let (rest, flags) = rest.split_once(' ').unwrap();
@@ -445,8 +447,8 @@ fn a_member_with_mixed_up_addresses_harms_nobody() {
     assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(b"x".to_vec())));
 }
 
-/// Somebody has removed the files of two members and forgotten the third. What that knows may be
-/// precious: the others do not begin anew without it.
+/// The files of two members are deleted, but not those of the third. Its data may be valuable, so
+/// the other two must not start a new group without it.
 #[test]
 fn a_new_group_does_not_begin_beside_an_old_one() {
     let mut cluster = Cluster::started(3);
@@ -469,6 +471,7 @@ fn a_new_group_does_not_begin_beside_an_old_one() {
     assert!(ended.err.contains("n1 has lost its files: n2 knows it with other"), "{ended:#?}");
 }
 
+/// A clean shutdown records the state of the files, so later truncation or deletion is detected.
 #[test]
 fn files_that_somebody_has_cut_or_removed_are_told() {
     let mut cluster = Cluster::started(1);
@@ -498,19 +501,21 @@ fn files_that_somebody_has_cut_or_removed_are_told() {
     assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(vec![b'0' + 39; 500])));
 }
 
-/// Where the records of a log end: behind them are zeros.
+/// Returns the offset at which a log's records end and its zero padding begins.
 fn written(log: &[u8]) -> usize {
     log.iter().rposition(|byte| *byte != 0).unwrap() + 1
 }
 
-/// Each sync vouches for what it has written, unless the machine loses power.
+/// Each sync records the length of the log, so truncation is detected unless the machine lost
+/// power.
 #[test]
 fn a_log_that_was_cut_after_a_kill_is_told() {
     let mut cluster = Cluster::started(1);
     for n in 0..40_u8 {
         cluster.ask(0, &[b"SET", b"k", &[b'0' + n; 500]]);
     }
-    // A client has its answer before the remark for the next life is left, the next one after it.
+    // The length is recorded after the write is acknowledged, but before the next request is
+    // served.
     cluster.ask(0, &[b"GET", b"k"]);
     cluster.kill(0);
     let log = cluster.log(0);
@@ -534,8 +539,8 @@ fn a_new_group_has_nothing_to_recover_and_begins_without_the_flag() {
     cluster.ask(2, &[b"SET", b"k", b"v"]);
 }
 
-/// Who asks while there is no leader is answered by the next one. Only if that takes too long it is
-/// told.
+/// A read sent while there is no leader is served by the next leader. It fails only if the election
+/// takes too long.
 #[test]
 fn reads_outlive_their_leader() {
     let mut cluster = Cluster::started(3);
@@ -565,7 +570,7 @@ fn reads_outlive_their_leader() {
     });
 }
 
-/// More than a group takes at once waits at its members' doors.
+/// Writes beyond the group's capacity are delayed by backpressure instead of being rejected.
 #[test]
 fn many_long_writes_at_once_are_all_taken() {
     let cluster = Cluster::started(3);
@@ -583,7 +588,7 @@ fn many_long_writes_at_once_are_all_taken() {
     });
 }
 
-/// A disk that is full while others write: its member leaves, and the others go on.
+/// A member whose disk fills up during writes exits, and the others continue.
 #[test]
 fn a_full_disk_harms_its_member_only() {
     let mut cluster = Cluster::new(3);

@@ -1,8 +1,7 @@
-//! Members of `raft-kv` that are killed, paused, cut off, without space, or whose syncs fail: one
-//! after the other, in any order, while clients write. And what each of these faults looks like to
-//! clients and to people who read the log.
+//! Injects kills, pauses, partitions, full disks and failed syncs into `raft-kv` members in random
+//! order, while clients write. Also tests how each fault appears to clients and in the log.
 //!
-//! CI runs a few rounds; `cargo xtask faults` runs as many as one likes (`ROUNDS`, `SEED`).
+//! CI runs a few rounds. Use `cargo xtask faults` for more (`ROUNDS`, `SEED`).
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,12 +18,13 @@ use crate::members::{Cluster, assert_held, free_port, rounds, until};
 use crate::shell::Shell;
 use crate::wire::Wire;
 
-/// Members answer every request within ten seconds, or say that they don't know its outcome.
+/// Client timeout. Members respond to every request within ten seconds, if only to report an
+/// unknown outcome.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(15);
 const COUNT: usize = 3;
 
-/// Lets the calls of a member fail while a file is there. A full disk has as much space as was
-/// given back since it became full.
+/// A preloaded library that makes a member's system calls fail while a trigger file exists. On a
+/// full disk, only the space freed since it filled up is available.
 const SHIM: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -84,16 +84,16 @@ RESERVE(fallocate, off_t)
 RESERVE(fallocate64, off64_t)
 "#;
 
-/// Three members with wires between them, and disks that can fail.
+/// Three members with links that can be cut and disks that can fail.
 struct Stage {
     cluster: Cluster,
-    /// From one member to another one.
+    /// The proxy for each directed link, keyed by sender and receiver.
     wires: BTreeMap<(usize, usize), Wire>,
     shim: PathBuf,
 }
 
 impl Stage {
-    /// `None`, and a word about it, if there is no C compiler.
+    /// Starts the cluster. Prints a skip notice and returns `None` if there is no C compiler.
     fn new() -> Option<Self> {
         let cluster = Cluster::new(COUNT);
         let Some(shim) = build_shim(&cluster.shell) else {
@@ -109,7 +109,7 @@ impl Stage {
         Some(stage)
     }
 
-    /// A file that lets something of a member fail while it is there.
+    /// Returns the path of the trigger file that enables the fault `what` on a member.
     fn switch(&self, what: &str, at: usize) -> PathBuf {
         self.cluster.shell.path(&format!("{what}-{at}"))
     }
@@ -128,7 +128,7 @@ impl Stage {
         self.cluster.start_logged(at, command);
     }
 
-    /// Waits until a member leads, and says which one.
+    /// Waits for a leader and returns its index.
     fn leader(&self) -> usize {
         let mut leader = None;
         until("a leader", || {
@@ -138,7 +138,8 @@ impl Stage {
         leader.unwrap()
     }
 
-    /// What a member shows of itself; empty if it does not answer.
+    /// Returns a field of a member's `INFO` response, or an empty string if the member does not
+    /// respond.
     fn info(&self, at: usize, name: &str) -> String {
         let client = Client::connect(self.cluster.members[at].clients, Duration::from_secs(2));
         let Ok(Answer::Value(Some(info))) = client.and_then(|mut it| it.ask(&[b"INFO"])) else {
@@ -149,7 +150,7 @@ impl Stage {
         value.unwrap_or_default().to_owned()
     }
 
-    /// Asks a member once.
+    /// Sends a request to a member, without retrying.
     fn ask_once(&self, at: usize, parts: &[&[u8]]) -> Answer {
         let client = Client::connect(self.cluster.members[at].clients, ANSWERED_WITHIN);
         client.and_then(|mut client| client.ask(parts)).expect("every request has an end")
@@ -172,20 +173,20 @@ fn build_shim(shell: &Shell) -> Option<PathBuf> {
     built.success().then_some(shim)
 }
 
-/// Waits while a fault lasts.
+/// Waits for the duration of a fault.
 fn last(time: Duration) {
     let begin = Instant::now();
     until("time to pass", || begin.elapsed() >= time);
 }
 
-/// Whether a client has waited in vain, by the text of its error.
+/// Returns whether an error message indicates a client timeout.
 fn is_endless(error: &str) -> bool {
     error.contains("os error 11") || error.contains("timed out")
 }
 
 const FAULTS: [&str; 5] = ["kill", "pause", "cut", "full disk", "failed sync"];
 
-/// Lets a fault strike members, and ends it.
+/// Injects a fault into the `struck` members, then heals it.
 fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random) {
     let time = Duration::from_millis(100 + random.below(1_100));
     match fault {
@@ -200,7 +201,7 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
             struck.iter().for_each(|&at| stage.signal(at, "-CONT"));
         }
         "cut" => {
-            // One way, or both.
+            // Cut one direction or both.
             let ways = random.below(3);
             for ((from, to), wire) in &stage.wires {
                 let is_out = struck.contains(from) && ways != 1;
@@ -212,12 +213,12 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
         "full disk" => {
             let full: Vec<_> = struck.iter().map(|&at| stage.switch("disk-is-full", at)).collect();
             full.iter().for_each(|path| drop(File::create(path).unwrap()));
-            // Members reserve some space before they need it: this much is used up.
+            // Members preallocate disk space, so write enough to use it up.
             let ballast = vec![b'x'; 300_000];
             for _ in 0..20 {
                 let at = usize::try_from(random.below(COUNT as u64)).unwrap();
                 let client = Client::connect(stage.cluster.members[at].clients, ANSWERED_WITHIN);
-                // It may be starting.
+                // The member may still be starting.
                 let Ok(mut client) = client else { continue };
                 let answer = client.ask(&[b"SET", b"ballast", &ballast]);
                 assert!(!answer.is_err_and(|error| is_endless(&error.to_string())));
@@ -228,7 +229,8 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
         _ => {
             let fail: Vec<_> = struck.iter().map(|&at| stage.switch("syncs-fail", at)).collect();
             fail.iter().for_each(|path| drop(File::create(path).unwrap()));
-            // Whoever writes stops. Who has nothing to write is killed before it says anything.
+            // A member that writes stops by itself. One with nothing to write is killed before it
+            // reports a failure.
             last(time / 4);
             struck.iter().for_each(|&at| stage.cluster.kill(at));
             fail.iter().for_each(|path| fs::remove_file(path).unwrap());
@@ -247,7 +249,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
     let load = Load { members, clients: 6, keys: 8, seed, patience: ANSWERED_WITHIN }.start();
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     for round in 0..rounds(10) {
-        // In CI each fault comes, too.
+        // The first five rounds cover every fault, so that CI's short runs do too.
         let nth = if round < 5 { round } else { random.below(5) };
         let fault = FAULTS[usize::try_from(nth).unwrap()];
         *counts.entry(fault).or_default() += 1;
@@ -263,7 +265,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
             let ended = child.and_then(|child| child.try_wait().unwrap());
             assert_eq!(ended, None, "n{at} after {fault}: {}", stage.cluster.reported(at));
         }
-        // Often the next fault comes before the members have recovered from this one.
+        // Sometimes skip the wait, so that the next fault hits before the members have recovered.
         if random.below(3) > 0 {
             let before = load.writes();
             until("writes go on", || load.writes() > before + 20);
@@ -287,7 +289,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
     println!("lost writes: 0");
 }
 
-/// Both followers are full: nothing can be stored, and clients are told so at once.
+/// When both followers' disks are full, nothing can be committed and writes fail immediately.
 #[test]
 fn writes_are_refused_while_most_disks_are_full() {
     let Some(stage) = Stage::new() else { return };
@@ -308,7 +310,7 @@ fn writes_are_refused_while_most_disks_are_full() {
         }
     }
     assert!(refused > 20, "{refused}");
-    // Whatever makes space is still taken.
+    // Commands that free space are still accepted.
     let removed = stage.cluster.ask(leader, &[b"DEL", b"long"]);
     assert_eq!(removed, Answer::Number(1));
     for &at in &others {
@@ -320,8 +322,8 @@ fn writes_are_refused_while_most_disks_are_full() {
     stage.cluster.ask(leader, &[b"SET", b"long", &long]);
 }
 
-/// A value for which even the reserve of the followers has no space stands before all that comes
-/// after it, until another member leads.
+/// A value that does not fit even in the followers' reserved space blocks all later entries until
+/// the leader changes.
 #[test]
 fn a_long_value_that_few_can_store_keeps_nobody_from_making_space() {
     let Some(stage) = Stage::new() else { return };
@@ -338,7 +340,7 @@ fn a_long_value_that_few_can_store_keeps_nobody_from_making_space() {
     assert_eq!(stage.cluster.ask(leader, &[b"DEL", b"k"]), Answer::Number(1));
 }
 
-/// A leader without followers does not keep its clients waiting until their time is over.
+/// A leader that loses its followers fails requests promptly instead of letting them time out.
 #[test]
 fn a_leader_that_is_cut_off_steps_down_and_says_so() {
     let Some(stage) = Stage::new() else { return };
@@ -359,8 +361,8 @@ fn a_leader_that_is_cut_off_steps_down_and_says_so() {
     stage.wires.values().for_each(|wire| wire.cut(false));
 }
 
-/// The address of the leader is wrong in the list of a member. It hears the leader, and cannot
-/// answer it.
+/// A follower has the wrong address for the leader, so it receives the leader's messages but cannot
+/// reply.
 #[test]
 fn a_member_that_cannot_connect_to_the_leader_says_so() {
     let Some(mut stage) = Stage::new() else { return };
@@ -368,7 +370,7 @@ fn a_member_that_cannot_connect_to_the_leader_says_so() {
     let leader = stage.leader();
     let (at, port) = ((leader + 1) % COUNT, free_port());
     stage.cluster.kill(at);
-    // Nobody listens there.
+    // Nothing listens on this port.
     stage.wires.get_mut(&(at, leader)).unwrap().address.set_port(port);
     stage.start(at);
     until("it hears the leader", || !stage.info(at, "raft_leader").is_empty());
@@ -388,8 +390,8 @@ fn a_member_that_cannot_connect_to_the_leader_says_so() {
     assert_eq!((lines(&lost), lines(&back)), (1, 1));
 }
 
-/// Somebody has tried a copy of a member's files elsewhere. The others have heard of a later life,
-/// and do not listen to the first one any more.
+/// A copy of a member's files is started elsewhere. The other members see a newer incarnation and
+/// reject the original from then on.
 #[test]
 fn a_member_whose_files_were_started_elsewhere_says_so() {
     let Some(mut stage) = Stage::new() else { return };
@@ -417,7 +419,7 @@ fn a_member_whose_files_were_started_elsewhere_says_so() {
     assert!(text.starts_with("CLUSTERDOWN"), "{text}");
     stage.cluster.kill(at);
     stage.start(at);
-    // What the later one has promised is not in these files.
+    // The original files lack the state that the newer incarnation acknowledged.
     let is_old = |line: &str| line.contains("has an old copy of its files");
     until("it says why it ends", || stage.cluster.reported(at).lines().any(is_old));
 }

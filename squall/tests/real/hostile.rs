@@ -1,12 +1,12 @@
-//! Nodes that do something to their harness: a verdict comes in time, nothing is left over, and
-//! memory is bounded.
+//! Nodes that abuse the test harness. The run must still reach a verdict in time, leave no
+//! processes behind and use bounded memory.
 
 use std::time::Duration;
 
 use crate::running::{Running, each, python, results};
 use crate::shell::{Ended, Shell};
 
-/// What the node does, how the run ends, and the code of the finding, if there is one.
+/// Each case is a node behavior, the expected exit code and the expected finding code, if any.
 const MODES: &[(&str, i32, &str)] = &[
     ("huge-line", 76, "SQ01"),
     ("bad-utf8", 76, "SQ01"),
@@ -53,7 +53,7 @@ fn a_flood_of_bad_lines_is_not_counted_as_what_is_shown_of_it() {
     ended.assert_code(76).assert_says("(100 times and more)").assert_says(" more lines of its");
 }
 
-/// A program may look at the name by which it was called.
+/// A program may depend on the name under which it was invoked.
 #[test]
 fn a_symbolic_link_stays_as_it_is() {
     let shell = Shell::new();
@@ -65,7 +65,7 @@ fn a_symbolic_link_stays_as_it_is() {
     assert!(log.lines().next().is_some_and(|line| line.ends_with("/the-link")), "{log}");
 }
 
-/// Whether no process of this number runs.
+/// Returns whether the process `pid` has exited.
 fn is_gone(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))

@@ -1,4 +1,4 @@
-//! HTTP and WebSocket requests as clients really send them, to the queue and the chat.
+//! Realistic HTTP and WebSocket requests to the queue and the chat.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -23,7 +23,7 @@ fn open(address: SocketAddr, request: &str, headers: &str) -> Option<TcpStream> 
     Some(stream)
 }
 
-/// Sends `METHOD PATH [BODY]` with further header lines. Returns the status and the JSON body.
+/// Sends `METHOD PATH [BODY]` with additional header lines. Returns the status and the JSON body.
 pub(crate) fn send(address: SocketAddr, request: &str, headers: &str) -> Option<(u16, Value)> {
     let mut response = String::new();
     let mut stream = open(address, request, &format!("{headers}Connection: close\r\n"))?;
@@ -39,7 +39,8 @@ pub(crate) fn ready(address: SocketAddr, path: &str) {
     until(path, || matches!(status(), Some(200 | 404)));
 }
 
-/// Sends text frames, and returns all that arrives until `last` has, or the connection ends.
+/// Sends text frames, and returns everything received until `last` appears or the connection
+/// closes.
 pub(crate) fn chat(address: SocketAddr, frames: &[&str], last: &str) -> String {
     let headers = format!("{UPGRADE}{KEY}Sec-WebSocket-Version: 13\r\n");
     let mut stream = open(address, "GET /ws", &headers).unwrap();
@@ -53,7 +54,7 @@ pub(crate) fn chat(address: SocketAddr, frames: &[&str], last: &str) -> String {
     };
     hear(&mut stream, "\r\n\r\n");
     for frame in frames {
-        // The mask is zero, so the payload stays as it is.
+        // The mask is zero, so the payload is sent unchanged.
         let length = u16::try_from(frame.len()).unwrap().to_be_bytes();
         let short = [0x80 | length[1]];
         let length = if frame.len() < 126 { &short[..] } else { &[0xfe, length[0], length[1]] };
@@ -128,7 +129,7 @@ fn a_chat_token_is_stored_as_its_sha_256() {
     assert!(hello("abd", r#""auth""#));
     let files = fs::read_dir(cluster.shell.path("chat/n0")).unwrap();
     let stored: Vec<_> = files.flat_map(|file| fs::read(file.unwrap().path()).unwrap()).collect();
-    // The test vector of FIPS 180-2.
+    // The test vector from FIPS 180-2.
     let digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert!(String::from_utf8_lossy(&stored).contains(digest));
 }

@@ -1,4 +1,5 @@
-//! The stores over HTTP, asked by Python's own library, beside a client of Redis.
+//! The HTTP API of the key-value stores, tested with Python's standard library alongside a Redis
+//! client.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;

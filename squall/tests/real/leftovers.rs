@@ -1,11 +1,11 @@
-//! However a run ends, no process is left of it.
+//! A run leaves no processes behind, no matter how it ends.
 
 use std::fs;
 
 use crate::running::{Running, python};
 use crate::shell::{Shell, UNKNOWN};
 
-/// A node with 50 children, in a run that lasts until somebody ends it.
+/// Returns the command for a long run in which each node has 50 child processes.
 fn long_run() -> Option<String> {
     with_children("--time-limit 600")
 }
@@ -16,14 +16,14 @@ fn with_children(flags: &str) -> Option<String> {
     Some(format!("{test} -- --mode children"))
 }
 
-/// What squall left in the folder for temporary files.
+/// Lists the files that squall left in the temporary directory.
 fn left_behind(shell: &Shell) -> Vec<String> {
     let files = fs::read_dir(shell.path("")).unwrap().flatten();
     let names = files.map(|file| file.file_name().to_string_lossy().into_owned());
     names.filter(|name| name.starts_with("squall-")).collect()
 }
 
-/// Squall, its guard, two nodes and their children.
+/// The number of processes: squall, its guard, two nodes and their children.
 const ALL: usize = 1 + 1 + 2 * (1 + 50);
 
 #[test]
@@ -56,7 +56,7 @@ fn a_squall_that_is_killed_leaves_nothing() {
 
 #[test]
 fn a_panic_of_ours_is_told_as_ours_and_leaves_nothing() {
-    // The run panics at its time limit, in the thread of the World, while all nodes live.
+    // The World's thread panics at the time limit, while all nodes are still running.
     let Some(line) = with_children("--time-limit 6 --law-breaker panic") else { return };
     let shell = Shell::new();
     let running = Running::start(&shell, &line);
@@ -70,7 +70,7 @@ fn a_panic_of_ours_is_told_as_ours_and_leaves_nothing() {
         assert!(ended.err.contains(text), "{ended:#?}");
     }
     assert!(!shell.path("store/latest").exists(), "half a run is not the latest");
-    // All that stays is what is to be sent to us.
+    // Only the crash report remains.
     let left = left_behind(&shell);
     assert!(left.len() == 1 && left[0].starts_with("squall-report-"), "{left:?}");
     assert!(ended.err.contains(&left[0]), "{ended:#?}");

@@ -1,4 +1,4 @@
-//! `squall learn check` as learners meet it: their program, its stars, and a hint.
+//! `squall learn check`: grading a learner's program with stars and hints.
 
 use std::fs;
 
@@ -27,7 +27,8 @@ fn a_program_gets_stars_and_a_hint_that_fits() {
     shell.run("learn").assert_says("★★★");
 }
 
-/// Answers no echo, and at the first one is replaced by `next.txt`, as if an editor had saved it.
+/// A node that never responds to `echo`. On the first request it overwrites itself with `next.txt`,
+/// simulating a save in an editor.
 const REPLACED: &str = r#"#!/usr/bin/env python3
 import json, os, sys
 for line in sys.stdin:
@@ -74,7 +75,7 @@ fn the_storm_that_exposed_a_node_judges_the_learners_program() {
     }
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
-    // It catches up after a cut, and keeps nothing on disk.
+    // This node catches up after a partition, but persists nothing.
     let forgetful = shell.run("learn solution 7 --anyway").out;
     let forgetful = forgetful.replace("node.durable_set(\"values\")", "set()");
     fs::write(shell.path("07-partitions/node.py"), forgetful).unwrap();

@@ -1,4 +1,5 @@
-//! `squall run` with its page: what is typed or clicked is done to real members, and said.
+//! `squall run` with its web page: typed commands and clicks act on real members, and their results
+//! are reported.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -15,7 +16,7 @@ use crate::shell::Shell;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A cluster whose terminal and page are in the hands of a test.
+/// A cluster whose terminal and page are controlled by the test.
 struct Live {
     shell: Shell,
     child: Child,
@@ -46,7 +47,7 @@ impl Live {
         thread::spawn(move || lines.map_while(Result::ok).all(|line| says.send(line).is_ok()));
         let page = SocketAddr::from(([127, 0, 0, 1], 0));
         let mut live = Self { shell, child, said, page, key: String::new(), leader: String::new() };
-        // The first two lines.
+        // The first line of output holds the page's address and key.
         let first = live.said.recv_timeout(PATIENCE).unwrap();
         let address = first.strip_prefix("http://").and_then(|it| it.split_once(' ')).unwrap().0;
         let (address, key) = address.split_once("/?key=").unwrap();
@@ -59,7 +60,7 @@ impl Live {
         input.write_all(format!("{words}\n").as_bytes()).unwrap();
     }
 
-    /// Waits for a line that contains this.
+    /// Waits for an output line that contains `part`.
     #[track_caller]
     fn hears(&self, part: &str) -> String {
         let mut others = Vec::new();
@@ -72,7 +73,7 @@ impl Live {
         }
     }
 
-    /// Asks the page. Gives the first line of its answer and the body.
+    /// Sends an HTTP request to the page. Returns the status line and the body.
     fn asks(&self, request: &str, headers: &str, body: &str) -> (String, String) {
         let mut stream = TcpStream::connect(self.page).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -102,7 +103,7 @@ impl Live {
         until("writes", || acknowledged() > Some(20));
     }
 
-    /// A member that does not lead.
+    /// Returns the name of a follower.
     fn follower(&self) -> &'static str {
         if self.leader == "n1" { "n2" } else { "n1" }
     }
@@ -110,7 +111,7 @@ impl Live {
 
 impl Drop for Live {
     fn drop(&mut self) {
-        // The members end with it.
+        // The members exit with their parent.
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
@@ -121,7 +122,7 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
     let mut live = Live::start();
     live.types("load 100");
     live.awaits_writes();
-    // Whoever opens a page now changes nothing.
+    // Opening a page has no effect on a load that is already running.
     assert_eq!(live.clicks("load while watched").1, "");
     let (leader, follower) = (live.leader.clone(), live.follower());
     let killed = format!("{leader} was killed.");
@@ -141,7 +142,7 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
     let seen = live.looks();
     assert_eq!((&seen["about"]["kind"], &seen["verdict"]["word"]), (&"run".into(), &"held".into()));
     assert!(seen["verdict"]["counts"]["acknowledged"].as_u64().unwrap() > 0, "{seen}");
-    // A page that was not told in time finds it here, and among the events.
+    // A page that missed the response finds the result in the verdict and in the event rows.
     let finished = &seen["verdict"]["finished"];
     assert_eq!(finished["word"], "held", "{seen}");
     assert!(seen["rows"].as_array().unwrap().iter().any(|row| row[3] == finished["text"]));
@@ -199,7 +200,7 @@ fn a_member_that_is_cut_off_serves_nobody_until_it_is_healed() {
     live.hears("goes on");
 }
 
-/// Linux gives a port that is bound to nobody who asks for any free one.
+/// Linux never assigns a bound port to a socket that requests an ephemeral one.
 #[cfg(target_os = "linux")]
 #[test]
 fn the_port_of_a_killed_member_stays_reserved_for_it() {
@@ -210,7 +211,7 @@ fn the_port_of_a_killed_member_stays_reserved_for_it() {
     live.types("kill n1");
     live.hears("n1 was killed");
     until("nobody listens", || TcpStream::connect(address).is_err());
-    // Without `SO_REUSEADDR`, which `TcpListener` would set.
+    // Bind without `SO_REUSEADDR`, which `TcpListener` would set.
     let taken = tokio::net::TcpSocket::new_v4().unwrap().bind(address);
     assert_eq!(taken.unwrap_err().kind(), std::io::ErrorKind::AddrInUse);
     live.types("start n1");
@@ -233,7 +234,7 @@ fn a_member_that_ends_by_itself_says_why() {
     live.hears("You read x");
 }
 
-/// Nothing is assumed of the load: if data is gone, its own reads find that.
+/// The load generator detects lost data through its own reads, without assuming any outcome.
 #[test]
 fn acknowledged_writes_that_are_gone_are_counted_as_lost() {
     let mut live = Live::start();

@@ -1,5 +1,6 @@
-//! One node in three lives: in a World, as a process on standard input and output, and as a member
-//! on sockets and files. The same requests get the same answers, line by line.
+//! Runs the same node in three runtimes: in a World, as a process on standard input and output, and
+//! as a member with real sockets and files. The same requests must get identical responses in all
+//! three.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -17,7 +18,7 @@ use squall_workbench::nodes::raft;
 use crate::members::{free_port, until};
 use crate::shell::Shell;
 
-/// What a client said to a node, and what it heard.
+/// A client's request to a node, and the response.
 #[derive(Debug, PartialEq)]
 struct Exchange {
     node: usize,
@@ -25,7 +26,7 @@ struct Exchange {
     answered: Value,
 }
 
-/// Without the ids, which belong to the runtime.
+/// Returns a message body without the message ids, which the runtime assigns.
 fn words(body: &Value) -> Value {
     let mut body = body.clone();
     let is_word = |key: &str| !["msg_id", "in_reply_to"].contains(&key);
@@ -33,7 +34,7 @@ fn words(body: &Value) -> Value {
     body
 }
 
-/// What clients said in a trace, in this order, and what they heard.
+/// Extracts the client requests and their responses from a trace, in request order.
 fn exchanges(trace: &str) -> Vec<Exchange> {
     let mut open = BTreeMap::new();
     let mut all = Vec::new();
@@ -54,8 +55,8 @@ fn exchanges(trace: &str) -> Vec<Exchange> {
     all
 }
 
-/// The answers of three processes to the same requests, one after the other. What they tell each
-/// other goes through here.
+/// Sends the requests one at a time to three node processes and returns the responses. Also relays
+/// the messages between the nodes.
 fn on_lines(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
     let (said, heard) = channel::<Value>();
     let start = |_| {
@@ -109,7 +110,7 @@ fn nothing() -> Value {
     json!({ "type": "read", "key": "a key of nobody" })
 }
 
-/// JSON bodies, one a line.
+/// A client protocol with one JSON body per line.
 struct Lines;
 
 impl Door for Lines {
@@ -138,7 +139,7 @@ impl Door for Lines {
     fn show(&self, _client: &(), _node: &View, _out: &mut Vec<u8>) {}
 }
 
-/// The answers of three members to the same requests, one after the other.
+/// Sends the requests one at a time to three TCP members and returns the responses.
 fn on_sockets(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
     let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
     let peer = |at: usize| Peer { name: format!("n{at}"), address: local(free_port()).to_string() };
@@ -171,7 +172,7 @@ fn on_sockets(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
         };
         let answers = script.iter().map(answer).collect();
         stop.store(true, Ordering::Relaxed);
-        // They look when something happens.
+        // Members check the stop flag only on an event, so wake them up.
         nodes.iter_mut().for_each(|node| {
             node.get_mut().write_all(format!("{}\n", nothing()).as_bytes()).unwrap();
         });
@@ -185,8 +186,8 @@ fn a_node_answers_alike_in_all_its_lives() {
     let line = "test -w lin-kv --impl raft --node-count 3 --rate 20 --time-limit 20 --seed 3";
     shell.run(line).assert_code(0);
     let mut world = exchanges(&shell.read("store/latest/trace.jsonl"));
-    // At first they elect a leader, each life at its own pace; and what was written then is not
-    // known to the others.
+    // Drop the requests that were rejected during the first election. Its duration differs between
+    // runtimes, so the others could not reproduce them.
     let is_early = |it: &Exchange| it.answered["code"] == 11;
     assert!(world.iter().skip(40).all(|it| !is_early(it)));
     world.retain(|it| !is_early(it));

@@ -1,8 +1,8 @@
-//! The binary with nodes that are processes, in real time. Time-outs are short, and what is waited
-//! for is a condition with a deadline.
+//! End-to-end tests of the binary with real processes in real time. Timeouts are short, and every
+//! wait polls a condition with a deadline.
 //!
-//! The nodes are Python programs of this repository; without `python3` these tests are skipped
-//! and say so.
+//! The nodes are Python programs from this repository. Without `python3`, their tests are skipped
+//! with a notice.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]

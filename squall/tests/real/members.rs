@@ -1,7 +1,7 @@
-//! Members of `raft-kv` on sockets and files, killed while clients write. What they have synced is
-//! all that is left of them: unsynced bytes are in the memory of the process.
+//! Kills `raft-kv` members with real sockets and files while clients write. Only synced data
+//! survives, because unsynced bytes are held in process memory.
 //!
-//! CI runs a few rounds; `cargo xtask rounds 200` runs as many as one likes (`ROUNDS`).
+//! CI runs a few rounds. Use, for example, `cargo xtask rounds 200` for more (`ROUNDS`).
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -22,12 +22,13 @@ use crate::shell::Shell;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How many rounds a test has: few in CI.
+/// Returns the number of rounds: `$ROUNDS` if it is set, or else `usual`.
 pub(crate) fn rounds(usual: u64) -> u64 {
     std::env::var("ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }
 
-/// A port that no outgoing connection takes while its member is down: those come from 32768 on.
+/// Returns a free port below the ephemeral range (32768 and up), so that no outgoing connection
+/// takes it while its member is down.
 pub(crate) fn free_port() -> u16 {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     loop {
@@ -50,7 +51,7 @@ pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// Members whose data outlives them.
+/// A cluster of member processes whose data survives restarts.
 pub(crate) struct Cluster {
     system: &'static str,
     pub(crate) shell: Shell,
@@ -80,7 +81,7 @@ impl Cluster {
         cluster
     }
 
-    /// The command of a member.
+    /// Returns the command line that starts a member.
     pub(crate) fn line(&self, at: usize, flags: &str) -> String {
         let all = self.members.iter().enumerate();
         let all: Vec<_> = all.map(|(at, it)| format!("n{at}={}", it.peers)).collect();
@@ -97,14 +98,14 @@ impl Cluster {
         self.members[at].child = Some(command.stderr(Stdio::null()).spawn().unwrap());
     }
 
-    /// Starts a member whose log is kept, with those of its former lives.
+    /// Starts a member and appends its standard error to a log file that is kept across restarts.
     pub(crate) fn start_logged(&mut self, at: usize, mut command: Command) {
         let log = self.shell.path(&format!("log-{at}"));
         let log = fs::OpenOptions::new().create(true).append(true).open(log).unwrap();
         self.members[at].child = Some(command.stderr(log).spawn().unwrap());
     }
 
-    /// What a member has reported.
+    /// Returns the contents of a member's log file.
     pub(crate) fn reported(&self, at: usize) -> String {
         self.shell.read(&format!("log-{at}"))
     }
@@ -129,7 +130,7 @@ impl Cluster {
         self.shell.path(&format!("raft-kv/n{at}"))
     }
 
-    /// Asks a member until it has something better to say than an error.
+    /// Retries a request to a member until the response is not an error.
     pub(crate) fn ask(&self, at: usize, parts: &[&[u8]]) -> Answer {
         let mut answer = None;
         until("an answer", || {
@@ -166,7 +167,8 @@ fn members_that_are_killed_under_load_lose_nothing() {
     for round in 0..rounds(5) {
         let before = load.writes();
         until("writes go on", || load.writes() > before + 30);
-        // Every third time the power fails: nothing is left but what is on disks.
+        // Every third round kills all members, like a power failure: only the data on disk
+        // survives.
         let one = random.pick(&[0, 1, 2]).copied();
         let struck = if round % 3 == 2 { vec![0, 1, 2] } else { one.into_iter().collect() };
         struck.iter().for_each(|&at| cluster.kill(at));
@@ -177,7 +179,7 @@ fn members_that_are_killed_under_load_lose_nothing() {
     assert_held(&load.stop());
 }
 
-/// The same clients and the same judge find it if what was acknowledged is gone.
+/// Negative control: the load generator and the checker detect the loss of acknowledged writes.
 #[test]
 fn clients_notice_data_that_is_gone() {
     let mut cluster = Cluster::started(3);
@@ -189,7 +191,7 @@ fn clients_notice_data_that_is_gone() {
     assert_eq!(judge(&load.stop()).verdict, Verdict::Broken);
 }
 
-/// A member alone is its own majority: whatever it acknowledges is on its disk.
+/// A single member is its own majority, so everything that it acknowledges must be on its disk.
 #[test]
 fn nothing_is_acknowledged_after_a_sync_that_failed() {
     for number in 1..=rounds(5) {
@@ -204,7 +206,8 @@ fn nothing_is_acknowledged_after_a_sync_that_failed() {
     }
 }
 
-/// One member's disk fails, whichever sync it is; the others go on, and it comes back.
+/// One member's disk fails, at a different sync each round. The others continue, and the member
+/// rejoins.
 #[test]
 fn a_member_whose_disk_fails_leaves_and_returns() {
     let mut cluster = Cluster::new(3);
@@ -221,7 +224,7 @@ fn a_member_whose_disk_fails_leaves_and_returns() {
     assert_held(&load.stop());
 }
 
-/// What a member has done to its disk and said to others, as the kernel saw it.
+/// A system call made by a member, as recorded by strace.
 struct Call {
     begin: f64,
     end: f64,
@@ -229,7 +232,8 @@ struct Call {
 }
 
 fn calls(text: &str) -> Vec<Call> {
-    // `PID TIME CALL <SECONDS>`; calls that others interrupt are joined by their thread.
+    // Lines have the form `PID TIME CALL <SECONDS>`. The two halves of an interrupted call are
+    // matched by thread id.
     let mut open: std::collections::BTreeMap<&str, (f64, String)> = Default::default();
     let mut all = Vec::new();
     for line in text.lines() {
@@ -271,7 +275,7 @@ fn a_write_is_acknowledged_after_a_majority_has_synced_it() {
     cluster.ask(0, &[b"SET", b"warm", b"up"]);
     assert_eq!(cluster.ask(0, &[b"SET", b"k", b"a-rare-value"]), Answer::Text("OK".to_owned()));
     for member in &mut cluster.members {
-        // Their input ends; so do they, and strace with them.
+        // Closing standard input stops the member, and strace exits with it.
         let mut child = member.child.take().unwrap();
         drop(child.stdin.take());
         child.wait().unwrap();

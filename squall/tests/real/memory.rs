@@ -24,7 +24,7 @@ fn above_the_limit_writes_are_refused_and_deletes_make_room() {
             count = count.checked_add(1).expect("25 MB were accepted");
         }
         assert!(count > 10, "{system} refused after {count} writes");
-        // A log that is above the limit still opens.
+        // Members can still restart when their data exceeds the limit.
         (0..3).for_each(|at| cluster.kill(at));
         (0..3).for_each(|at| cluster.start(at, "--max-memory 1MB"));
         assert_eq!(cluster.ask(1, &[b"STRLEN", b"{k}\x09"]), Answer::Number(100_000));

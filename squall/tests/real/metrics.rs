@@ -1,4 +1,4 @@
-//! `--metrics`, read by the parser of Prometheus' own library for Python.
+//! Tests `--metrics` with the parser from Prometheus's official Python client.
 
 use std::process::{Command, Stdio};
 

@@ -1,7 +1,9 @@
-//! Runs `testscripts/report/mistakes/*`: what beginners do, and what the terminal answers. Lines
-//! with `$` set something up, those with `>` are shown with all that they print.
+//! Runs `testscripts/report/mistakes/*`: beginner mistakes and the resulting terminal output. Lines
+//! that start with `$` are setup commands. Lines that start with `>` are commands under test,
+//! followed by their output.
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test real mistakes` writes the outputs anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall --test real mistakes` regenerates the expected
+//! output.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,9 +12,9 @@ use std::process::Command;
 use crate::running::{each, run_words};
 use crate::shell::{SQUALL, Shell, repository};
 
-/// Columns that every terminal has.
+/// The minimum terminal width.
 const COLUMNS: usize = 80;
-/// Stands for all that is said about the smallest plan.
+/// Placeholder for the report's section on the minimal plan.
 const NEEDED: &str = "  needed     …\n";
 
 #[test]
@@ -34,7 +36,7 @@ fn every_mistake_is_answered_with_what_to_do() {
     });
 }
 
-/// The script with what its commands print now; `None` if something cannot be set up here.
+/// Runs a script and returns it with the actual output. Returns `None` if a setup command fails.
 fn play(script: &str) -> Option<String> {
     let shell = Shell::new();
     let mut said = String::new();
@@ -65,7 +67,7 @@ fn set_up(shell: &Shell, command: &str) -> bool {
     output.unwrap().status.success()
 }
 
-/// The words of a command; one with blanks stands between quotes.
+/// Splits a command into arguments. Double quotes group an argument that contains spaces.
 fn words(command: &str) -> Vec<String> {
     let pieces = command.split('"').enumerate();
     let words = pieces.flat_map(|(at, piece)| match at % 2 {
@@ -75,8 +77,8 @@ fn words(command: &str) -> Vec<String> {
     words.collect()
 }
 
-/// What a terminal shows, without what differs from run to run: how many operations there were, how
-/// long it took, and where it is kept.
+/// Normalizes output by removing the parts that vary between runs: operation counts, elapsed time
+/// and paths.
 fn shown(text: &str, is_report: bool) -> String {
     let text = match text.split_once("\n  operations ") {
         Some((story, end)) if is_report => format!("{}{}", without_story(story), next(end)),
@@ -84,7 +86,7 @@ fn shown(text: &str, is_report: bool) -> String {
     };
     let mut lines = String::new();
     for line in text.trim_end().lines() {
-        // How small a plan becomes is a matter of time, where programs have to run for it.
+        // With external programs, the result of shrinking depends on timing.
         if lines.ends_with(NEEDED) && line.starts_with("   ") {
             continue;
         }
@@ -96,7 +98,7 @@ fn shown(text: &str, is_report: bool) -> String {
     lines
 }
 
-/// What is said before the operations. Which of these show that a promise is broken differs.
+/// Removes the counterexample's operations from a report, because they vary between runs.
 fn without_story(story: &str) -> String {
     let paragraphs: Vec<&str> = story.split("\n\n").collect();
     let is_picture = |paragraph: &&str| paragraph.starts_with("   1  ");
@@ -115,7 +117,7 @@ fn without_story(story: &str) -> String {
     paragraphs.map(told).collect::<Vec<_>>().join("\n\n")
 }
 
-/// What every report ends with: the command that comes next, and the verdict in other words.
+/// Returns the end of a report: the suggested next command and the closing line.
 fn next(end: &str) -> String {
     let place = end.find("\n  next ").or_else(|| end.find("\n  again "));
     let next = &end[place.unwrap_or_else(|| panic!("no command comes next: {end}"))..];
@@ -127,7 +129,7 @@ fn next(end: &str) -> String {
     format!("\n  …\n{}", lines.collect::<Vec<_>>().join("\n"))
 }
 
-/// `(27 times)` is `(N times)`, and of a request between nodes every number is N.
+/// Replaces the count in `(27 times)`, and every number in a request between nodes, with `N`.
 fn without_counts(line: &str) -> String {
     if line.starts_with("  needed     ") {
         return NEEDED.trim_end().to_owned();

@@ -1,6 +1,6 @@
 //! Pipelining clients of a five-member store, while members are killed and a sixth joins.
 //!
-//! Each key has one writer, which sends `SET key n` and `GET key` in turns with `n` increasing.
+//! Each key has one writer, which alternates between `SET key n` and `GET key` with increasing `n`.
 //! CI runs a few kills; `cargo xtask pipelines 50` runs more.
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use crate::store::leaders;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const KEYS: u64 = 16;
-/// Pairs of requests in one pipeline.
+/// Number of `SET`/`GET` pairs per pipeline.
 const PAIRS: u64 = 400;
 
 /// The values that a read of one key may return.
@@ -26,9 +26,10 @@ const PAIRS: u64 = 400;
 struct Key {
     /// The last value that was acknowledged or read.
     latest: u64,
-    /// Writes of unknown outcome on the current connection: they can only take effect in order.
+    /// Writes with an unknown outcome on the current connection, which can only take effect in
+    /// order.
     pending: Vec<u64>,
-    /// Those on earlier connections: they can take effect at any time.
+    /// Writes with an unknown outcome on earlier connections, which can take effect at any time.
     abandoned: Vec<u64>,
 }
 
@@ -41,12 +42,13 @@ struct Counts {
 
 struct Writer<'a> {
     name: usize,
-    /// Whether it sends each key to its leader, and `READONLY` first, as cluster libraries do.
+    /// Whether the writer acts like a cluster client, which sends `READONLY` first and routes each
+    /// key to its leader.
     is_cluster_aware: bool,
     counts: &'a Counts,
     keys: BTreeMap<String, Key>,
     connections: BTreeMap<SocketAddr, Client>,
-    /// Where each key was sent last.
+    /// The member to which each key was last routed.
     routes: BTreeMap<String, SocketAddr>,
     next: u64,
 }
@@ -63,7 +65,7 @@ impl Writer<'_> {
         Ok(self.connections.get_mut(&address).unwrap())
     }
 
-    /// Sends one pipeline to each member that it needs, starting at `seed`.
+    /// Fetches the slot map from `seed`, then sends one pipeline to each member involved.
     fn round(&mut self, seed: SocketAddr) -> io::Result<()> {
         let slots = self.connection(seed)?.ask(&[b"CLUSTER", b"SLOTS"])?;
         let mut pipelines: BTreeMap<_, Vec<_>> = BTreeMap::new();

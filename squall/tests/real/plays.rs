@@ -1,4 +1,4 @@
-//! `squall play` with programs, in virtual time and by the machine's clock.
+//! `squall play` with external programs, in virtual and wall-clock time.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::running::{Running, wait_for};
 use crate::shell::{Ended, Shell};
 
-/// A beginner's node keeps what it hears to itself, and is asked by hand.
+/// The starter node does not forward broadcasts, which manual reads reveal.
 #[test]
 fn a_value_is_missing_at_the_other_node() {
     let shell = Shell::new();
@@ -21,7 +21,7 @@ fn a_value_is_missing_at_the_other_node() {
     let words = "broadcast 7 at n0\nread at n0\nread at n1\ncut n0 n1\nstatus\nback 1s\nkill n1\n";
     child.stdin.take().unwrap().write_all(words.as_bytes()).unwrap();
     let ended = Ended::of(line, child.wait_with_output().unwrap());
-    // Nothing shows yet that the value will be missing for ever.
+    // The history does not yet prove that the value is permanently lost.
     ended
         .assert_code(2)
         .assert_says("You broadcast 7 at n0.")
@@ -35,7 +35,7 @@ fn a_value_is_missing_at_the_other_node() {
     shell.run("replay latest").assert_says("the same faults at the same times");
 }
 
-/// Their library tells when they are done, so time can go back for them, too.
+/// The node library signals the end of each step, so external programs can be rewound too.
 #[test]
 fn programs_in_virtual_time_can_be_turned_back() {
     let shell = Shell::new();
@@ -56,7 +56,7 @@ fn whoever_types_and_waits_stops_neither_the_page_nor_ctrl_c() {
     shell.run("new python broadcast").assert_code(0);
     let line =
         "play broadcast --bin broadcast/node.py --node-count 2 --rate 0 --page 0 --clock wall";
-    // A paused node does not answer.
+    // A paused node does not respond, so the read blocks.
     for (words, last) in
         [("wait 10m\n", "> wait 10m\n"), ("pause n1\nread at n1\n", "> read at n1\n")]
     {
@@ -72,7 +72,7 @@ fn whoever_types_and_waits_stops_neither_the_page_nor_ctrl_c() {
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
         running.signal("INT");
-        // Nothing was judged to its end, which is no failure.
+        // An interrupted session has no final verdict, which does not count as a failure.
         running.finish(60).ended.assert_code(0).assert_says("interrupted");
     }
 }

@@ -1,5 +1,5 @@
-//! `squall run queue`, as its clients meet it: `curl`, Python and Node.js, while workers and
-//! members are killed.
+//! Tests `squall run queue` with `curl`, Python and Node.js clients, while workers and members are
+//! killed.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -20,15 +20,15 @@ use crate::starters::succeeds;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A queue whose terminal is in the hands of a test.
+/// A queue cluster whose terminal is controlled by the test.
 struct Queue {
     shell: Shell,
     child: Child,
     said: Receiver<String>,
     leader: String,
-    /// Where each member is: `http://127.0.0.1:3000`.
+    /// Each member's base URL, such as `http://127.0.0.1:3000`.
     members: Vec<String>,
-    /// Their beanstalk ports.
+    /// Each member's beanstalk port.
     beanstalk: Vec<String>,
 }
 
@@ -60,7 +60,7 @@ impl Queue {
         queue
     }
 
-    /// Waits for a line that contains this.
+    /// Waits for an output line that contains `part`.
     #[track_caller]
     fn hears(&self, part: &str) -> String {
         loop {
@@ -77,18 +77,18 @@ impl Queue {
         input.write_all(format!("{words}\n").as_bytes()).unwrap();
     }
 
-    /// A member that does not lead.
+    /// Returns the base URL of a follower.
     fn follower(&self) -> &str {
         &self.members[usize::from(self.leader == "n1")]
     }
 
-    /// Posts something to a member that does not lead, or asks for it.
+    /// Sends a request to a follower: a POST if there is a body, or else a GET.
     fn ask(&self, path: &str, body: Option<Value>) -> Reply {
         let mut client = Client::new(vec![self.follower().to_owned()]);
         client.ask(path, body.as_ref(), PATIENCE).unwrap()
     }
 
-    /// One of the figures.
+    /// Returns a counter from `/stats`.
     fn count(&self, name: &str) -> u64 {
         self.ask("/stats", None).body[name].as_u64().unwrap_or(0)
     }
@@ -96,13 +96,13 @@ impl Queue {
 
 impl Drop for Queue {
     fn drop(&mut self) {
-        // Members and workers end with it.
+        // The members and workers exit with their parent.
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 }
 
-/// A process that ends with its test.
+/// A child process that is killed on drop.
 pub(crate) struct Program(pub(crate) Child);
 
 impl Drop for Program {
@@ -120,7 +120,8 @@ pub(crate) fn is_there(version: &str) -> bool {
     is_there
 }
 
-/// What the README shows. Each effect is a line in a file; `worker-1` dies before it has any.
+/// The example from the README. Each task appends a line to a file, and `worker-1` is killed before
+/// it completes any task.
 #[test]
 fn a_hundred_tasks_are_done_once_though_a_worker_and_the_leader_are_killed() {
     if !is_there("curl --version") || !is_there("python3 --version") {
@@ -155,7 +156,7 @@ fn a_hundred_tasks_are_done_once_though_a_worker_and_the_leader_are_killed() {
     until("worker-1 has a task", || queue.count("processing") == 1);
     workers.extend([start(2), start(3)]);
     until("others work", || queue.count("completed") > 10);
-    // As by `kill -9`.
+    // Equivalent to `kill -9`.
     drop(workers.remove(0));
     queue.types(&format!("kill {}", queue.leader));
     assert!(posting.join().unwrap());
@@ -165,7 +166,8 @@ fn a_hundred_tasks_are_done_once_though_a_worker_and_the_leader_are_killed() {
     effects.sort_by_key(|line| (line.len(), *line));
     let expected: Vec<_> = (1..=100).map(|number| format!("order-{number}")).collect();
     assert_eq!(effects, expected);
-    // That of the worker, and perhaps those of tasks whose way to a worker was cut with the leader.
+    // The killed worker's lease expires, as may the leases of tasks that were in transit when the
+    // leader died.
     let expired = queue.count("expiredLeases");
     assert!((1..=3).contains(&expired), "{expired}");
 }
@@ -193,7 +195,7 @@ fn the_workers_that_come_with_it_do_every_task_at_once() {
     assert_eq!(queue.ask(&format!("/task/{letter}"), None).status, 404);
 }
 
-/// Somebody who waits for a task gets the next one, at whichever member it comes.
+/// A waiting worker gets the next task, no matter which member receives it.
 #[test]
 fn node_and_python_need_only_their_standard_library() {
     let queue = Queue::start("--no-workers", &[]);
@@ -224,7 +226,8 @@ fn node_and_python_need_only_their_standard_library() {
     }
 }
 
-/// A job of a beanstalk client knows no pause. One that always fails must not keep others waiting.
+/// Jobs from beanstalk clients have no retry backoff. One that always fails must not starve the
+/// others.
 #[test]
 fn a_job_that_fails_again_and_again_lets_others_pass() {
     let queue = Queue::start("--no-workers", &[]);
@@ -244,7 +247,7 @@ fn a_job_that_fails_again_and_again_lets_others_pass() {
     assert_eq!(take()["payload"], "poison");
 }
 
-/// Clients of beanstalkd as their authors have published them; CI installs both.
+/// Uses unmodified third-party beanstalkd clients. CI installs both.
 #[test]
 fn clients_of_beanstalkd_find_the_same_tasks() {
     let queue = Queue::start("--no-workers", &[]);
@@ -286,7 +289,7 @@ fn whoever_asks_for_what_cannot_be_gets_an_answer_and_loses_nothing() {
     error("/task", Some(json!({ "type": "a" })), 400, "type and payload required");
     error("/task", Some(json!({ "type": "", "payload": 1 })), 400, "type and payload required");
     error("/task", Some(json!([1])), 400, "Invalid JSON");
-    // Whoever reads one of these fails, and so would each list that has it.
+    // These payloads would break a worker's JSON parser, as would any list that contains them.
     for payload in
         ["\"\\ud83d\"".to_owned(), "1e999".to_owned(), "[".repeat(200) + &"]".repeat(200)]
     {
@@ -336,7 +339,7 @@ fn the_files_of_one_system_are_refused_by_another() {
     assert!(ended.err.contains("these are the files of queue, not of raft-kv"), "{ended:#?}");
 }
 
-/// One member, as on a machine of its own.
+/// A standalone member that requires TLS and a password.
 struct Guarded {
     _member: Program,
     shell: Shell,
@@ -346,7 +349,7 @@ struct Guarded {
 const PASSWORD: &str = "correct horse battery staple";
 
 impl Guarded {
-    /// A member of a system, with TLS and a password.
+    /// Starts a member of `system`. Returns `None` if `openssl` is missing.
     fn start(system: &str) -> Option<Self> {
         if !is_there("openssl version") {
             return None;
@@ -367,7 +370,7 @@ impl Guarded {
         Some(Self { _member: member, shell, port })
     }
 
-    /// What a command of a shell says.
+    /// Runs a shell command and returns its standard output.
     fn says(&self, command: &str) -> String {
         let mut shell = Command::new("sh");
         let output = shell.args(["-c", command]).current_dir(self.shell.path("")).output().unwrap();
@@ -395,7 +398,7 @@ fn redis_clients_say_a_password_over_tls() {
     let talk = |words: &str| {
         let port = member.port;
         let tls = format!("openssl s_client -quiet -CAfile cert.pem -connect localhost:{port}");
-        // It ends when the member closes the connection.
+        // The command exits when the member closes the connection.
         member.says(&format!("printf '{words}QUIT\\r\\n' | timeout 20 {tls} 2>/dev/null"))
     };
     let auth = format!("*2\\r\\n$4\\r\\nAUTH\\r\\n${}\\r\\n{PASSWORD}\\r\\n", PASSWORD.len());
@@ -426,7 +429,8 @@ fn a_member_that_others_can_reach_needs_protection() {
     assert!(short.assert_code(78).err.contains("16 characters"), "{short:#?}");
 }
 
-/// An authority and certificates that it has signed, made for this machine as the manual says.
+/// Creates a CA and signed certificates with the commands from the manual, adapted to loopback
+/// addresses.
 pub(crate) fn sign(folder: &Path) {
     let manual = include_str!("../../../docs/queue.md");
     let lines = piece(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
@@ -459,7 +463,7 @@ fn members_speak_only_with_those_who_show_a_certificate() {
         succeeds(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
     };
     until("they know each other", adds);
-    // The third one comes back with a certificate of somebody else, and is not heard.
+    // The third member restarts with a certificate from another CA, and is rejected.
     drop(third);
     let third = start(2, "foreign");
     drop(second);

@@ -1,7 +1,7 @@
-//! Members of a queue on sockets and files, killed while clients add tasks and workers do them.
-//! What they have synced is all that is left of them.
+//! Kills queue members with real sockets and files while clients add tasks and workers process
+//! them. Only synced data survives.
 //!
-//! CI runs a few rounds; `cargo xtask rounds 100` runs as many as one likes (`ROUNDS`).
+//! CI runs a few rounds. Use, for example, `cargo xtask rounds 100` for more (`ROUNDS`).
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,12 +17,12 @@ use crate::members::{Cluster, rounds, until};
 
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// What clients know, who are told nothing else than by answers.
+/// The clients' view of the queue, based only on responses.
 #[derive(Default)]
 struct Seen {
     accepted: Mutex<BTreeSet<String>>,
     done: Mutex<BTreeSet<String>>,
-    /// How many answers there were.
+    /// Number of successful responses.
     answers: AtomicU64,
     stops: AtomicBool,
 }
@@ -46,8 +46,8 @@ impl Seen {
         }
     }
 
-    /// Does tasks, until nobody adds any and all are done. One whose worker was not heard in time
-    /// comes back after a pause.
+    /// Processes tasks until the producers have stopped and the queue is empty. A task whose lease
+    /// expires is retried after a delay.
     fn work(&self, mut client: Client) {
         let mut is_over = false;
         while !is_over {
@@ -57,7 +57,8 @@ impl Seen {
                     let (id, token) = (&reply.body["id"], &reply.body["lease"]["token"]);
                     let path = format!("/complete/{}", id.as_str().unwrap());
                     let report = json!({ "lease": token });
-                    // To repeat it does no harm. If the lease is over, somebody else does the task.
+                    // Completion is idempotent, so retrying is safe. If the lease has expired,
+                    // another worker gets the task.
                     until("the end of a task is heard", || {
                         let reply = client.ask(&path, Some(&report), PATIENCE);
                         if matches!(&reply, Ok(reply) if reply.status == 200) {
@@ -100,7 +101,8 @@ fn a_queue_whose_members_are_killed_under_load_loses_no_task() {
         for round in 0..rounds(5) {
             let before = count();
             until("tasks go on", || count() > before + 30);
-            // Every third time the power fails: nothing is left but what is on disks.
+            // Every third round kills all members, like a power failure: only the data on disk
+            // survives.
             let one = random.pick(&[0, 1, 2]).copied();
             let struck = if round % 3 == 2 { vec![0, 1, 2] } else { one.into_iter().collect() };
             struck.iter().for_each(|&at| cluster.kill(at));

@@ -1,4 +1,4 @@
-//! A saved plan runs the program of the checkout that it is in.
+//! A saved plan runs the program from the checkout that contains the plan.
 
 use std::fs;
 

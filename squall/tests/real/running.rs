@@ -1,4 +1,4 @@
-//! A command that runs, and everything that it started.
+//! Runs a command and tracks all the processes that it spawns.
 
 use std::fs::{self, File};
 use std::process::{Child, Command, Stdio};
@@ -11,14 +11,14 @@ use serde_json::Value;
 
 use crate::shell::{Ended, Shell, repository};
 
-/// So many clusters run at a time: more would only wait for each other.
+/// Maximum number of concurrent clusters. More would only compete for the CPU.
 const RUNNING_MAX: usize = 4;
-/// Between two looks at what is waited for.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(5);
-/// Processes that were killed are gone by then.
+/// Time allowed for killed processes to exit.
 const GONE: Duration = Duration::from_secs(10);
 
-/// A command that runs. Everything that it starts has its mark in its environment.
+/// A running command. All its descendants inherit a marker in their environment.
 #[derive(Debug)]
 pub(crate) struct Running<'a> {
     shell: &'a Shell,
@@ -30,7 +30,7 @@ pub(crate) struct Running<'a> {
     _turn: Turn,
 }
 
-/// What came of it.
+/// A finished command's output, duration and peak memory use.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) ended: Ended,
@@ -39,12 +39,12 @@ pub(crate) struct Outcome {
 }
 
 impl<'a> Running<'a> {
-    /// Starts the binary with the words of this line.
+    /// Starts the binary with the arguments in `line`.
     pub(crate) fn start(shell: &'a Shell, line: &str) -> Self {
         Self::of(shell, shell.command(line), line)
     }
 
-    /// The same, with these words on its standard input.
+    /// Starts the binary with the arguments in `line`, and with `words` on its standard input.
     pub(crate) fn typed(shell: &'a Shell, line: &str, words: &str) -> Self {
         let mut command = shell.command(line);
         fs::write(shell.path("typed"), words).unwrap();
@@ -52,7 +52,7 @@ impl<'a> Running<'a> {
         Self::of(shell, command, line)
     }
 
-    /// Starts this command, which is called by this line.
+    /// Spawns `command`. `line` identifies it in failure messages.
     fn of(shell: &'a Shell, mut command: Command, line: &str) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let turn = Turn::take();
@@ -65,8 +65,8 @@ impl<'a> Running<'a> {
         Self { shell, line, child, mark, begun: Instant::now(), peak_kib: 0, _turn: turn }
     }
 
-    /// Waits for its end, which must come within so many seconds, and for the end of everything
-    /// that it started.
+    /// Waits for the command and all its descendants to exit. Panics if the command runs longer
+    /// than `seconds`.
     #[track_caller]
     pub(crate) fn finish(mut self, seconds: u64) -> Outcome {
         let deadline = self.begun + Duration::from_secs(seconds);
@@ -89,13 +89,13 @@ impl<'a> Running<'a> {
         Outcome { ended, took, peak_mib: self.peak_kib >> 10 }
     }
 
-    /// Waits until so many processes have its mark.
+    /// Waits until at least `count` processes carry this command's marker.
     #[track_caller]
     pub(crate) fn wait_for_processes(&self, count: usize) {
         wait_for(&format!("{count} processes"), || marked(&self.mark).len() >= count);
     }
 
-    /// Waits until a folder in this one has something in this file.
+    /// Waits until a subdirectory of `folder` contains a non-empty file called `name`.
     #[track_caller]
     pub(crate) fn wait_for_file(&self, folder: &str, name: &str) {
         let folder = self.shell.path(folder);
@@ -110,7 +110,7 @@ impl<'a> Running<'a> {
         wait_for("the end of all processes", || marked(&self.mark).is_empty());
     }
 
-    /// Sends a signal to squall itself, by its number.
+    /// Sends a signal to the squall process only, not to its children.
     pub(crate) fn signal(&self, name: &str) {
         let kill = format!("kill -{name} {}", self.child.id());
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
@@ -128,7 +128,7 @@ impl<'a> Running<'a> {
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        // A test that fails leaves no cluster behind; after a good end there is nothing to kill.
+        // Kill the cluster if the test failed. After a normal exit, there is nothing to kill.
         if matches!(self.child.try_wait(), Ok(None)) {
             self.child.kill().ok();
             self.child.wait().ok();
@@ -136,29 +136,30 @@ impl Drop for Running<'_> {
     }
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 #[track_caller]
 pub(crate) fn run(shell: &Shell, line: &str) -> Ended {
     Running::start(shell, line).finish(60).ended
 }
 
-/// Runs the binary with these words to its end.
+/// Runs the binary to completion with the given arguments.
 #[track_caller]
 pub(crate) fn run_words(shell: &Shell, words: &[String]) -> Ended {
     let mut command = shell.command("");
-    // A script may put programs of its own in front of those that are installed.
+    // A script can shadow installed programs by putting its own in `bin`.
     let path = std::env::var("PATH").unwrap_or_default();
     command.args(words).env("PATH", format!("{}:{path}", shell.path("bin").display()));
-    // A message storm among Python nodes takes long on a busy machine.
+    // A message storm among Python nodes takes a long time on a busy machine.
     Running::of(shell, command, &words.join(" ")).finish(240).ended
 }
 
-/// The results of the latest run.
+/// Returns the results of the latest run.
 pub(crate) fn results(shell: &Shell) -> Value {
     serde_json::from_str(&shell.read("store/latest/results.json")).unwrap()
 }
 
-/// A program of this repository, as a flag; `None` if it cannot run here.
+/// Returns the `--bin` flag for a Python program in this repository, or `None` if `python3` is
+/// missing.
 pub(crate) fn python(program: &str) -> Option<String> {
     if Command::new("python3").arg("--version").output().is_err() {
         println!("skipped: python3 not found");
@@ -167,7 +168,8 @@ pub(crate) fn python(program: &str) -> Option<String> {
     Some(format!("--bin {}", repository(program).canonicalize().unwrap().display()))
 }
 
-/// The processes that have this mark. A zombie has no environment and is none.
+/// Returns the ids of the processes that carry `mark`. Zombies have no environment, so they are
+/// excluded.
 fn marked(mark: &str) -> Vec<String> {
     let entry = format!("STORM_MARK={mark}");
     let is_marked = |pid: &String| {
@@ -179,7 +181,7 @@ fn marked(mark: &str) -> Vec<String> {
     names.filter(|name| name.parse::<u32>().is_ok()).filter(is_marked).collect()
 }
 
-/// Waits until something is true.
+/// Polls until `is_true` returns true, and panics on timeout.
 #[track_caller]
 pub(crate) fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
     let deadline = Instant::now() + GONE;
@@ -189,7 +191,7 @@ pub(crate) fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
     }
 }
 
-/// One of the places for clusters that run.
+/// A semaphore permit to run one cluster.
 #[derive(Debug)]
 struct Turn;
 
@@ -210,7 +212,7 @@ impl Drop for Turn {
     }
 }
 
-/// Does something with each of these, some at a time, and fails if one fails.
+/// Calls `act` on each item, several at a time. Panics if any call panics.
 #[track_caller]
 pub(crate) fn each<T: Sync>(items: &[T], act: impl Fn(&T) + Sync) {
     let next = AtomicU32::new(0);

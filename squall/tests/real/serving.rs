@@ -1,4 +1,4 @@
-//! `squall serve`, as a browser meets it, and as somebody who means harm does.
+//! Tests `squall serve` with both normal browser requests and malicious ones.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::shell::{Ended, Shell};
 
-/// A server that ends with its test.
+/// A server process that is killed on drop.
 struct Server {
     child: Child,
     address: SocketAddr,
@@ -24,7 +24,7 @@ impl Server {
         Self { address: address.parse().unwrap(), child }
     }
 
-    /// Sends this as it is, and gives everything that comes back.
+    /// Sends `request` verbatim and returns the entire response.
     fn raw(&self, request: &str) -> Vec<u8> {
         let mut stream = TcpStream::connect(self.address).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
@@ -51,7 +51,7 @@ impl Drop for Server {
     }
 }
 
-/// The code of an answer.
+/// Returns the status code of an HTTP response.
 fn code(answer: &str) -> &str {
     answer.split(' ').nth(1).unwrap_or(answer)
 }

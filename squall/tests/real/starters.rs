@@ -1,5 +1,5 @@
-//! What `squall new` writes works as it is: every starter of every language that is installed, by
-//! the commands that a user is told.
+//! Checks that the starters from `squall new` work unmodified in every installed language, using
+//! the documented commands.
 
 use std::fs;
 use std::path::Path;
@@ -10,16 +10,18 @@ use squall_workbench::workloads::WORKLOADS;
 use crate::running::{each, run};
 use crate::shell::{HELD, SQUALL, Shell};
 
-/// A short form of the load that starters are made for.
+/// A shortened version of the load that the starters are designed for.
 const LOAD: &str = "--node-count 1 --rate 200 --time-limit 0.6 --recovery 0.1";
 
-/// The load for a workload. To see that somebody has left takes longer, and time is virtual.
+/// Returns the load flags for a workload. `presence` needs longer to detect departures, which is
+/// cheap in virtual time.
 fn load(workload: &str) -> &'static str {
     let is_long = workload == "presence";
     if is_long { "--node-count 1 --concurrency 4 --rate 20 --time-limit 30" } else { LOAD }
 }
 
-/// A language, what has to be there, what makes a program of its starter, and the program.
+/// A language, with a command that detects its toolchain, the build command and the resulting
+/// program.
 pub(crate) struct Language {
     pub(crate) name: &'static str,
     tool: &'static str,
@@ -33,7 +35,7 @@ const LANGUAGES: &[Language] = &[
     Language { name: "go", tool: "go version", build: "go build -o node .", program: "node" },
 ];
 
-/// Runs a line of a shell; what it says is shown if it fails.
+/// Runs a shell command and returns whether it succeeded. Prints its output on failure.
 pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
     let output = Command::new("sh").args(["-c", command]).current_dir(folder).output().unwrap();
     if !output.status.success() {
@@ -43,7 +45,7 @@ pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
     output.status.success()
 }
 
-/// The languages that are there, and the others said.
+/// Returns the installed languages, and prints a skip notice for each of the others.
 pub(crate) fn installed() -> Vec<&'static Language> {
     let is_there = |it: &&Language| {
         let is_there = succeeds(it.tool, Path::new("."));
@@ -71,7 +73,7 @@ fn every_starter_holds_as_it_is() {
     });
 }
 
-/// A typing error in a handler: the client gets the line that it is in, and so does the log.
+/// For a misspelled field in a handler, both the error response and the log give the line number.
 #[test]
 fn a_field_that_is_missing_is_named_with_the_line_that_reads_it() {
     each(&installed(), |language| {
@@ -93,8 +95,8 @@ fn a_field_that_is_missing_is_named_with_the_line_that_reads_it() {
     });
 }
 
-/// They keep what they were told in their memory, as they say. One then answers that there is no
-/// such key, and the other gives a lock away that somebody holds.
+/// As documented, the starters keep their state in memory. After a kill, `lin-kv` reports a written
+/// key as missing, and `lock` grants a lock that is already held.
 #[test]
 fn what_forgets_when_it_is_killed_is_broken() {
     if !succeeds("python3 --version", Path::new(".")) {
@@ -109,7 +111,8 @@ fn what_forgets_when_it_is_killed_is_broken() {
         let shell = Shell::new();
         shell.run(&format!("new python {workload} --dir mine")).assert_code(0);
         let load = "--node-count 1 --concurrency 4 --rate 100 --time-limit 12 --recovery 1";
-        // Time is real: now and then nobody has the lock, or asks, when the node is killed.
+        // In real time, the kill may happen while no client holds or requests the lock, so try
+        // several seeds.
         let ended = (1..=5).map(|seed| {
             let faults = format!("--nemesis kill --nemesis-interval 1 --seed {seed}");
             run(&shell, &format!("test -w {workload} --bin mine/node.py {load} {faults}"))
@@ -119,8 +122,8 @@ fn what_forgets_when_it_is_killed_is_broken() {
     });
 }
 
-/// Those in TypeScript are those in JavaScript, with types. The compiler looks at all of them at
-/// once, and makes one by the commands that a user is told.
+/// The TypeScript starters are the JavaScript ones with types. All of them are type-checked
+/// together, and one is built with the documented commands.
 #[test]
 fn every_starter_in_typescript_compiles_and_runs() {
     let shell = Shell::new();
@@ -128,7 +131,7 @@ fn every_starter_in_typescript_compiles_and_runs() {
         shell.run(&format!("new typescript {}", workload.name)).assert_code(0);
     }
     let node = shell.read("kafka/node.ts");
-    // What Node itself has, has its types, too.
+    // Node's built-in modules must have type definitions too.
     let imports = "import { hostname } from \"node:os\";\nimport { Node, log }";
     let node = node.replace("import { Node }", imports) + "log(hostname());\n";
     fs::write(shell.path("kafka/node.ts"), node).unwrap();
@@ -146,7 +149,8 @@ fn every_starter_in_typescript_compiles_and_runs() {
     assert!(succeeds(&all, &shell.path("")));
 }
 
-/// Since 22.18 Node runs them as they are. An older one is told the command that compiles them.
+/// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
+/// that compiles it.
 #[test]
 fn typescript_runs_where_node_can_and_else_is_explained() {
     let shell = Shell::new();
@@ -169,7 +173,7 @@ fn typescript_runs_where_node_can_and_else_is_explained() {
     }
 }
 
-/// Those in Rust are examples of this package, so that no test has to build them.
+/// The Rust starters are examples of this package, so the test does not have to build them.
 #[test]
 fn every_starter_in_rust_holds_as_it_is() {
     let examples = Path::new(SQUALL).with_file_name("examples");
@@ -195,8 +199,8 @@ fn every_starter_in_rust_holds_as_it_is() {
 fn a_starter_in_rust_names_crates_that_are_there() {
     let shell = Shell::new();
     shell.run("new rust lock --dir mine").assert_code(0);
-    // What this package was built with is on the machine; newer versions, or what other platforms
-    // need, may not be.
+    // Reuse the workspace's lock file. Those versions are available offline, but newer ones and
+    // dependencies for other platforms may not be.
     let lock = Path::new(env!("CARGO_MANIFEST_DIR")).join("../Cargo.lock");
     fs::copy(lock, shell.path("mine/Cargo.lock")).unwrap();
     let resolve = "cargo metadata --offline --format-version 1 \

@@ -1,4 +1,4 @@
-//! The store whose keys are spread over groups, and clients of Redis clusters as they are.
+//! Tests the sharded store, including with unmodified Redis Cluster clients.
 
 use std::fs;
 use std::io;
@@ -11,13 +11,13 @@ use squall_raft_kv::workload::Load;
 use crate::members::{Cluster, assert_held, until};
 use crate::shell::Ended;
 
-/// A member that has not answered by then is asked no more.
+/// Timeout for a request to a member.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A group has this many slots, or one more.
+/// Number of hash slots per group. Some groups have one more.
 const SLOTS_PER_GROUP: u32 = 16_384 / 12;
 
-/// What an unmodified program on the library of Redis does: it computes itself where a key is.
+/// A program that uses the unmodified redis-py cluster client, which routes keys itself.
 const REDIS_PY: &str = r#"
 import sys, redis
 from redis.cluster import RedisCluster
@@ -58,7 +58,7 @@ assert [events.get_message(timeout=30)["data"] for _ in range(3)] == ["set", "ex
 print("done")
 "#;
 
-/// The same for the two libraries in JavaScript, each as a client of a cluster and as a plain one.
+/// A program that uses ioredis and node-redis, each as both a cluster client and a plain client.
 const JAVASCRIPT: &str = r#"
 const assert = require("assert"), Redis = require("ioredis"), redis = require("redis");
 const port = Number(process.argv[1]), url = `redis://127.0.0.1:${port}`;
@@ -86,7 +86,7 @@ pub(crate) fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Resu
     Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.ask(parts)
 }
 
-/// How many groups each member leads that leads any, as this one sees it.
+/// Returns the number of groups that each leader leads, as seen by the member `at`.
 pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
     let Ok(Answer::Value(Some(nodes))) = try_ask(cluster, at, &[b"CLUSTER", b"NODES"]) else {
         return Vec::new();
@@ -100,7 +100,7 @@ pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
     ranges.map(|ranges| ranges.split(' ').map(slots).sum::<u32>() / SLOTS_PER_GROUP).collect()
 }
 
-/// The first three begin; the others come while clients write, and the first one leaves.
+/// Three members found the cluster. While clients write, two more join and the first one leaves.
 #[test]
 fn members_join_and_leave_while_clients_write() {
     let mut cluster = Cluster::of("store", 5);
@@ -109,7 +109,7 @@ fn members_join_and_leave_while_clients_write() {
     let Answer::Value(Some(first)) = cluster.ask(0, &[b"CLUSTER", b"MYID"]) else {
         panic!("a member has a name")
     };
-    // These members stay.
+    // Clients use only the founders that stay in the cluster.
     let (members, patience) = (cluster.addresses()[1..3].to_vec(), Duration::from_secs(2));
     let load = Load { members, clients: 6, keys: 8, seed: 1, patience }.start();
     for (at, count) in [(3, 4), (4, 5)] {
@@ -137,7 +137,7 @@ fn clients_of_clusters_find_their_keys() {
     let mut cluster = Cluster::of("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
-    // Counts of keys and their events come from leaders, which hand over until the load is even.
+    // Key counts and keyspace events come from leaders, so wait until leadership is balanced.
     let is_even = |at: usize| {
         let mut led = leaders(&cluster, at);
         led.sort_unstable();
@@ -160,7 +160,7 @@ fn clients_of_clusters_find_their_keys() {
     } else {
         println!("skipped: ioredis and node-redis are not installed");
     }
-    // Whoever dies takes nothing along: each key is at three members.
+    // Each key has three replicas, so losing one member loses no data.
     for key in 0..30_u8 {
         cluster.ask(usize::from(key % 5), &[b"SET", &[b'a', key], &[key]]);
     }
@@ -174,7 +174,7 @@ fn clients_of_clusters_find_their_keys() {
     }
 }
 
-/// One of three members is left: it refuses, or says what it has if that is good enough.
+/// With two of three members down, the survivor refuses reads unless the client accepts stale ones.
 #[test]
 fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
     for system in ["raft-kv", "store"] {
@@ -195,10 +195,10 @@ fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
         let answer = client.ask(&[b"GET", b"x"]).unwrap();
         assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
         until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
-        // A write is never done anyway.
+        // Writes still fail, even with `READONLY`.
         let answer = peek(&cluster, &[b"SET", b"x", b"2"]);
         assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
-        // Whoever wants to know for certain says so again.
+        // `READWRITE` switches back to linearizable reads.
         assert_eq!(client.ask(&[b"READONLY"]).unwrap(), Answer::Text("OK".into()));
         assert_eq!(client.ask(&[b"GET", b"x"]).unwrap(), value);
         assert_eq!(client.ask(&[b"READWRITE"]).unwrap(), Answer::Text("OK".into()));
@@ -206,13 +206,13 @@ fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
     }
 }
 
-/// A member that has just started has heard nobody yet, and has not replayed its log.
+/// A member that has just started has not yet heard from its peers or replayed its log.
 #[test]
 fn readonly_never_reads_from_a_member_that_is_starting() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::of(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
-        // A new group begins only when all its members are there.
+        // A new group starts only once all its members are up.
         (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"x", b"0"])));
         for value in [b"1", b"2", b"3"] {
             cluster.kill(0);
@@ -231,7 +231,8 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
     }
 }
 
-/// One of three members is left, and takes the writes that can do without the others.
+/// With two of three members down, the survivor accepts writes whose consistency level needs no
+/// quorum.
 #[test]
 fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
     const FLAGS: &str = "--level cart:=r1w1 --level pair:=r2w2";
@@ -258,7 +259,7 @@ fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
     for (key, value) in [("cart:ada", &new), ("plain", &new), ("cart:bob", &gone)] {
         until("its leader has it", || cluster.ask(2, &[b"GET", key.as_bytes()]) == *value);
     }
-    // A backup asks leaders, whatever the level of a key is.
+    // A backup reads from the leaders, regardless of a key's consistency level.
     cluster.kill(0);
     cluster.start(0, FLAGS);
     until("all members lead", || leaders(&cluster, 0).len() == 3);
@@ -266,7 +267,7 @@ fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
     until("a backup", || cluster.shell.run(&backup).out.contains("3 keys"));
 }
 
-/// What one store has under load, the other one has afterwards.
+/// A backup taken from one store under load can be restored into another.
 #[test]
 fn a_backup_brings_all_keys_into_another_store() {
     let [mut old, mut new] =
@@ -297,7 +298,7 @@ fn a_backup_brings_all_keys_into_another_store() {
         ask(&[b"ZRANGE", &[b'z', number], b"0", b"-1", b"WITHSCORES"]);
     }
     assert_eq!(new.ask(0, &[b"PEXPIRETIME", b"h"]), Answer::Number(33_000_000_000_000));
-    // Nobody's keys are replaced without a word, and half a backup is none.
+    // A restore never overwrites keys without `--merge`, and rejects a truncated backup.
     assert!(old.shell.run(&restore).assert_code(64).err.contains("--merge"));
     let whole = fs::read(&file).unwrap();
     fs::write(&file, &whole[..whole.len() - 20]).unwrap();
@@ -305,7 +306,8 @@ fn a_backup_brings_all_keys_into_another_store() {
     assert!(ended.assert_code(65).err.contains("incomplete"));
 }
 
-/// Its groups are others than those of the beginning: only the others know them.
+/// The member's groups have changed since the cluster was founded, so it must learn them from the
+/// other members.
 #[test]
 fn a_member_without_its_files_learns_its_groups_again() {
     let mut cluster = Cluster::of("store", 4);

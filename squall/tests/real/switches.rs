@@ -1,19 +1,19 @@
-//! Each bug that a node can have: the verdict, the exit code, and what is said about it. With the
-//! switch off, the same test holds.
+//! Enables one bug at a time in a test node, and checks the verdict, exit code and report. With no
+//! bug enabled, the same tests pass.
 
 use crate::running::{each, python, results, run};
 use crate::shell::{BROKEN, HELD, Shell};
 
-/// A bug that is switched on, and what must come of it.
+/// A bug to enable, and the expected results.
 struct Case {
     bug: &'static str,
     load: &'static str,
     verdict: &'static str,
-    /// Codes of findings about `n0`; whether they name a line.
+    /// The expected finding codes for `n0`, and whether each has a line number.
     findings: &'static [(&'static str, bool)],
-    /// Class of an anomaly.
+    /// The expected anomaly class, or an empty string for none.
     anomaly: &'static str,
-    /// What a person reads.
+    /// Fragments that the report must contain.
     says: &'static [&'static str],
 }
 
@@ -120,9 +120,9 @@ const CASES: &[Case] = &[
     },
 ];
 
-/// The last line of a run in which a node failed.
+/// The closing line of a run with a node error.
 const NODE: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
-/// Time-outs that are long enough for a node that is well, on a machine that is busy.
+/// Timeouts that are long enough for a healthy node on a busy machine.
 const TIMES: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
 
 #[test]
@@ -141,7 +141,7 @@ fn check(case: &Case, bin: &str) {
     let shell = Shell::new();
     let ended = run(&shell, &format!("test {load} {bin} {TIMES} -- --bug {bug}"));
     ended.assert_code(code).assert_closing(closing);
-    // A long text is told in several lines.
+    // Long text is wrapped, so normalize whitespace before comparing.
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_said = |text: &str| words(&ended.out).contains(&words(text));
     for text in *says {

@@ -1,4 +1,4 @@
-//! The service `timer`, asked by a node that has no library and no clock of its own.
+//! Tests the `timer` service with a node that has no library and no clock of its own.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +12,7 @@ use crate::shell::{HELD, SQUALL, Shell, repository};
 use crate::starters::succeeds;
 
 const NODE: &str = "testscripts/nodes/sleeper.py";
-/// What it calls the `sleep` that lasts 1.5 s.
+/// The message id of the node's 1.5 s `sleep` request.
 const LONG: u64 = 14;
 
 fn trace(shell: &Shell) -> Vec<Value> {
@@ -20,7 +20,7 @@ fn trace(shell: &Shell) -> Vec<Value> {
     trace.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Messages that the service has sent to a node, in order.
+/// Returns the messages that the timer service sent to `node`, in order.
 fn told<'t>(trace: &'t [Value], node: &'t str) -> impl Iterator<Item = &'t Value> {
     trace.iter().filter(move |it| it["k"] == "send" && it["a"] == "timer" && it["to"] == node)
 }
@@ -33,7 +33,7 @@ fn ms(line: &Value) -> u64 {
 fn a_program_can_wait_by_the_timer_service_alone() {
     let Some(node) = python(NODE) else { return };
     let shell = Shell::new();
-    // Neither latency nor counts have anything to do with it.
+    // Timer messages have no latency and are excluded from the message counts.
     let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0 --latency 300";
     run(&shell, &format!("test {load} {node}"));
     let results = results(&shell);
@@ -66,7 +66,7 @@ fn a_program_can_wait_by_the_timer_service_alone() {
     }
 }
 
-/// `n0` is killed, `n1` is paused, while both wait for 1.5 s.
+/// `n0` is killed and `n1` is paused while each is in a 1.5 s sleep.
 #[test]
 fn a_killed_node_forgets_its_timers_and_a_paused_one_hears_of_them_later() {
     let Some(node) = python(NODE) else { return };
@@ -102,7 +102,7 @@ fn a_killed_node_forgets_its_timers_and_a_paused_one_hears_of_them_later() {
     assert!(!heard.any(|at| pause.start < at && at < pause.end), "{pause:?}");
 }
 
-/// The clock of `n0` is half as fast again.
+/// The clock of `n0` runs 50% fast.
 #[test]
 fn a_program_that_waits_by_the_service_has_a_clock_that_can_be_wrong() {
     let Some(node) = python(NODE) else { return };
@@ -130,7 +130,7 @@ fn a_program_that_waits_by_the_service_has_a_clock_that_can_be_wrong() {
     assert!(right.len() > 3 && right.iter().all(|ms| *ms == 100), "{right:?}");
 }
 
-/// Calls `test` with the program `patience` of each language that is installed.
+/// Calls `test` with the `patience` program in each installed language.
 fn with_each_library(test: impl Fn(&Shell, &str)) {
     let nodes = repository("testscripts/nodes").canonicalize().unwrap();
     let nodes = nodes.display();
@@ -151,7 +151,7 @@ fn with_each_library(test: impl Fn(&Shell, &str)) {
     }
 }
 
-/// The libraries of other languages wait by the service where it is announced.
+/// The node libraries for other languages use the timer service when it is advertised.
 #[test]
 fn every_library_waits_by_the_timer_service() {
     with_each_library(|shell, program| {
@@ -162,7 +162,7 @@ fn every_library_waits_by_the_timer_service() {
     });
 }
 
-/// The program ticks each 50 ms from the time 0 on, and is woken 20 ms late.
+/// The program ticks every 50 ms, starting at time 0, and is woken 20 ms late.
 #[test]
 fn a_late_tick_does_not_delay_the_next_one() {
     with_each_library(|shell, program| {

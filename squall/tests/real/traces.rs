@@ -1,4 +1,4 @@
-//! What real members write down, joined by their hybrid logical clocks.
+//! The traces of real members, merged in the order of their hybrid logical clocks.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -62,7 +62,7 @@ fn look_at(trace: &str) {
         if line.k != Kind::Recv {
             continue;
         }
-        // Members hear only what another one has said before.
+        // Every receive must follow its matching send.
         let sent = &lines[usize::try_from(line.of.unwrap()).unwrap()];
         assert_eq!((sent.k, sent.to.as_deref()), (Kind::Send, Some(&*line.a)), "{line:?}");
         assert!(sent.e < line.e && sent.hlc <= line.hlc, "{sent:?} {line:?}");
@@ -71,7 +71,7 @@ fn look_at(trace: &str) {
     let is_member = |name: &str| header.actors.iter().any(|actor| actor.name == name);
     let links = heard.iter().filter(|((from, _), count)| is_member(from) && **count > 0).count();
     assert!(links >= 4, "the leader and each follower hear each other: {heard:?}");
-    // A follower that has what was written is not told the value, but left to read it.
+    // An up-to-date follower gets a read index instead of the value, and serves the read itself.
     assert!(lines.iter().any(|line| line.name.as_deref() == Some("read-index")));
     let synced = |name: &str| {
         lines.iter().any(|line| line.a == name && line.what_is_done.as_deref() == Some("synced"))

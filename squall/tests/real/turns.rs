@@ -1,5 +1,5 @@
-//! Programs in virtual time: each language has it, a seed fixes everything, and who keeps time in
-//! another way is told so and has the machine's.
+//! External programs in virtual time. Every language supports it, and the seed determines the whole
+//! run. A program that uses its own timers falls back to real time, with a notice.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +10,7 @@ use crate::running::{each, python, results, run};
 use crate::shell::{Ended, HELD, Shell};
 use crate::starters::{Language, installed, succeeds};
 
-/// A starter of this language, ready to run.
+/// Generates and builds a starter in the given language.
 fn started(language: &Language, workload: &str) -> Shell {
     let Language { name, build, .. } = language;
     let shell = Shell::new();
@@ -25,7 +25,7 @@ fn a_seed_fixes_everything_in_each_language() {
         let shell = started(language, "broadcast");
         let flags = "--node-count 3 --rate 20 --time-limit 20 --nemesis partition,kill,pause";
         let line = format!("test -w broadcast --bin mine/{} {flags} --seed 5", language.program);
-        // These three never speak to each other.
+        // The starter nodes never communicate, so the run fails.
         run(&shell, &line).assert_code(1).assert_says("virtual time");
         let ended = run(&shell, "replay latest");
         ended.assert_code(1).assert_says("✓ the same run: hash ");
@@ -42,7 +42,7 @@ fn a_sweep_finds_what_a_program_forgets_and_keeps_the_smallest_plan() {
     let ended = run(&shell, &format!("test -w broadcast {node} {load} --seeds 0..6"));
     ended.assert_code(0).assert_closing(HELD).assert_says("6 seeds: held 6");
     let file = node.trim_start_matches("--bin ");
-    // Without its second try.
+    // Disable retries.
     let broken = fs::read_to_string(file)
         .unwrap()
         .replace("RESEND_SECONDS = 0.6", "RESEND_SECONDS = FOREVER");
@@ -58,7 +58,7 @@ fn a_sweep_finds_what_a_program_forgets_and_keeps_the_smallest_plan() {
     run(&shell, replay).assert_code(0).assert_says("✓ this plan was broken before, and holds now");
 }
 
-/// The change to a right echo in Python, and what is said about its time.
+/// Each case is an addition to a correct Python echo node, and the expected notice about its clock.
 const OWN: &[(&str, &str)] = &[
     (
         "import threading, time\n\
@@ -78,7 +78,7 @@ const OWN: &[(&str, &str)] = &[
         "import subprocess\nchild = subprocess.Popen([\"cat\"], stdin=subprocess.PIPE)\n",
         "time is real: n0 keeps time by itself: it has a child process",
     ),
-    // Other libraries put blanks into their JSON.
+    // Other libraries put spaces in their JSON.
     ("import json, squall\nsquall.ENCODER = json.JSONEncoder()\n", "virtual time"),
     ("", "virtual time"),
 ];
@@ -100,8 +100,8 @@ fn who_keeps_time_by_itself_has_real_time_and_the_same_verdict() {
     });
 }
 
-/// Ids from the clock, read once when the program begins, and a counter. They are unique only if
-/// each life begins at another time. Each is a language, a file, and the program.
+/// Programs that build ids from their start time and a counter, as (language, file, source). The
+/// ids are unique only if each incarnation starts at a different time.
 const IDS_BY_THE_CLOCK: &[(&str, &str, &str)] = &[
     (
         "python",
@@ -153,8 +153,8 @@ fn a_program_reads_the_time_of_the_run_from_its_first_line_on() {
     });
 }
 
-/// Timers that a library cannot feel: language, file, a line of the echo, what is put before it,
-/// and what is said.
+/// Timers that are hard for a library to detect. Each case is a language, a file, a line of the
+/// echo starter, the code to insert before it and the expected notice.
 const HIDDEN: &[[&str; 5]] = &[
     [
         "javascript",
@@ -188,7 +188,7 @@ fn a_timer_that_keeps_no_program_alive_is_found() {
     });
 }
 
-/// Whoever corrects a program and repeats the run, as the report says, gets a verdict on that.
+/// After a program is fixed, the suggested replay command gives a verdict on the new version.
 #[test]
 fn a_corrected_program_is_judged_and_its_run_kept() {
     if python("nodes/python/echo.py").is_none() {
@@ -225,7 +225,7 @@ fn the_shim_of_a_version_manager_is_asked_once() {
     assert_eq!(shell.read("asked"), "\n");
 }
 
-/// Writes an echo that begins to keep time by itself with its fourth request.
+/// Patches the echo node to start its own thread on the fourth request.
 fn with_late_thread(shell: &Shell) {
     let late = "import threading\nreply, seen = node.reply, []\n\
                 def late(*a):\n    seen.append(a)\n    \
@@ -246,7 +246,7 @@ fn a_thread_that_comes_late_changes_no_verdict() {
     with_late_thread(&shell);
     run(&shell, "replay latest").assert_code(0).assert_says("time is real: n0 keeps time");
 
-    // The first seed has two requests, the second five.
+    // The first seed produces two requests, and the second produces five.
     run(&shell, &format!("{test} --rate 4 --seed 1")).assert_says("virtual time");
     let ended = run(&shell, &format!("{test} --rate 4 --seeds 1..3"));
     ended.assert_code(0).assert_closing(HELD);

@@ -1,4 +1,4 @@
-//! The ways between members, which a test can cut.
+//! TCP proxies between members, which a test can cut to simulate a partition.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -7,11 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// Between two looks at whether a wire is cut.
+/// Interval between checks of whether the wire is cut.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// Passes on what comes to one address to another one. While it is cut nothing passes, and nobody
-/// is told: connections stay open.
+/// A TCP proxy. While it is cut, it silently stops forwarding, but connections stay open.
 #[derive(Debug)]
 pub(crate) struct Wire {
     pub(crate) address: SocketAddr,
@@ -25,7 +24,7 @@ struct Shared {
 }
 
 impl Wire {
-    /// From this port of the loopback interface to somebody else on it.
+    /// Starts a proxy from the loopback port `port` to the loopback address `to`.
     pub(crate) fn new(port: u16, to: SocketAddr) -> Self {
         let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
         listener.set_nonblocking(true).unwrap();
@@ -53,9 +52,9 @@ impl Drop for Wire {
     }
 }
 
-/// Passes on both ways until one end closes.
+/// Forwards data in both directions until either end closes.
 fn join(from: TcpStream, to: SocketAddr, shared: &Arc<Shared>) {
-    // If nobody is there, whoever has connected sees it close.
+    // If the target is down, close the incoming connection.
     let Ok(to) = TcpStream::connect(to) else { return };
     from.set_nonblocking(false).unwrap();
     let ends = [(from.try_clone(), to.try_clone()), (Ok(to), Ok(from))];
@@ -77,7 +76,7 @@ fn pass(mut from: TcpStream, mut to: TcpStream, shared: &Shared) {
         match from.read(&mut buffer) {
             Ok(0) => break,
             Ok(count) => {
-                // It may have been cut meanwhile.
+                // The wire may have been cut during the read.
                 while shared.is_cut.load(Ordering::Relaxed)
                     && !shared.is_over.load(Ordering::Relaxed)
                 {

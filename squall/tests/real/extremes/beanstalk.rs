@@ -1,11 +1,11 @@
-//! The beanstalkd protocol of the queue.
+//! Extreme arguments for the queue's beanstalkd protocol.
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
 use crate::doors::talk;
 use crate::http_requests::ready;
 use crate::members::{Cluster, free_port};
 
-/// `ID` stands for a job that the connection has reserved.
+/// Command templates. `ID` is replaced by the id of a job that the connection has reserved.
 const COMMANDS: &[&str] = &[
     "put <0> <0> <9> <1>\r\nx",
     "put <0> <0> <9> 1\r\nx\r\nreserve-with-timeout 0",

@@ -1,4 +1,4 @@
-//! The HTTP routes of all systems.
+//! Extreme arguments for the HTTP routes of every system.
 
 use serde_json::Value;
 
@@ -6,8 +6,8 @@ use super::{Extremes, assert_alive, restart, samples, start_confined};
 use crate::http_requests::{ready, send};
 use crate::members::Cluster;
 
-/// `ID` and `TOKEN` stand for the task that was dequeued last. A dequeue that may wait follows a
-/// task that is ready for it.
+/// Request templates for the queue. `ID` and `TOKEN` refer to the most recently dequeued task. A
+/// dequeue that could block is preceded by a request that adds a ready task.
 const QUEUE: &[&str] = &[
     r#"POST /task {"type":<"a">,"payload":<1>,"priority":<"low">,"maxRetries":<2>}"#,
     r#"POST /task {"type":"a","payload":1,"idempotencyKey":<"k">,"executeAt":<0>}"#,
@@ -45,7 +45,7 @@ const POLL: &[&str] = &["POST /vote/<tea>", "GET /votes"];
 
 fn survives(system: &'static str, templates: &[&str], probe: &str) {
     let mut cluster = Cluster::of(system, 1);
-    // The store of keys serves HTTP on its second address.
+    // `raft-kv` serves HTTP on its second address.
     let second = format!("127.0.0.1:{}", crate::members::free_port());
     let flags = if system == "raft-kv" { format!("--listen {second}") } else { String::new() };
     let address = if flags.is_empty() { cluster.addresses()[0] } else { second.parse().unwrap() };

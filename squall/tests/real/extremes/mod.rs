@@ -1,7 +1,7 @@
-//! Every command of every system, with extreme arguments drawn from a seed. The members must keep
-//! serving, and must start again from the log that this leaves.
+//! Runs every command of every system with extreme arguments drawn from a seed. The members must
+//! keep serving, and must be able to restart from the resulting log.
 //!
-//! `SEED` selects other arguments, and `ROUNDS` multiplies their number.
+//! `SEED` selects different arguments, and `ROUNDS` multiplies the number of samples.
 
 mod beanstalk;
 mod http;
@@ -15,14 +15,14 @@ use squall_node::{Random, draw_key, hash_text};
 use crate::members::{Cluster, rounds};
 use crate::shell::SQUALL;
 
-/// The edges of every integer and floating-point type, and a few ordinary numbers.
+/// The boundary values of every integer and floating-point type, and a few ordinary numbers.
 const NUMBERS: &str = "0 1 -1 2 -2 65536 2147483647 2147483648 -2147483648 4294967295 4294967296 \
     536870911 9007199254740993 4611686018427387904 -4611686018427387904 9223372036854775 \
     9223372036854775806 9223372036854775807 9223372036854775808 -9223372036854775807 \
     -9223372036854775808 -9223372036854775809 18446744073709551615 18446744073709551616 \
     1e308 -1e308 1e999 5e-324 -0 0.5";
 
-/// Draws arguments.
+/// A random generator of extreme arguments.
 struct Extremes(Random);
 
 impl Extremes {
@@ -39,7 +39,7 @@ impl Extremes {
         self.word(NUMBERS)
     }
 
-    /// Any JSON value; more often than not a number.
+    /// Returns a random JSON value, usually a number.
     fn json(&mut self) -> String {
         match self.0.below(12) {
             0 => format!("\"{}\"", "é".repeat(20_000)),
@@ -49,8 +49,8 @@ impl Extremes {
         }
     }
 
-    /// Fills the slots of a template, such as `<1>`. One slot in two, or at least its share of a
-    /// template with many, gets an extreme value; the others keep the ordinary value in them.
+    /// Fills a template's slots, such as `<1>`. Each of n slots gets an extreme value with
+    /// probability 1/n, but at most 1/2. The others keep their default values.
     fn fill(&mut self, template: &str, draw: fn(&mut Self) -> String) -> String {
         let slots = template.matches('<').count().max(2) as u64;
         let mut parts = template.split('<');
@@ -64,12 +64,13 @@ impl Extremes {
     }
 }
 
-/// How often each command is drawn.
+/// Returns the number of samples per command.
 fn samples(usual: u64) -> u64 {
     usual * rounds(1)
 }
 
-/// Starts all members with 4 GB of address space, so that a runaway allocation ends only them.
+/// Starts all members with a 4 GB address-space limit, so that a runaway allocation kills only the
+/// member.
 fn start_confined(cluster: &mut Cluster, flags: &str) {
     for at in 0..cluster.members.len() {
         let mut command = Command::new("sh");

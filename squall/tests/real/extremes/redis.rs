@@ -1,4 +1,5 @@
-//! The commands come from the member's own `COMMAND` list, so a new one is covered at once.
+//! Extreme arguments for Redis commands. The list comes from the member's `COMMAND` response, so
+//! new commands are covered automatically.
 
 use squall_raft_kv::client::Answer;
 
@@ -6,7 +7,7 @@ use super::{Extremes, assert_alive, restart, samples, start_confined};
 use crate::doors::talk;
 use crate::members::Cluster;
 
-/// One key of each type, all in one slot.
+/// Commands that create one key of each type, all in the same hash slot.
 const FIXTURES: &str = "DEL {k}v {k}n {k}l {k}h {k}s {k}z {k}x\r\nSET {k}v text\r\nSET {k}n 1\r\n\
     RPUSH {k}l 0 1 -1\r\nHSET {k}h 0 1 1 1e308\r\nSADD {k}s 0 1\r\nZADD {k}z 1 0 inf 1 -inf 2\r\n";
 const KEYS: &str = "{k}v {k}n {k}l {k}h {k}s {k}z {k}x";
@@ -14,7 +15,8 @@ const TEXTS: &str = "inf -inf nan (1 (inf [a - + * [ \\ *a*a*a*a*a*a*a*a*a*a*a*a
 const OPTIONS: &str = "# #,# EX,# PX,# EXAT,# PXAT,# COUNT,# RANK,# MAXLEN,# LIMIT,#,# MATCH,# \
     BYSCORE,LIMIT,#,# BYLEX REV WITHSCORES NX XX GT GET INCR KEEPTTL";
 
-/// Forms that random arguments would rarely hit, and the commands that `COMMAND` does not list.
+/// Command forms that random arguments would rarely produce, and commands that `COMMAND` does not
+/// list.
 const FORMS: &[&str] = &[
     "blmove {k}l {k}l LEFT RIGHT #",
     "lmove {k}l # RIGHT LEFT",
@@ -47,8 +49,8 @@ const FORMS: &[&str] = &[
     "unsubscribe #",
 ];
 
-/// A command's name, its minimum number of words, and whether more may follow; then the positions
-/// of its first and last key.
+/// A command's name, its minimum arity, whether it accepts more arguments, and the positions of its
+/// first and last keys.
 struct Spec(String, usize, bool, usize, i64);
 
 fn specs(cluster: &Cluster) -> Vec<Spec> {
@@ -66,7 +68,7 @@ fn specs(cluster: &Cluster) -> Vec<Spec> {
     all.iter().map(spec).collect()
 }
 
-/// A form of this command, with `#` for each argument that is still to be drawn.
+/// Returns a random template for a command, with `#` for each argument that is filled in later.
 fn form(Spec(name, words, has_options, first, last): &Spec, draw: &mut Extremes) -> String {
     let own = match name.trim_start_matches('b').as_bytes()[0] {
         b'h' => "{k}h",
@@ -114,7 +116,7 @@ fn survives(system: &'static str, members: usize, count: u64) {
         let address = cluster.members[turn % members].clients;
         let requests: Vec<_> = forms.iter().map(|form| request(form, &mut draw)).collect();
         let plain = requests.iter().map(|it| format!("{FIXTURES}{it}"));
-        // A command that blocks ends its half-closed connection, and needs one of its own.
+        // A blocking command ends a half-closed connection, so each one needs its own connection.
         let mut scripts: Vec<String> =
             if forms[0].starts_with('b') { plain.collect() } else { vec![plain.collect()] };
         let atomic = requests.iter().map(|it| format!("MULTI\r\n{FIXTURES}{it}{it}EXEC\r\n"));

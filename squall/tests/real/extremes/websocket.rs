@@ -1,4 +1,4 @@
-//! The frames of the chat.
+//! Extreme values in the chat's WebSocket frames.
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
 use crate::http_requests::{chat, ready};
@@ -31,7 +31,7 @@ fn the_chat_survives() {
     ready(address, "/rooms");
     let mut draw = Extremes::new("websocket");
     for _ in 0..samples(100) {
-        // A longer frame would only close the connection.
+        // Skip oversized frames, which would just close the connection.
         let frames = FRAMES.iter().map(|frame| draw.fill(frame, Extremes::json));
         let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();
         let frames: Vec<_> = frames.iter().map(String::as_str).chain(LAST).collect();

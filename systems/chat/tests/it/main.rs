@@ -1,4 +1,4 @@
-//! Tests of what the members of a chat keep alike.
+//! Tests of the chat's replicated state machine.
 
 use squall_chat::{
     Answer, Chat, Command, EDITION, GUEST_MS, HISTORY_BYTES_MAX, Part, Query, ROOMS_MAX, SILENT_MS,
@@ -8,7 +8,7 @@ use squall_node::{Bytes, Refusal, binary::put_bytes};
 use squall_raft::Index;
 use squall_replica::{Applied, Source, State};
 
-/// A chat, and the time of its group.
+/// A chat state machine, with a simulated log index and clock.
 #[derive(Default)]
 struct Group {
     chat: Chat,
@@ -37,7 +37,7 @@ impl Group {
         }
     }
 
-    /// All rooms that there are.
+    /// Returns the names of all rooms.
     fn rooms(&self) -> Vec<String> {
         match Chat::query(&self.chat.view(), &Query::Rooms) {
             Ok(Answer::Rooms(rooms)) => rooms.iter().map(|(name, _)| name.to_string()).collect(),
@@ -45,7 +45,7 @@ impl Group {
         }
     }
 
-    /// The same, as somebody who has only its snapshot.
+    /// Returns a copy of the state, restored from a snapshot.
     fn restored(&self) -> Self {
         let mut bytes = Vec::new();
         Chat::snapshot(&self.chat.view(), &mut |piece| bytes.extend_from_slice(piece));
@@ -117,7 +117,7 @@ fn a_name_with_a_64_bit_secret_is_converted_to_a_digest_by_its_owner() {
     assert!(!claim("ada\0other", 0) && !claim("ada\0other", 8));
     assert!(claim("ada\0own", 7));
     assert!(claim("ada\0own", 0));
-    // From then on a collision of the weak hash proves nothing.
+    // After the upgrade, matching the weak hash is no longer enough.
     assert!(!claim("ada\0other", 7) && !claim("ada", 7));
 }
 
@@ -144,7 +144,7 @@ fn a_name_belongs_to_its_first_secret() {
     assert!(!claim("ada", 8, false));
     assert!(!claim("ada", 0, false), "nobody speaks in it without the secret");
     assert!(!claim("user_1", 7, true), "nobody takes the name of a guest");
-    // Somebody may speak in this name without a secret: it can have no owner later.
+    // A name that has been used without a secret cannot be registered later.
     assert!(claim("bob", 0, false));
     assert!(!claim("bob", 7, false));
     assert!(claim("bob", 0, false));
@@ -179,18 +179,19 @@ fn a_room_in_which_nothing_was_said_ends_with_its_last_guest() {
         group.ask(&moved(&room, "ada", false)).unwrap();
     }
     assert_eq!(group.rooms(), [""; 0]);
-    // Whoever follows the room sees that somebody has come again.
+    // The change counter keeps increasing when a room is recreated, so subscribers notice the new
+    // user.
     group.ask(&enter("ada")).unwrap();
     let before = group.part(None).changes;
     group.ask(&moved("lobby", "ada", false)).unwrap();
     let mut group = group.restored();
     group.ask(&enter("ben")).unwrap();
     assert!(group.part(None).changes > before);
-    // The numbers of messages go on for ever.
+    // A room with messages is kept, so that its sequence numbers continue.
     group.ask(&say("lobby", "hi")).unwrap();
     group.ask(&moved("lobby", "ben", false)).unwrap();
     assert_eq!(group.rooms(), ["lobby"]);
-    // So do rooms end whose members have died.
+    // A room is also removed when its users' server dies.
     group.ask(&moved("garden", "ada", true)).unwrap();
     group.pass(SILENT_MS);
     assert_eq!(group.rooms(), ["lobby"]);
@@ -262,8 +263,8 @@ fn who_has_founded_a_room_may_clear_it() {
     assert_eq!(group.part(Some(0)).messages.len(), 1);
 }
 
-/// What a member has written that knew nothing of editions: two people, one of them a guest, and a
-/// room in which nobody is.
+/// A snapshot from before editions were introduced: two users, one of them a guest, and an empty
+/// room.
 const OLD: [&str; 4] = [
     r#"{"names":[["Ada  Lovelace",7],["user_1",7]],"servers":{"n1":{"address":"first.example",
         "until_ms":15000},"n2":{"address":"second.example","until_ms":15000}},"said":1}"#,
@@ -279,7 +280,7 @@ fn members_change_what_they_do_all_at_the_same_entry() {
     OLD.iter().for_each(|piece| put_bytes(&mut bytes, piece.as_bytes()));
     let mut group = Group { chat: restore(bytes), index: 1, now_ms: 10 };
     group.ask(&claim("Ada  Lovelace", true)).unwrap();
-    // A command of an older member lacks what it did not know.
+    // A command from an older member lacks the newer fields.
     let old = r#"{"Serve":{"server":"n2","address":"second.example","is_new":true}}"#;
     let old: Command = serde_json::from_str(old).unwrap();
     for command in [serve(true), old] {
@@ -313,7 +314,7 @@ fn a_message_is_known_by_its_sender_and_its_id() {
     };
     let numbers = [said("a", "b/1"), said("a/b", "1"), said("a", "b/1"), said("a/b", "1")];
     assert_eq!(numbers, [1, 2, 1, 2]);
-    // Only who has said it can say it again, also after a snapshot.
+    // Duplicates are still detected per sender after a restore from a snapshot.
     assert_eq!(group.restored().ask(&say_as("a/b", "1")), Ok(Answer::Said { sequence: 2 }));
 }
 
@@ -335,7 +336,8 @@ fn small_silent_rooms_make_place_for_new_ones() {
     let rooms = group.rooms();
     let is_left = |name: &str| rooms.iter().any(|room| room == name);
     assert!(rooms.len() < ROOMS_MAX && is_left("lobby") && is_left("@ben") && is_left("here"));
-    // Whoever had its only message, number 1, sees that there is another one.
+    // The recreated room skips sequence number 1, so a client that saw the old message notices the
+    // new one.
     let again = group.ask(&say("r3", "again"));
     assert!(!is_left("r3") && matches!(again, Ok(Answer::Said { sequence: 2.. })), "{again:?}");
 }

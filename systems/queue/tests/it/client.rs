@@ -1,4 +1,4 @@
-//! A queue with a clock that tests move, and clients that ask it.
+//! Test helpers: a queue with a manual clock, and client operations on it.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use squall_queue::{Answer, By, Command, Job, Put, Query, Queue, Reason, Reserve,
 use squall_raft::Index;
 use squall_replica::{Applied, Owner, State};
 
-/// A queue, and when it is.
+/// A queue with a simulated log index and clock.
 #[derive(Debug, Default)]
 pub(crate) struct Clock {
     pub(crate) queue: Queue,
@@ -15,7 +15,7 @@ pub(crate) struct Clock {
     pub(crate) now_ms: u64,
 }
 
-/// A job with nothing special in the tube `t`.
+/// Returns a request that puts a job with default settings in the tube `t`.
 pub(crate) fn put(body: &str) -> Put {
     Put {
         tube: "t".to_owned(),
@@ -31,7 +31,7 @@ pub(crate) fn put(body: &str) -> Put {
     }
 }
 
-/// Any job of the tube `t`, for a worker of this name.
+/// Returns a request that reserves any job in the tube `t` for `worker`.
 pub(crate) fn for_worker(worker: &str) -> Reserve {
     Reserve { tubes: vec!["t".to_owned()], worker: Some(worker.to_owned()), ..Reserve::default() }
 }
@@ -50,10 +50,11 @@ impl Clock {
         Applied { index: Index(self.index), time_ms: self.now_ms }
     }
 
-    /// A connection asks. What is refused changes nothing.
+    /// Applies a command from the connection `who`. Asserts that a refused command leaves the state
+    /// unchanged.
     pub(crate) fn ask(&mut self, who: &str, command: Command) -> Result<Answer, Refusal> {
         let at = self.at();
-        // The state knows the time of its last entry.
+        // The state includes the time of its last entry, so advance that before taking the digest.
         self.queue.apply(at, &Command::Look(Query::Total))?;
         let before = self.queue.digest();
         let answer = self.queue.apply_for(at, &owner(who), &command);
@@ -68,7 +69,7 @@ impl Clock {
         }
     }
 
-    /// The next job for a worker, if there is one.
+    /// Reserves the next job for `worker`, if there is one.
     pub(crate) fn reserve(&mut self, worker: &str) -> Option<Job> {
         match self.ask(worker, Command::Reserve(for_worker(worker))) {
             Ok(Answer::Job(job)) => Some(*job),
@@ -80,7 +81,7 @@ impl Clock {
         }
     }
 
-    /// The body of the next job.
+    /// Reserves the next job and returns its body.
     pub(crate) fn next(&mut self) -> String {
         let job = self.reserve("w").expect("a job is ready");
         String::from_utf8_lossy(&job.body).into_owned()
@@ -96,7 +97,7 @@ impl Clock {
         self.ask("w", Command::Complete { id, by, result: Arc::from(&b"done"[..]) })
     }
 
-    /// Time passes; deadlines are passed when they are due, as a leader does.
+    /// Advances the clock, processing each deadline when it is due, as a leader would.
     pub(crate) fn pass(&mut self, ms: u64) {
         let until = self.now_ms + ms;
         while let Some(deadline) = self.queue.deadline().filter(|it| *it <= until) {

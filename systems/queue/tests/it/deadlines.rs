@@ -1,4 +1,4 @@
-//! What happens by itself when time passes.
+//! Time-driven behavior: delays and lease expiry.
 
 use squall_queue::{Answer, By, Command, Put, Reserve, Status, job_topic, tube_topic};
 use squall_replica::State;

@@ -1,4 +1,4 @@
-//! Attempts that fail.
+//! Failed attempts, retries and dead letters.
 
 use squall_queue::{Answer, Command, Put, Retry, Status};
 

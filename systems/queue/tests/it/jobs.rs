@@ -1,4 +1,4 @@
-//! What happens to a job, step by step.
+//! The life cycle of a job.
 
 use std::sync::Arc;
 

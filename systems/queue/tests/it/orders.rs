@@ -1,4 +1,4 @@
-//! Which job comes next.
+//! The order in which jobs are reserved.
 
 use squall_queue::{Answer, Command, Put, Reserve};
 

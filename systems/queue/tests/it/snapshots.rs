@@ -1,4 +1,4 @@
-//! Snapshots, and a queue under any commands.
+//! Snapshots, and property tests with random commands.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use squall_replica::{Source, State};
 
 use crate::client::{Clock, for_worker, put};
 
-/// The state that a snapshot of this one gives.
+/// Returns a copy of `queue`, restored from a snapshot.
 fn restored(queue: &Queue) -> Queue {
     let mut pieces = Vec::new();
     Queue::snapshot(&queue.view(), &mut |piece| pieces.push(Bytes::from(piece)));
@@ -61,7 +61,7 @@ fn an_empty_queue_has_a_snapshot() {
     assert_eq!(restored(&Queue::default()).digest(), Queue::default().digest());
 }
 
-/// Figures of all jobs, counted one by one.
+/// Counts the jobs in each status by looking them up one by one.
 fn counted(clock: &Clock) -> BTreeMap<Status, u64> {
     let mut counts = BTreeMap::new();
     for job in (1..500).filter_map(|id| clock.job(id)) {
@@ -92,7 +92,7 @@ proptest! {
         prop_assert_eq!(figures, statuses.map(count));
         let queue = restored(&clock.queue);
         prop_assert_eq!(queue.digest(), clock.queue.digest());
-        // And it goes on in the same way.
+        // The restored queue must behave identically from here on.
         let mut other = Clock { queue, index: clock.index, now_ms: clock.now_ms };
         for (command, who, pause) in rest {
             clock.pass(pause);

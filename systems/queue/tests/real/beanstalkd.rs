@@ -1,4 +1,4 @@
-//! The peer, where it is installed: `apt-get install beanstalkd`.
+//! Runs the real beanstalkd as a reference, if it is installed (`apt-get install beanstalkd`).
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
@@ -10,9 +10,9 @@ pub(crate) struct Beanstalkd {
 }
 
 impl Beanstalkd {
-    /// `None`: it is not installed.
+    /// Starts the server. Returns `None` if it is not installed.
     pub(crate) fn start() -> Option<Self> {
-        // A port that was free a moment ago.
+        // Find a free port by binding it briefly.
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|it| it.local_addr());
         let address = free.expect("a free port");
         let mut command = Command::new("beanstalkd");

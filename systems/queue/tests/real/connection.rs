@@ -1,10 +1,10 @@
-//! A client that says lines and reads whole replies.
+//! A minimal beanstalkd client that sends raw lines and reads complete replies.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// Nobody answers later than this, unless something is wrong.
+/// Read timeout. A healthy server always replies sooner.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(crate) struct Connection(BufReader<TcpStream>);
@@ -21,7 +21,8 @@ impl Connection {
         self.0.get_mut().write_all(bytes).expect("it is heard");
     }
 
-    /// A line, and the body that belongs to it. Empty: the connection was closed.
+    /// Reads a reply line and its body, if any. Returns an empty string if the connection is
+    /// closed.
     pub(crate) fn hear(&mut self) -> String {
         let mut reply = Vec::new();
         self.0.read_until(b'\n', &mut reply).expect("an answer");

@@ -1,6 +1,7 @@
-//! The same requests to beanstalkd and to a member: the same answers, byte for byte.
+//! Differential test: beanstalkd and a queue member must give byte-identical responses to the same
+//! requests.
 //!
-//! Ids are translated, ages and remaining times are masked, and tubes are listed in any order.
+//! Job ids are mapped, ages and remaining times are masked, and the order of tube lists is ignored.
 
 use std::env;
 
@@ -11,12 +12,12 @@ use crate::beanstalkd::Beanstalkd;
 use crate::connection::Connection;
 use crate::member::Running;
 
-/// Sequences that the suite tries. `SQUALL_SEQUENCES` sets another number.
+/// Default number of request sequences. `SQUALL_SEQUENCES` overrides it.
 const SEQUENCES: u64 = 60;
 const REQUESTS: u64 = 40;
 const CLIENTS: usize = 3;
 
-/// Jobs of one sequence: their ids at both servers.
+/// The ids that the two servers assigned to each job in a sequence.
 #[derive(Default)]
 struct Jobs(Vec<[u64; 2]>);
 
@@ -60,7 +61,7 @@ fn a_member_answers_as_beanstalkd_does() {
     }
 }
 
-/// A request. `#3` stands for the id of the fourth job.
+/// Returns a random request. A placeholder such as `#3` stands for the id of the fourth job.
 fn draw(random: &mut Random, tubes: &[String], jobs: u64) -> String {
     let job = format!("#{}", random.below(jobs + 1));
     let tube = random.pick(tubes).cloned().unwrap_or_default();
@@ -95,10 +96,10 @@ fn draw(random: &mut Random, tubes: &[String], jobs: u64) -> String {
     }
 }
 
-/// A job without its end. What follows is a request, so there are two answers.
+/// A job body without its terminator. The rest is parsed as a request, so there are two responses.
 const NO_END: &str = "put 1 0 10 2\r\nabcdlist-tube-used";
 
-/// Lines that are no requests, or not quite.
+/// Malformed and borderline requests.
 const WRONG: &[&str] = &[
     "",
     "PUT 1 0 10 3",
@@ -143,7 +144,7 @@ impl Jobs {
         format!("{before}{id}{}\r\n", &rest[digits..])
     }
 
-    /// An answer without what must differ.
+    /// Returns a response with the parts that legitimately differ masked out.
     fn masked(&self, answer: &str, server: usize, tubes: &[String]) -> String {
         let number = |word: &str| {
             let id = word.parse::<u64>().ok()?;

@@ -1,4 +1,4 @@
-//! The queue on sockets and files, beside the server whose protocol it speaks.
+//! Tests the queue with real sockets and files, and compares it with beanstalkd.
 
 #![allow(clippy::print_stdout, reason = "what is skipped is said")]
 

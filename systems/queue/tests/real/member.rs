@@ -1,4 +1,4 @@
-//! A member alone, in this process.
+//! Runs a single member in the test process.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ impl Running {
         let stop = Arc::new(AtomicBool::new(false));
         let (flag, handle) = (Arc::clone(&stop), member.handle());
         let thread = thread::spawn(move || member.run(&flag).expect("it ends well"));
-        // It answers once it leads.
+        // Wait until the member is the leader and can serve requests.
         while handle.status().is_some_and(|it| squall_replica::summary(&it.node).is_none()) {}
         Self { address, data, stop, thread: Some(thread) }
     }
@@ -53,7 +53,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        // Something must happen for the member to look.
+        // Wake the member so that it checks the stop flag.
         std::net::TcpStream::connect(self.address).ok();
         if let Some(thread) = self.thread.take() {
             thread.join().ok();

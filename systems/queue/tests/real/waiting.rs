@@ -1,4 +1,4 @@
-//! Workers that wait, and connections that end.
+//! Blocking reserves and closed connections.
 
 use squall_queue::beanstalk::Limits;
 
@@ -10,7 +10,7 @@ fn a_worker_waits_for_a_job() {
     let member = Running::start(Limits::default());
     let (mut worker, mut producer) =
         (Connection::open(member.address), Connection::open(member.address));
-    // What follows waits behind it.
+    // The second request is queued behind the blocking `reserve`.
     worker.say(b"reserve\r\nlist-tube-used\r\n");
     assert_eq!(producer.ask(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 1\r\n");
     assert_eq!(worker.hear(), "RESERVED 1 3\r\nabc\r\n");

@@ -1,5 +1,5 @@
-//! Lists, hashes, sets and sorted sets as a state: their snapshots, and what becomes of large ones.
-//! That they answer as Redis does, `tests/real` shows.
+//! Lists, hashes, sets and sorted sets in the state machine: snapshots and large collections.
+//! Compatibility with Redis is tested in `tests/real`.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ fn a_snapshot_keeps_all_kinds() {
     let score = |number: f64| Reply::Score(Score::of(number).expect("a number"));
     assert_eq!(look(&copy, "zscore sorted less"), score(-1.5));
     assert_eq!(look(&copy, "hget hash other"), Reply::Value(b"7".to_vec()));
-    // Both go on alike.
+    // The original and the restored copy must behave identically.
     let [mut store, mut copy] = [store, copy];
     for line in ["spop set 2", "sadd new x", "rpop list"] {
         assert_eq!(change(&mut store, line), change(&mut copy, line), "{line}");
@@ -57,7 +57,7 @@ fn a_snapshot_keeps_all_kinds() {
     assert_eq!(written(&store), written(&copy));
 }
 
-/// Its parts leave with later commands, and nobody finds them in the meantime.
+/// Later commands free its elements incrementally, but they are invisible in the meantime.
 #[test]
 fn a_large_collection_is_gone_at_once() {
     let mut store = Store::default();

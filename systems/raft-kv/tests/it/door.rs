@@ -1,11 +1,11 @@
-//! What a connection hears from the Redis port without asking the node. The right answers are those
-//! of Redis 7.0.
+//! Responses that the Redis adapter produces without consulting the node. The expected values come
+//! from Redis 7.0.
 
 use squall_raft_kv::message::{Dialect, Redis, Word};
 use squall_replica::Message;
 use squall_tcp::{Door, Step};
 
-/// What is answered to each line, one after the other on one connection.
+/// Sends the lines in order on one connection, and returns the result of each.
 fn talk(lines: &[&str]) -> Vec<String> {
     let mut client = Dialect::default();
     let step = |line: &&str| match Redis.decode(&mut client, format!("{line}\r\n").as_bytes()) {
@@ -32,7 +32,7 @@ fn a_password_that_nobody_has_set_is_not_accepted() {
         ("AUTH default secret", "+OK"),
         ("AUTH", "-ERR wrong number of arguments for 'auth' command"),
         ("HELLO 3 AUTH nobody secret", "-WRONGPASS "),
-        // The version was not changed either: version 3 would answer with %.
+        // The failed `HELLO` did not switch protocols: a RESP3 response would start with `%`.
         ("HELLO", "*14"),
         ("HELLO 3 AUTH default secret SETNAME me", "%7"),
         ("HELLO 2 AUTH default", "-ERR Syntax error in HELLO option 'AUTH'"),

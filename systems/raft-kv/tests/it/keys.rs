@@ -1,9 +1,9 @@
-//! Where the keys of a request are, and which slots they have.
+//! Key positions in requests, and hash slots.
 
 use squall_raft_kv::message::keys_of;
 use squall_raft_kv::slot;
 
-/// From the specification of Redis clusters, and as a server of Redis 7 answers.
+/// The expected values come from the Redis Cluster specification and a Redis 7 server.
 #[test]
 fn slots_are_those_of_redis() {
     assert_eq!(slot(b"123456789"), 0x31c3);

@@ -1,4 +1,4 @@
-//! One member of three. The test plays the others, the disk and the clock.
+//! Tests one member of a three-member group. The test simulates its peers, disk and clock.
 
 use std::sync::Arc;
 
@@ -25,11 +25,11 @@ struct Member {
     events: u64,
     client: ActorId,
     asked: u64,
-    /// Messages that nobody has looked at.
+    /// Outgoing messages that the test has not consumed yet.
     said: Vec<Outgoing>,
-    /// What the disk is writing.
+    /// The position of the sync in progress, if any.
     syncing: Option<Position>,
-    /// The last entry that the others were sent, and the last one that they have space for.
+    /// The last entry sent to the peers. `room` is the last entry that they have space for.
     last: Index,
     room: Index,
 }
@@ -96,7 +96,7 @@ impl Member {
         self.hear(from, (None, None), &Message::Member(squall_raft::Message { term, body }));
     }
 
-    /// Time passes.
+    /// Advances the clock by one tick and fires the timers that are due.
     fn tick(&mut self) {
         self.now = self.now + TICK;
         while let Some(token) = self.timers.pop(self.now) {
@@ -104,7 +104,7 @@ impl Member {
         }
     }
 
-    /// Time passes, and the disk and the others do what they should.
+    /// Runs for `ticks` ticks, completing syncs and replying on behalf of the peers.
     fn work(&mut self, ticks: u32) {
         for _ in 0..ticks {
             self.tick();
@@ -112,7 +112,7 @@ impl Member {
             while let Some(at) = self.said.iter().position(|it| OTHERS.contains(&it.to)) {
                 let said = self.said.remove(at);
                 let message = squall_raft::Message::decode(&said.name, said.form, &said.body);
-                // The rest is the time, which a leader tells.
+                // Skip non-Raft messages, which are the leader's time announcements.
                 let Ok(squall_raft::Message { term, body }) = message else { continue };
                 if let Some(reply) = self.reply(body) {
                     self.hear_member(said.to, term, reply);
@@ -122,7 +122,7 @@ impl Member {
         }
     }
 
-    /// What a follower answers.
+    /// Returns a follower's reply to a Raft message.
     fn reply(&mut self, body: Body) -> Option<Body> {
         Some(match body {
             Body::PreVote { .. } => Body::PreVoteReply { granted: true },
@@ -140,7 +140,7 @@ impl Member {
         })
     }
 
-    /// A client asks, and gets the number of its request.
+    /// Submits a client request and returns its message id.
     fn ask(&mut self, word: Word) -> u64 {
         self.asked += 1;
         self.hear(self.client, (Some(self.asked), None), &Message::Client(word));
@@ -198,15 +198,15 @@ fn a_read_that_begins_after_the_time_of_a_key_does_not_find_it() {
     let early = member.ask(Word::Get(b"k".to_vec()));
     member.work(5);
     assert_eq!(member.answer(early), Some(Ok(Word::Value(Some(b"v".to_vec())))));
-    // Time passes, and no timer has rung yet.
+    // Advance the clock without firing any timers.
     member.now = member.now + Duration::from_millis(1_000);
     let late = member.ask(Word::Get(b"k".to_vec()));
     member.work(5);
     assert_eq!(member.answer(late), Some(Ok(Word::Value(None))));
 }
 
-/// A request that waits for the disk of its member is sent later, although there was no connection
-/// when the client asked: until then nobody can say that it will not happen.
+/// A request that is waiting for its member's sync is forwarded later, even if the leader was
+/// unreachable when it arrived. Until then, it must not fail with a definite error.
 #[test]
 fn a_request_that_may_still_leave_is_not_refused_for_good() {
     let (mut member, leader, term) = (Member::start(), OTHERS[0], Term(1));

@@ -1,8 +1,9 @@
-//! Which scripts of clients are known to release a lock, or to extend it.
+//! Recognition of client Lua scripts that release or extend a lock.
 
 use squall_raft_kv::script::{Deed, deed, load, loaded};
 
-/// Each deletes the key if it has the holder's token, and says how many were deleted.
+/// Scripts that delete the key if it holds the caller's token, and return the number of deleted
+/// keys.
 const RELEASING: &[&str] = &[
     "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0",
     "-- give the lock back\nlocal held = redis.call(\"get\", KEYS[1]) -- by whom\n\
@@ -11,7 +12,8 @@ const RELEASING: &[&str] = &[
      if not (v == a) then return 0 elseif v then redis.call('del', KEYS[1]) end; return 1",
 ];
 
-/// Each does something else, if only in one state of its key, or more than is known here.
+/// Scripts that must not be recognized: they behave differently in at least one state of the key,
+/// or use unsupported features.
 const OTHERS: &[&str] = &[
     "",
     "return 1",
@@ -62,7 +64,7 @@ fn a_lock_is_extended_by_a_time_or_to_it() {
                     end if tonumber(ARGV[2]) > 0 then redis.call('pexpire', KEYS[1], ARGV[2]) end \
                     return 1";
     assert_eq!(deed(checked, None), extend(false, false));
-    // What a third argument says decides whether the time is added.
+    // The third argument determines whether the time is added to the TTL or replaces it.
     let both = b"if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end \
                  local left = redis.call('pttl', KEYS[1]) if left < 0 then return 0 end \
                  local time = ARGV[2] if ARGV[3] == '0' then time = ARGV[2] + left end \
@@ -74,7 +76,7 @@ fn a_lock_is_extended_by_a_time_or_to_it() {
 
 #[test]
 fn a_loaded_script_is_found_by_its_hash() {
-    // As `printf 'return 1' | sha1sum` prints it.
+    // The output of `printf 'return 1' | sha1sum`.
     let hash = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
     assert_eq!(loaded(hash.as_bytes()), None);
     assert_eq!(load(b"return 1"), hash);

@@ -1,4 +1,4 @@
-//! The state alone: its time, its snapshots.
+//! Tests the state machine in isolation: expiry and snapshots.
 
 use squall_node::{Bytes, Refusal, Wire};
 use squall_raft::Index;
@@ -43,7 +43,7 @@ fn a_key_is_gone_at_its_time_whether_it_was_removed_or_not() {
     assert_eq!(store.deadline(), Some(150));
     store.apply(at(149), &set("other", "v", None)).unwrap();
     assert_eq!(get(&store, "k"), Some(b"v".to_vec()));
-    // Time has passed by another command, and no tick has come.
+    // Another command advances the time, without a tick to remove the key.
     store.apply(at(150), &set("other", "v", None)).unwrap();
     assert_eq!(get(&store, "k"), None);
     assert_eq!(Store::query(&store, &Question::DbSize), Ok(Word::Changed(1)));
@@ -79,7 +79,7 @@ fn many_keys_that_expire_at_once_are_removed_in_parts_and_read_never() {
     assert_eq!((ticks, written(&store)), (3, vec![0; 8]));
 }
 
-/// The bytes are those of every version so far.
+/// The snapshot format must match that of all earlier versions.
 #[test]
 fn a_snapshot_without_deadlines_is_as_it_was() {
     let mut store = Store::default();
@@ -116,7 +116,7 @@ fn a_scan_finds_every_key_that_is_there_all_the_time() {
         let Ok(Word::Page { next, keys }) = Store::query(&store, &scan) else { panic!("no page") };
         found.extend(keys);
         pages += 1;
-        // Others come and go.
+        // Add and delete other keys during the scan.
         store.apply(at(0), &set(&format!("new{pages}"), "v", None)).unwrap();
         store.apply(at(0), &Word::Del(vec![format!("k{}", pages * 10 + 1).into()])).unwrap();
         assert!(next < 1 << 53);
@@ -201,7 +201,8 @@ fn new_words_are_read_as_they_were_written() {
     }
 }
 
-/// A client watches a key by one entry, and something happens before its transaction.
+/// Applies `command` between a `WATCH` and its transaction, and checks whether the transaction
+/// runs.
 #[track_caller]
 fn check_watched(command: &Word, is_done: bool) {
     let mut store = Store::default();
@@ -209,7 +210,7 @@ fn check_watched(command: &Word, is_done: bool) {
     assert_eq!(store.apply(at(1), &Word::Change(Change::Watch)), Ok(Word::Watched(1)));
     let later = |index: u64, time_ms: u64| Applied { index: Index(index), time_ms };
     store.apply(later(2, 50), command).expect("it is not refused");
-    // Another member knows the same from a snapshot.
+    // A member restored from a snapshot must reach the same result.
     let mut other = read(&written(&store));
     let words = vec![set("k", "mine", None), Word::Get(b"k".to_vec())];
     let exec = Word::Exec(Transaction { watched: vec![(b"k".to_vec(), 1)], words });
@@ -225,12 +226,12 @@ fn check_watched(command: &Word, is_done: bool) {
 fn a_transaction_is_done_only_if_no_watched_key_has_changed() {
     check_watched(&set("other", "x", None), true);
     check_watched(&Word::Del(vec![b"other".to_vec()]), true);
-    // It changes, and has the same value as before.
+    // Writing the same value still counts as a change.
     check_watched(&set("k", "v", None), false);
     check_watched(&Word::Del(vec![b"k".to_vec()]), false);
     check_watched(&Word::Change(Change::FlushAll), false);
     let (key, expiry) = (b"k".to_vec(), Expiry::After { ms: 5, unix_ms: 0 });
-    // Its time passes before the transaction comes.
+    // The key expires before the transaction runs.
     check_watched(&Word::Change(Change::Expire { key, expiry, when: When::Always }), false);
 }
 
@@ -245,7 +246,7 @@ fn a_transaction_whose_answers_are_too_long_changes_nothing() {
     assert_eq!(get(&store, "k"), None);
 }
 
-/// The sums are those of Redis on a usual machine.
+/// The expected sums come from Redis on a typical machine.
 #[test]
 fn numbers_with_a_point_are_added_or_refused() {
     let add = |a: &str, b: &str| {

@@ -1,4 +1,4 @@
-//! A backup while leaders change, against members whose answers follow a script.
+//! Tests backups during leader changes, against scripted mock members.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -9,19 +9,19 @@ use std::thread;
 use squall_raft_kv::backup;
 use squall_wire::resp::{Partial, read_request};
 
-/// The slots of two groups, and the only key of each.
+/// The slot range and the only key of each of two groups.
 const GROUPS: [(u16, u16, &str); 2] = [(0, 8_191, "b"), (8_192, 16_383, "a")];
 
-/// Three members. The backup begins at member 0, which leads nothing.
+/// The behavior of three mock members. The backup starts at member 0, which leads no group.
 #[derive(Default)]
 struct Script {
-    /// Who leads each group.
+    /// The leader of each group.
     leaders: [usize; 2],
-    /// Who does so in the next answers of member 0.
+    /// Stale leader assignments for member 0 to return in its next responses.
     outdated: Vec<[usize; 2]>,
-    /// Who does so once a key has been read.
+    /// The leaders that take over once a key has been read.
     later: Option<[usize; 2]>,
-    /// How many of the next scans find a group without a leader.
+    /// Number of upcoming scans that fail because a group has no leader.
     refusals: u32,
 }
 
@@ -57,7 +57,7 @@ impl Script {
     }
 }
 
-/// Answers the requests of one connection by their first words.
+/// Serves one connection, choosing each response by the command name.
 fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
     let (mut bytes, mut partial, mut buffer) = (Vec::new(), Partial::default(), [0; 512]);
     while let Ok(read @ 1..) = stream.read(&mut buffer) {
@@ -69,7 +69,7 @@ fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
     }
 }
 
-/// The backup has each key once, and says so.
+/// Asserts that the backup contains each key exactly once and reports the right count.
 #[track_caller]
 fn assert_whole(script: Script) {
     let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());

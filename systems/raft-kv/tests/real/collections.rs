@@ -1,9 +1,10 @@
-//! Requests about lists, hashes, sets and sorted sets.
+//! Request templates for lists, hashes, sets and sorted sets.
 
 pub(crate) const MEMBERS: &[&[u8]] = &[b"a", b"b", b"c", b"dd", b"7", b"-1", b"", b"\0\xff\r\n"];
 pub(crate) const SCORES: &[&str] = &["0", "1", "-2", "1.5", "3", "(1", "+inf", "-inf", "1e3", "x"];
 
-/// The members of `same` have one score: only then their texts have an order.
+/// All members of the key `same` have equal scores, because lexicographic ranges are defined only
+/// in that case.
 pub(crate) const REQUESTS: &[&str] = &[
     "HSET H M V",
     "HSET H M V M V",

@@ -1,9 +1,9 @@
-//! A client that sees each byte of an answer.
+//! A Redis client that returns responses as raw bytes.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-/// Requests whose answers have no order.
+/// Commands whose results are unordered.
 const WITHOUT_ORDER: &[&str] = &[
     "keys",
     "scan",
@@ -30,7 +30,7 @@ impl Connection {
         Self(BufReader::new(TcpStream::connect(address).expect("somebody is there")))
     }
 
-    /// One that speaks version 3, or 2. What a server says of itself is skipped.
+    /// Opens a connection with the given RESP version, and discards the `HELLO` response.
     pub(crate) fn speaking(address: SocketAddr, version: &str) -> Self {
         let mut connection = Self::open(address);
         connection.ask(&[vec![b"HELLO".to_vec(), version.as_bytes().to_vec()]]);
@@ -50,13 +50,13 @@ impl Connection {
         self.0.get_mut().write_all(&bytes).expect("it listens");
     }
 
-    /// The answers to requests that are all sent at once.
+    /// Pipelines the requests and returns their responses.
     pub(crate) fn ask(&mut self, requests: &[Request]) -> Vec<Vec<u8>> {
         self.send(requests);
         requests.iter().map(|request| self.answer(&name_of(request))).collect()
     }
 
-    /// What a subscriber hears, up to the first message with this word.
+    /// Reads pub/sub messages up to and including the first one that contains `word`.
     pub(crate) fn messages_until(&mut self, word: &str) -> String {
         let mut heard = String::new();
         while !heard.contains(word) {

@@ -1,4 +1,4 @@
-//! Files that are older than what their member has promised.
+//! Members that restart from an outdated copy of their files.
 
 use std::fs;
 
@@ -17,7 +17,8 @@ fn an_old_copy_of_its_files_makes_no_member_forget_a_write() {
     group.stop(0);
     let kept = group.folder.join("copy");
     copy(&group.data(0), &kept);
-    // The third member hears the life that the copy lacks: without the second one it must.
+    // With the second member down, the third must take part, so it sees an incarnation that is
+    // newer than the copy.
     group.go(0);
     group.stop(1);
     group.ask(0, &["SET", "b", "1"]);

@@ -1,4 +1,4 @@
-//! Files of the first members open whole.
+//! Data files written by the earliest versions must open without data loss.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -8,7 +8,7 @@ use squall_raft_kv::client::Answer;
 
 use crate::group::Group;
 
-/// Writes the files that a text describes.
+/// Creates the files described by a textual hex dump.
 fn unpack(text: &str, folder: &Path) {
     fs::create_dir_all(folder).unwrap();
     let mut file = None;
@@ -40,7 +40,7 @@ fn files_from_before_keys_could_expire_open_whole() {
             known.drain(..2);
         }
         assert_eq!(group.ask(0, &["DBSIZE"]), Answer::Number(3));
-        // What is new is kept beside what is old.
+        // Data in the new format must coexist with the old data.
         group.ask(0, &["EXPIRE", "n", "1000"]);
         group.stop(0);
     }

@@ -1,4 +1,4 @@
-//! Three members in a folder of their own.
+//! A group of in-process members with its own temporary directory.
 
 use std::env;
 use std::fs;
@@ -30,14 +30,14 @@ struct Running {
 }
 
 impl Group {
-    /// A new group whose members all run.
+    /// Creates a group of three members and starts them all.
     pub(crate) fn start(name: &str) -> Self {
         let mut group = Self::new(name, &["n0", "n1", "n2"]);
         (0..3).for_each(|at| group.go(at));
         group
     }
 
-    /// A group of which nobody runs yet.
+    /// Creates a group without starting any members.
     pub(crate) fn new(name: &str, members: &[&str]) -> Self {
         let folder = env::temp_dir().join(format!("squall-{name}-{}", std::process::id()));
         let free: Vec<SocketAddr> = (0..2 * members.len()).map(|_| free_address()).collect();
@@ -55,7 +55,7 @@ impl Group {
         self.folder.join(&self.peers[at].name)
     }
 
-    /// A life of a member begins.
+    /// Starts or restarts a member.
     pub(crate) fn go(&mut self, at: usize) {
         let options = Options {
             members: self.peers.clone(),
@@ -80,14 +80,14 @@ impl Group {
         }
     }
 
-    /// Why a member has stopped by itself.
+    /// Waits for a member to stop by itself, and returns its error message.
     pub(crate) fn reason(&mut self, at: usize) -> String {
         let running = self.running[at].take().unwrap();
         until("it stops by itself", || running.outcome.is_finished().then_some(()));
         running.outcome.join().unwrap().unwrap_err().to_string()
     }
 
-    /// What a member answers as soon as it is no error.
+    /// Retries a request to a member until the response is not an error.
     pub(crate) fn ask(&self, at: usize, parts: &[&str]) -> Answer {
         let bytes: Vec<&[u8]> = parts.iter().map(|part| part.as_bytes()).collect();
         until(&parts.join(" "), || {
@@ -118,7 +118,7 @@ fn until<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Copies the files of a folder.
+/// Copies the files in a directory.
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for file in fs::read_dir(from).unwrap().map(Result::unwrap) {

@@ -1,6 +1,7 @@
-//! The same requests to Redis 7 and to a group: the same answers, byte for byte.
+//! Differential tests: Redis 7 and a `raft-kv` group must give byte-identical responses to the same
+//! requests.
 //!
-//! Keys are listed in any order, and times are masked.
+//! The order of key lists is ignored, and times are masked.
 
 use std::env;
 use std::net::SocketAddr;
@@ -13,7 +14,7 @@ use crate::connection::{Connection, Request, name_of, words};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 
-/// Sequences that the suite tries. `SQUALL_SEQUENCES` sets another number.
+/// Default number of request sequences. `SQUALL_SEQUENCES` overrides it.
 const SEQUENCES: u64 = 60;
 const REQUESTS: usize = 100;
 
@@ -49,7 +50,7 @@ fn a_group_answers_as_redis_does() {
     }
 }
 
-/// Somebody watches a key, and somebody else may change it before the transaction comes.
+/// One client watches a key, and another may change it before the transaction runs.
 #[test]
 fn transactions_are_those_of_redis() {
     let Some(peer) = RedisServer::start() else { return };
@@ -69,13 +70,13 @@ fn transactions_are_those_of_redis() {
     for _ in 0..300 {
         let mut draw = || loop {
             let line = pick(&mut random, PLAIN);
-            // Keys are listed in another order.
+            // Skip commands that list keys, because their order differs.
             if !["KEYS", "SCAN"].iter().any(|name| line.starts_with(name)) {
                 return fill(&mut random, line);
             }
         };
         let watch = vec![b"WATCH".to_vec(), draw().get(1).cloned().unwrap_or_default()];
-        // What follows comes at once, and waits for its answer.
+        // The `GET` is pipelined, and must wait for the `WATCH` to complete.
         ask(0, &[watch, words("GET a")]);
         ask(1, &[draw()]);
         let answer = ask(0, &[words("MULTI"), draw(), draw(), draw(), words("EXEC")]);
@@ -84,7 +85,7 @@ fn transactions_are_those_of_redis() {
     assert!((10..200).contains(&given_up), "{given_up}");
 }
 
-/// One client gives commands, and another one hears what happens to keys.
+/// One client sends commands while another subscribes to keyspace notifications.
 #[test]
 fn events_of_keys_are_those_of_redis() {
     let Some(peer) = RedisServer::start() else { return };
@@ -94,7 +95,7 @@ fn events_of_keys_are_those_of_redis() {
     let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
     for sequence in 0..count.unwrap_or(SEQUENCES) / 3 {
         let mut random = Random::new(draw_key(sequence, 0x6576_656e, 0, 0));
-        // These choose a member by chance.
+        // Skip `SPOP`, which picks a random member.
         let is_certain = |request: &Request| name_of(request) != "spop";
         let requests = (0..REQUESTS).map(|_| draw(&mut random)).filter(is_certain);
         let requests: Vec<_> = requests.flat_map(|it| [it, words("SET mark 1")]).collect();
@@ -105,7 +106,7 @@ fn events_of_keys_are_those_of_redis() {
             let classes = format!("CONFIG SET notify-keyspace-events {classes}");
             giving.ask(&["FLUSHALL", &classes].map(words));
             let mut hearing = Connection::speaking(listened, version);
-            // The member that listens has applied all earlier entries when it answers a read.
+            // The read ensures that the subscriber's member has applied all earlier entries.
             hearing.ask(&["GET a", "PSUBSCRIBE __key*"].map(words));
             giving.ask(&requests);
             (0..requests.len() / 2).map(|_| hearing.messages_until("mark")).collect::<Vec<_>>()
@@ -135,10 +136,12 @@ fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {
     random.pick(from).expect("there are some")
 }
 
-/// A request. In its line, `K` stands for a key, `V` for a value, `N` for a number, `P` for a
-/// pattern, `F` for a key of numbers with a point, `D` for such a number, `T` for a time from now,
-/// `A` for one since 1970, and `L` for a later one. `H`, `I`, `S` and `Z` are keys that usually
-/// hold hashes, lists, sets and sorted sets, `M` is a member, and `R` a score.
+/// Returns a random request. The templates use these placeholders: `K` for a key, `V` for a value,
+/// `N` for a number, `P` for a pattern, `F` for a key that holds a float, `D` for a float, `T` for
+/// a relative time, `A` for a Unix time and `L` for a future Unix time.
+///
+/// `H`, `I`, `S` and `Z` are keys that usually hold hashes, lists, sets and sorted sets. `M` is a
+/// member and `R` is a score.
 fn draw(random: &mut Random) -> Request {
     let line = match random.below(16) {
         0 => pick(random, WRONG),
@@ -156,7 +159,8 @@ fn fill(random: &mut Random, line: &str) -> Request {
             b"K" => pick(random, KEYS).to_vec(),
             b"V" => pick(random, VALUES).to_vec(),
             b"N" => pick(random, NUMBERS).as_bytes().to_vec(),
-            // Nothing is appended to these: numbers may have only so many digits here.
+            // Floats use separate keys that are never appended to, because squall limits their
+            // number of digits.
             b"F" => pick(random, &[b"f1", b"f2"]).to_vec(),
             b"D" => decimal(random).into_bytes(),
             b"P" => pick(random, PATTERNS).to_vec(),
@@ -167,7 +171,7 @@ fn fill(random: &mut Random, line: &str) -> Request {
             b"M" => pick(random, collections::MEMBERS).to_vec(),
             b"R" => pick(random, collections::SCORES).as_bytes().to_vec(),
             b"T" => pick(random, &["1000", "20000"]).as_bytes().to_vec(),
-            // Redis counts a key that is set so late that it is never there.
+            // Use a future time: Redis counts a key even if it was set with an expiry in the past.
             b"L" => time(5_000).into_bytes(),
             b"A" => time(*pick(random, &[-100, 5_000, 9_000])).into_bytes(),
             _ => continue,
@@ -176,7 +180,7 @@ fn fill(random: &mut Random, line: &str) -> Request {
     request
 }
 
-/// A number with some digits after its point.
+/// Returns a random decimal number.
 fn decimal(random: &mut Random) -> String {
     let places = u32::try_from(random.below(16)).expect("few");
     let (whole, part) = (random.below(10_u64.pow(places / 2)), random.below(10_u64.pow(places)));
@@ -188,11 +192,12 @@ fn decimal(random: &mut Random) -> String {
     }
 }
 
-/// So many seconds from the beginning of this day.
+/// Returns a Unix time: negative `seconds` count from the start of today, and others from two days
+/// later.
 fn time(seconds: i64) -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     let day = i64::try_from(now.as_secs() / 86_400).unwrap() * 86_400;
-    // The past is past all day, and the future begins tomorrow.
+    // This keeps each time firmly in the past or the future, whenever the test runs.
     (if seconds < 0 { day + seconds } else { day + 2 * 86_400 + seconds }).to_string()
 }
 
@@ -307,8 +312,8 @@ const TIMED: &[&str] = &[
     "GETEX K PERSIST",
 ];
 
-/// Requests that are refused, or not quite. `GETEX K EX 0` is missing: Redis does not look at the
-/// time if there is no such key.
+/// Invalid and borderline requests. `GETEX K EX 0` is omitted because Redis does not validate the
+/// time if the key does not exist.
 const WRONG: &[&str] = &[
     "GET",
     "SET K",

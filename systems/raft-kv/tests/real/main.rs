@@ -1,4 +1,4 @@
-//! Members on sockets and files, each on a thread.
+//! Tests of members with real sockets and files, each running on its own thread.
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]

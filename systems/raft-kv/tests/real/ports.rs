@@ -1,18 +1,19 @@
-//! Ports for those who have to know them before they listen.
+//! Allocates ports for servers whose addresses must be known before they bind.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below the ports that systems give to whoever connects, so that nobody takes one in the meantime.
+/// The first port to use. The range lies below the ephemeral ports, so outgoing connections cannot
+/// take an allocated port.
 const FIRST: u16 = 12_000;
 const COUNT: u16 = 20_000;
 
-/// How many were looked at.
+/// Number of ports tried so far.
 static LOOKED_AT: AtomicU16 = AtomicU16::new(0);
 
-/// An address at which nobody listens, and which nobody else gets in this process.
+/// Returns a free address that has not been returned before in this process.
 pub(crate) fn free_address() -> SocketAddr {
-    // Other processes begin elsewhere.
+    // Start at an offset based on the process id, to avoid collisions with other processes.
     let own = u16::try_from(std::process::id() % u32::from(COUNT)).expect("a small number");
     loop {
         let number = (own + LOOKED_AT.fetch_add(1, Ordering::Relaxed)) % COUNT;

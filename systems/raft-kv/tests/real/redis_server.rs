@@ -1,4 +1,4 @@
-//! The peer, where it is installed: `apt-get install redis-server`.
+//! Runs the real Redis as a reference, if it is installed (`apt-get install redis-server`).
 
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
@@ -12,12 +12,12 @@ pub(crate) struct RedisServer {
 }
 
 impl RedisServer {
-    /// `None`: it is not installed.
+    /// Starts the server. Returns `None` if it is not installed.
     pub(crate) fn start() -> Option<Self> {
         let address = free_address();
         let mut command = Command::new("redis-server");
         command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string()]);
-        // It writes no files.
+        // Disable persistence.
         command.args(["--save", "", "--appendonly", "no"]);
         let Ok(child) = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
             println!("skipped: redis-server is not installed");

@@ -1,10 +1,10 @@
-//! Commands that wait for a list or a sorted set, beside Redis.
+//! Compares blocking list and sorted-set commands with Redis.
 
 use crate::connection::{Connection, Request, words};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 
-/// Who waits asks at one member, and who gives at another one.
+/// The blocked client and the producer are connected to different members.
 #[test]
 fn whoever_waits_gets_what_comes() {
     let Some(peer) = RedisServer::start() else { return };
@@ -19,7 +19,7 @@ fn whoever_waits_gets_what_comes() {
         ("BZPOPMIN a b 0", "ZADD b 2 two 1.5 less"),
         ("BZPOPMAX a 0", "ZADD a 2 two 1 one"),
         ("BLPOP b 0", "RENAME c b"),
-        // It comes to nothing.
+        // These commands time out.
         ("BLPOP a 0.01", "GET a"),
         ("BLMOVE a b LEFT LEFT 0.01", "GET a"),
     ] {
@@ -27,7 +27,7 @@ fn whoever_waits_gets_what_comes() {
             let [mut waiting, mut giving] = [first, second].map(Connection::open);
             let before: Vec<Request> = ["FLUSHALL", "RPUSH c 7"].map(words).into();
             let mut told = giving.ask(&before);
-            // What follows in the same connection has to wait, too.
+            // The next request on the same connection must wait too.
             waiting.send(&[words(waits), words("DEL a b")]);
             told.extend(giving.ask(&[words(gives)]));
             told.extend([waiting.answer("blpop"), waiting.answer("del")]);
@@ -39,7 +39,7 @@ fn whoever_waits_gets_what_comes() {
     }
 }
 
-/// Entries that are applied together wake whoever waits for any of them.
+/// When entries are applied in a batch, each of them must wake the clients that wait for it.
 #[test]
 fn a_gift_among_other_writes_wakes_who_waits() {
     let mut group = Group::new("waking", &["n1"]);
