@@ -1,4 +1,5 @@
-//! Every checker on events that make no sense: an answer, the same one twice, and no panic.
+//! Runs every checker on arbitrary events. Each must return a deterministic verdict without
+//! panicking.
 
 use proptest::prelude::*;
 use squall_check::linear::{FailedCas, NilRead};

@@ -1,6 +1,6 @@
-//! Right histories of random clients with one thing changed: what is wrong then must be named.
+//! Mutates valid random histories in one place and checks that the resulting anomaly is reported.
 //!
-//! Registers, locks, counters and logs have such tests beside their others.
+//! The mutation tests for registers, locks, counters and logs are with their other tests.
 
 use std::cell::RefCell;
 
@@ -16,13 +16,14 @@ use crate::sets;
 use crate::simulated::{self, Chance};
 use crate::transactions::{self, Family};
 
-/// Histories of each change; those without a place for it are drawn again, at most so often.
+/// Number of histories per mutation. A history to which the mutation does not apply is regenerated
+/// up to `DRAWS` times.
 const HISTORIES: u64 = 100;
 const DRAWS: u64 = 40;
 
 type Change = fn(&mut History, &mut Chance) -> Option<()>;
 
-/// Each change with the class that must be among those that are found.
+/// Applies each mutation and checks that its anomaly class is reported.
 fn each_is_named(
     name: &str,
     right: impl Fn(&mut Chance) -> History,
@@ -48,8 +49,8 @@ fn each_is_named(
             let is_it = |anomaly: &Anomaly| anomaly.class.name == *class;
             match outcome.verdict {
                 Verdict::Broken => changed.named += u64::from(outcome.anomalies.iter().any(is_it)),
-                // An operation of which nobody knows may explain it. Whether that is so is asked
-                // where verdicts are compared with their definitions.
+                // An operation with an unknown outcome may explain the mutated history. The tests
+                // that compare verdicts with their definitions cover that case.
                 Verdict::Held => changed.discarded += 1,
                 Verdict::Unknown | Verdict::NotExercised => {}
             }
@@ -62,7 +63,7 @@ fn any<T: Clone>(of: &[T], chance: &mut Chance) -> Option<T> {
     (!of.is_empty()).then(|| of[chance.below(of.len())].clone())
 }
 
-/// Where a successful operation begins and ends, and what it returned.
+/// The start, end and result of a successful operation.
 #[derive(Clone, Debug)]
 struct Done {
     start: usize,
@@ -80,7 +81,7 @@ fn done(history: &History, f: &str) -> Vec<Done> {
     ok.filter_map(done).collect()
 }
 
-/// Two that were in the queue together, and left it in the order in which they had come.
+/// Picks two elements that were in the queue at the same time and were dequeued in FIFO order.
 fn in_order(history: &History, chance: &mut Chance) -> Option<[Done; 2]> {
     let (puts, takes) = (done(history, "enqueue"), done(history, "dequeue"));
     let put = |take: &Done| puts.iter().find(|put| put.value == take.value);
@@ -139,14 +140,14 @@ fn queues() {
     );
 }
 
-/// Changes the elements of a read.
+/// Applies `change` to the elements that a read returned.
 fn change(history: &mut History, read: &Done, change: impl FnOnce(&mut Vec<Value>)) {
     let mut elements = read.value.as_list().unwrap_or_default().to_vec();
     change(&mut elements);
     history.events[read.end].value = elements.into();
 }
 
-/// A read that found something.
+/// Picks a random read that returned at least one element.
 fn full_read(history: &History, chance: &mut Chance) -> Option<Done> {
     let mut reads = done(history, "read");
     reads.retain(|read| read.value.as_list().is_some_and(|list| !list.is_empty()));
@@ -208,8 +209,8 @@ fn balances() {
     each_is_named("bank", right, &[("a balance", "wrong-total", change)]);
 }
 
-/// A read of a list in a successful transaction: where the transaction ends, which of its
-/// micro-operations it is, the key, and what was found.
+/// A list read in a successful transaction: the position of the transaction's completion, the index
+/// of the micro-operation, the key and the elements read.
 type Found = (usize, usize, Value, Vec<Value>);
 
 fn found(history: &History) -> Vec<Found> {
@@ -227,7 +228,7 @@ fn found(history: &History) -> Vec<Found> {
     all
 }
 
-/// What the transactions of one outcome appended to a key, one list for each.
+/// Returns the elements appended to `key`, as one list for each transaction with outcome `kind`.
 fn appended(history: &History, kind: Kind, key: &Value) -> Vec<Vec<Value>> {
     let operations = history.operations().list;
     let of = |op: &Operation<'_>| -> Vec<Value> {
@@ -243,7 +244,7 @@ fn set(history: &mut History, (end, at, key, items): Found) {
     history.events[end].value = mops.into();
 }
 
-/// Changes a read that offers a place.
+/// Mutates a read to which `change` applies.
 fn in_a_read(
     history: &mut History,
     chance: &mut Chance,
@@ -327,7 +328,7 @@ fn lists_of_transactions() {
     );
 }
 
-/// What the transaction that ends there appended, to any key.
+/// Returns all elements appended by the transaction that completes at position `end`.
 fn transactions_at(history: &History, end: usize) -> Vec<Value> {
     let mops = history.events[end].value.as_list().unwrap_or_default().iter();
     let mops = mops.filter_map(Value::as_list).filter(|mop| mop[0].as_text() == Some("append"));

@@ -1,5 +1,5 @@
-//! Chats: a right one under everything that can happen to requests, and wrong ones that must be
-//! named.
+//! Tests the chat checker: a correct server must pass whatever happens to its requests, and each
+//! injected bug must be reported.
 
 use squall_check::checkers::Reading;
 use squall_check::{Verdict, chat};
@@ -9,7 +9,7 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::generate::seeds;
 use crate::simulated::Chance;
 
-/// What a chat does wrong.
+/// A bug injected into the chat server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mistake {
     RepeatTwice,
@@ -33,7 +33,7 @@ const MISTAKES: &[(Mistake, &str)] = &[
     (Mistake::SayFirst, "order"),
 ];
 
-/// Those who chat.
+/// Number of chat users.
 const PEOPLE: i64 = 3;
 
 fn event(process: i64, kind: Kind, f: &'static str, value: Value, is_final: bool) -> Event {
@@ -42,7 +42,8 @@ fn event(process: i64, kind: Kind, f: &'static str, value: Value, is_final: bool
     event
 }
 
-/// People who say something and read, one after the other; some are not answered, and say it again.
+/// Generates a history in which users take turns posting and reading. Some posts get no response
+/// and are retried.
 fn history(seed: u64, mistake: Option<Mistake>) -> History {
     let mut chance = Chance(seed);
     let is = |it: Mistake| mistake == Some(it);
@@ -139,7 +140,7 @@ fn read(
     events.push(event(client, Kind::Ok, "history", Value::record(told), is_final));
 }
 
-/// Right chats and wrong ones.
+/// Returns the history of a correct server for an even seed, and of a buggy one for an odd seed.
 pub(crate) fn any(seed: u64) -> History {
     let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
     history(seed, (seed % 2 == 1).then_some(wrong))
@@ -158,7 +159,8 @@ fn a_right_chat_holds() {
 #[test]
 fn every_mistake_is_named() {
     for &(mistake, class) in MISTAKES {
-        // Some make no difference: to requests that were lost, or when nobody read at the moment.
+        // The bug has no visible effect in some runs, because the request was lost or no client
+        // read at the time.
         let is_named = |seed: &u64| {
             let outcome = chat::check(&history(*seed, Some(mistake)));
             outcome.anomalies.iter().any(|it| it.class.name == class)
@@ -168,7 +170,7 @@ fn every_mistake_is_named() {
     }
 }
 
-/// Somebody has read it before, and in the end it is gone.
+/// A client reads a message that is missing from the final read.
 #[test]
 fn a_message_that_was_read_may_be_lost_later() {
     let say = |text: &str, sequence: i64| {

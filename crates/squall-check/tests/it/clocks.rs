@@ -1,4 +1,4 @@
-//! Logical clocks beside their definition, which is tried on every pair of events.
+//! Compares the logical clock checker with the definition, evaluated on every pair of events.
 
 use squall_check::{Verdict, clocks};
 use squall_history::formats::edn;
@@ -9,7 +9,7 @@ use crate::simulated::Chance;
 
 const NODES: usize = 3;
 
-/// What happened at a node, and the events that led to it.
+/// An event on a node, with its causal predecessors.
 struct Happened {
     node: usize,
     is_sent: bool,
@@ -18,7 +18,8 @@ struct Happened {
     causes: Vec<usize>,
 }
 
-/// Letters between three nodes. Some numbers of vectors are raised or lowered if it `lies`.
+/// Generates message events among three nodes. If `lies` is set, some timestamp components are
+/// raised or lowered.
 fn events(chance: &mut Chance, has_vectors: bool, lies: bool) -> Vec<Happened> {
     let mut events: Vec<Happened> = Vec::new();
     let mut clocks = [[0_i64; NODES]; NODES];
@@ -80,8 +81,8 @@ fn history(events: &[Happened], has_vectors: bool) -> History {
     history
 }
 
-/// Whether stamps say what led to what: of numbers those of effects are greater, and a vector is
-/// greater exactly if its event is an effect.
+/// Returns whether the timestamps reflect causality. A Lamport timestamp must exceed those of its
+/// causes, and a vector timestamp must exceed exactly those of its causes.
 fn are_right(events: &[Happened], has_vectors: bool) -> bool {
     let mut led: Vec<Vec<bool>> = Vec::new();
     for event in events {

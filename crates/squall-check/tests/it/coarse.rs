@@ -1,4 +1,4 @@
-//! Histories whose clock is so coarse that several things happen in one moment.
+//! Histories recorded with a clock so coarse that several events share a timestamp.
 
 use squall_check::Verdict;
 use squall_check::checkers::{self, Reading};
@@ -6,7 +6,8 @@ use squall_history::formats;
 
 use crate::forms::Draws;
 
-/// Operations of a register with the true moments of their beginning, effect and end.
+/// Simulates register operations at exact times, and records them with a clock resolution of
+/// `tick`.
 fn lines(seed: u64, tick: usize) -> String {
     let mut random = Draws(seed);
     let mut free_from = [0; 3];
@@ -33,7 +34,7 @@ fn lines(seed: u64, tick: usize) -> String {
     text
 }
 
-/// The verdict, and whether it depends on what came first in a moment.
+/// Returns the verdict, and whether it depends on the order of events with equal timestamps.
 fn judged(text: &str) -> (Verdict, bool) {
     let format = formats::detect(text.as_bytes()).expect("a form");
     let mut history = (format.read)(text.as_bytes()).expect("a history").history;

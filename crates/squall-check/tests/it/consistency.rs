@@ -1,4 +1,4 @@
-//! The lattice of models against the tables that are derived from it elsewhere.
+//! Compares the lattice of consistency models with independently derived tables.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn friendly(models: &[Model]) -> Vec<&'static str> {
     names
 }
 
-/// What each anomaly excludes by itself, weakest models only.
+/// Checks the weakest models that each anomaly rules out on its own.
 #[test]
 fn weakest_models_ruled_out() {
     let session_si = ["strong-session-snapshot-isolation"].as_slice();
@@ -66,7 +66,7 @@ fn the_strongest_that_are_left() {
     assert_eq!(told(&[]).0, ["strict-serializable"]);
     let (models, others) = told(&["G2-item-realtime"]);
     assert_eq!(models[..2], ["strong-session-serializable", "strong-snapshot-isolation"]);
-    // session-serializable and linearizable are the others; one of them is named.
+    // The remaining models are session-serializable and linearizable; only one of them is listed.
     assert_eq!((models.len(), others), (3, 1));
     assert_eq!(told(&["G-single-item"]).0[0], "parallel-snapshot-isolation");
 }
@@ -80,9 +80,9 @@ fn the_relations_are_orders() {
         for b in Model::all() {
             let both = a.implies(b) && b.implies(a);
             assert_eq!(both, a == b, "{a:?} {b:?}");
-            // What a weaker model forbids, a stronger one forbids as well.
+            // A stronger model prohibits everything that a weaker one does.
             assert!(!a.implies(b) || prohibited(&[a]).is_superset(&prohibited(&[b])));
-            // The stronger of two comes first in the table.
+            // Stronger models come first in the table.
             assert!(!a.implies(b) || a <= b, "{a:?} {b:?}");
         }
     }
@@ -93,7 +93,7 @@ fn the_relations_are_orders() {
     assert!(!implied(["G1c"]).contains("G2"));
 }
 
-/// What speaks for a model speaks for all weaker ones, whatever was found.
+/// Evidence for a model also supports all weaker models, whichever anomalies were found.
 #[test]
 fn what_backs_a_model_backs_weaker_ones() {
     let mut doubtful_count = 0;
@@ -114,7 +114,7 @@ fn what_backs_a_model_backs_weaker_ones() {
     assert!(Model::all().all(|model| is_backed(model, [], true)));
 }
 
-/// Every name in the tables is one that is explained there: a typing error would be silent.
+/// Checks that every name in the tables is defined, since a typo would otherwise go unnoticed.
 #[test]
 fn every_model_can_be_ruled_out_or_forbids_nothing() {
     let free = "session-serializable 1SR view-serializable linearizable sequential causal PRAM \

@@ -1,4 +1,5 @@
-//! What may be left out of a history, and the smallest part that is broken in the same way.
+//! History minimization: which operations can be removed, and the smallest subhistory with the same
+//! anomaly.
 
 use squall_check::checkers::{self, Checker, Reading};
 use squall_check::linear::FailedCas;
@@ -12,24 +13,24 @@ use crate::metamorphic::{choices, families, reading, serial};
 use crate::simulated::{Chance, owner_mutex};
 use crate::told::one_by_one;
 
-/// Histories of a family.
+/// Number of histories per family.
 const HISTORIES: u64 = 1_000;
 
-/// A checker and the history of a seed.
+/// A checker name and a function that generates a history from a seed.
 type Case = (&'static str, fn(u64) -> History);
 
 fn cases() -> Vec<Case> {
     let more: [Case; 4] = [
         ("kafka", commits),
         ("kafka", commits_beside),
-        // All give back what they took.
+        // Clients release only locks that they acquired.
         ("mutex", |seed| owner_mutex(1).history(&mut Chance(seed), 8, seed % 2 == 1)),
         ("kafka", subscribed),
     ];
     families().iter().map(|family| (family.name, family.history)).chain(more).collect()
 }
 
-/// What clients committed, and what they were told that somebody had.
+/// Generates a history in which clients commit offsets and list the committed offsets.
 fn commits(seed: u64) -> History {
     serial(seed, |chance, _, _| {
         let offset = i64::try_from(chance.below(4)).expect("small");
@@ -41,7 +42,7 @@ fn commits(seed: u64) -> History {
     })
 }
 
-/// The same as parts of other operations, as clients of the workload do it.
+/// Like `commits`, but embeds the offsets in other operations, as the workload's clients do.
 fn commits_beside(seed: u64) -> History {
     let mut history = commits(seed);
     for event in &mut history.events {
@@ -57,7 +58,7 @@ fn commits_beside(seed: u64) -> History {
     history
 }
 
-/// What clients polled who may pass over messages, as they subscribed.
+/// Generates a history of subscribed consumers, whose polls may skip messages.
 fn subscribed(seed: u64) -> History {
     let chance = &mut Chance(seed);
     let shape = logs::Shape { keys: 1, ops: 12, has_faults: true, has_end: false };
@@ -137,7 +138,7 @@ fn a_core_is_broken_in_the_same_way_and_nothing_can_be_left_out() {
     }
 }
 
-/// The shortest proof, whatever was before and after.
+/// The core is minimal, regardless of the operations before and after it.
 #[test]
 fn a_stale_read_needs_three_operations() {
     let op = |f: &str, asked: &str, value: i64| {
@@ -158,7 +159,7 @@ fn a_stale_read_needs_three_operations() {
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [8, 10, 12]);
 }
 
-/// Where the anomaly names enough, nobody looks through the rest of a long history.
+/// If the anomaly identifies enough operations, the rest of a long history is not searched.
 #[test]
 fn a_long_history_takes_few_trials() {
     let written = (0..2000).map(|value| {
@@ -179,7 +180,8 @@ fn a_long_history_takes_few_trials() {
     assert!(core.trials < 9, "{}", core.trials);
 }
 
-/// That a value was there although a compare-and-set missed it needs no read.
+/// No read is needed to prove that a compare-and-set failed although its expected value was
+/// present.
 #[test]
 fn a_wrong_refusal_needs_two_operations() {
     let text = "{:process 0 :type :invoke :f :write :value 1}
@@ -197,7 +199,8 @@ fn a_wrong_refusal_needs_two_operations() {
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [0, 4]);
 }
 
-/// Whoever may have set a value may have met one that was refused; nobody has to show that.
+/// An operation with an unknown outcome may have found the value that it expected, even if the only
+/// recorded attempt to write that value failed.
 #[test]
 fn what_was_refused_says_nothing_of_what_is_unknown() {
     let text = "{:process 0 :type :invoke :f :cas :value [2 0]}
@@ -213,7 +216,7 @@ fn what_was_refused_says_nothing_of_what_is_unknown() {
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [2, 3]);
 }
 
-/// Only where somebody subscribed may a poll pass over messages.
+/// A poll may skip messages only in a history with a subscription.
 #[test]
 fn polls_leave_with_the_last_subscription() {
     let history = one_by_one(&[
@@ -234,7 +237,7 @@ fn polls_leave_with_the_last_subscription() {
     assert_eq!(breaks(checker, &unsubscribed)[0].class.name, "poll-skip");
 }
 
-/// What a read met that nobody can have written needs no third operation.
+/// The core of a read of a value that was never written needs at most two operations.
 #[test]
 fn no_part_of_a_core_of_an_impossible_read_is_as_broken() {
     let checker = checkers::find("register").expect("a name");

@@ -1,10 +1,10 @@
-//! Counters and banks, against rules written down as plainly as can be.
+//! Compares the counter and bank checkers with naive implementations of their rules.
 
 use proptest::prelude::*;
 use squall_check::{Outcome, Verdict, bank, counter};
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// An operation: who, what, how it ended, and with which value.
+/// An operation, with its function, argument, outcome and result.
 #[derive(Clone, Debug)]
 struct Op {
     f: &'static str,
@@ -12,7 +12,7 @@ struct Op {
     outcome: Kind,
     got: i64,
     is_final: bool,
-    /// Places of its two events among all.
+    /// Positions of the invocation and the completion in the history.
     span: (u8, u8),
 }
 
@@ -23,7 +23,7 @@ fn history(ops: &[Op]) -> History {
         events.push((begin, at, true));
         events.push((end, at, false));
     }
-    // Of two events at one place invocations come first, so that they overlap.
+    // At equal positions, invocations come before completions, so that the operations overlap.
     events.sort_by_key(|&(place, at, begins)| (place, !begins, at));
     let event = |(_, at, begins): (u8, usize, bool)| {
         let op = &ops[at];
@@ -38,24 +38,25 @@ fn history(ops: &[Op]) -> History {
     History::new(events.into_iter().map(event))
 }
 
-/// Where an operation begins, and where it ends.
+/// Returns the start and end positions of an operation.
 fn span(op: &Op) -> (u8, u8) {
     (op.span.0.min(op.span.1), op.span.0.max(op.span.1))
 }
 
-/// The first final read that succeeds: its place, and its place in the list, which counts if
-/// another operation begins there as well.
+/// Returns the start position and list index of the first successful final read. The index breaks
+/// ties between operations that start at the same position.
 fn first_final(ops: &[Op]) -> Option<(u8, usize)> {
     let finals = ops.iter().enumerate().filter(|(_, op)| op.is_final && op.outcome == Kind::Ok);
     finals.map(|(at, op)| (span(op).0, at)).min()
 }
 
-/// Whether an add has ended before the final reads.
+/// Returns whether an add completed before the final reads began.
 fn is_early(op: &Op, ops: &[Op]) -> bool {
     first_final(ops).is_none_or(|(place, _)| span(op).1 < place)
 }
 
-/// Every sum of the adds that are certain, and of some of the others that had begun by `end`.
+/// Returns every possible sum of the definite adds and a subset of the other adds that had started
+/// by `end`.
 fn sums(ops: &[Op], end: u8, is_certain: impl Fn(&Op) -> bool) -> Vec<i64> {
     let adds = || ops.iter().filter(|op| op.f == "add" && op.outcome != Kind::Fail);
     let mut sums = vec![adds().filter(|op| is_certain(op)).map(|op| op.asked).sum()];
@@ -65,8 +66,8 @@ fn sums(ops: &[Op], end: u8, is_certain: impl Fn(&Op) -> bool) -> Vec<i64> {
     sums
 }
 
-/// Every sum that a final read may find which ends at `end`: of the successful adds, and of some of
-/// those that are unknown or ran beside the final reads.
+/// Returns every valid result of a final read that completes at `end`: the sum of the successful
+/// adds and any subset of those that are unknown or concurrent with the final reads.
 fn acceptable(ops: &[Op], end: u8) -> Vec<i64> {
     sums(ops, end, |op| op.outcome == Kind::Ok && is_early(op, ops))
 }
@@ -81,7 +82,7 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(op, 1..9)
 }
 
-/// What the rules say, quantifier by quantifier.
+/// Returns the expected verdict by evaluating the rules literally.
 fn expected(ops: &[Op], is_bounded: bool) -> Verdict {
     let reads: Vec<&Op> =
         ops.iter().filter(|op| op.f == "read" && op.outcome == Kind::Ok).collect();
@@ -93,7 +94,7 @@ fn expected(ops: &[Op], is_bounded: bool) -> Verdict {
     let fits = |read: &Op| {
         let (mut low, mut high) = (0, 0);
         for add in ops.iter().filter(|op| op.f == "add" && op.outcome != Kind::Fail) {
-            // Ends at one place are behind begins there, and in the order of the list.
+            // At equal positions, completions follow invocations and keep their list order.
             let is_before = add.outcome == Kind::Ok && span(add).1 < span(read).0;
             let is_begun = span(add).0 <= span(read).1;
             if add.asked > 0 {
@@ -127,7 +128,7 @@ proptest! {
     #[test]
     fn counters_are_judged_as_the_rules_say(mut ops in ops(), is_right in any::<bool>()) {
         if is_right {
-            // Half of the histories end with what was really added.
+            // Half of the histories end with a read of the correct sum.
             let sum = *acceptable(&ops, u8::MAX).last().expect("there is one");
             ops.iter_mut().filter(|op| op.is_final).for_each(|op| op.got = sum);
         }
@@ -186,7 +187,7 @@ fn the_example_of_the_documentation_of_maelstrom() {
     assert!(title.contains(sums), "{title}");
 }
 
-/// Larger amounts than in random histories, and more equal ones.
+/// Uses larger amounts and more duplicates than the random histories do.
 #[test]
 fn every_sum_of_uncertain_adds_is_acceptable() {
     for deltas in [&[1; 9][..], &[37, 41, 41, 59, 70, 64], &[-37, -41, 130, -64, 1]] {
@@ -248,7 +249,7 @@ fn the_total_of_a_bank_stays() {
     assert_eq!(balances(&["[1 2]"], &usual).verdict, Verdict::Unknown, "no map, and nothing else");
 }
 
-/// Hundreds of different large amounts have more sums than anybody can list in a moment.
+/// Hundreds of distinct large amounts have too many subset sums to enumerate quickly.
 #[test]
 fn too_many_sums_are_not_worked_out() {
     let uncertain: Vec<(i64, Kind)> = (1..200).map(|at| (at * 5_000, Kind::Info)).collect();

@@ -1,4 +1,4 @@
-//! Elections: what clients were told, and what is wrong with it.
+//! Tests the election checker on the leaders and terms reported to clients.
 
 use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
@@ -6,7 +6,8 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::simulated::Chance;
 use crate::strangers;
 
-/// Two nodes that follow one leader after the other. One of an odd seed may be told wrongly.
+/// Generates a history in which two nodes follow a series of leaders. With an odd seed, some
+/// responses may be wrong.
 pub(crate) fn any(seed: u64) -> History {
     let chance = &mut Chance(seed);
     let mut history = History::default();
@@ -32,7 +33,7 @@ pub(crate) fn any(seed: u64) -> History {
 fn each_promise_of_an_election_is_judged() {
     for (told, verdict) in [
         ("0 3 a, 1 3 a, 0! 3 a, 1! 3 a", "held"),
-        // Who is late still follows the last leader.
+        // A lagging node may still follow the previous leader.
         ("0 3 a, 1 4 b, 0 3 a, 0! 4 b, 1! 4 b", "held"),
         ("0 3 a, 1 3 b, 0! 4 b, 1! 4 b", "broken two-leaders"),
         ("0 3 a, 0 2 nil, 0! 4 b, 1! 4 b", "broken term-went-back"),

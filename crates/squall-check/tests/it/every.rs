@@ -1,5 +1,5 @@
-//! All histories of a few operations over two values, against brute force: of three operations, and
-//! of four if `cargo xtask oracles` asks for many.
+//! Compares the checker with brute force on all histories over two values with up to three
+//! operations, or four under `cargo xtask oracles`.
 
 use squall_check::Verdict;
 use squall_check::linear::{NilRead, Options, Spec, check_spec, specs};
@@ -9,25 +9,25 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::generate::asked;
 use crate::{linear, objects};
 
-/// What a client can ask for, and what it can be told.
+/// A request and its possible responses.
 struct Deed {
     f: &'static str,
     argument: Value,
     answers: Vec<Value>,
 }
 
-/// Of a function: its argument, and answers beside it; all in EDN.
+/// Builds a request for function `f` from an argument and possible responses, all in EDN.
 fn deed(f: &'static str, argument: &str, answers: &[&str]) -> Deed {
     let value = |text: &&str| Value::from_edn(text).expect("EDN");
     Deed { f, argument: value(&argument), answers: answers.iter().map(value).collect() }
 }
 
-/// Goes through all histories that consist of these deeds, each once.
+/// Enumerates every history that consists of the given requests, exactly once.
 struct Every<'a> {
     deeds: &'a [Deed],
     ops_max: usize,
     history: History,
-    /// By process: what it does.
+    /// The pending request of each process.
     pending: Vec<Option<usize>>,
     judge: &'a mut dyn FnMut(&History),
     count: u64,
@@ -40,7 +40,8 @@ impl Every<'_> {
             let Deed { f, answers, .. } = &self.deeds[deed];
             for answer in answers {
                 self.push(Kind::Ok, process, f, answer.clone());
-                // What begins after the last end changes nothing, so only here there is news.
+                // Invocations after the last completion cannot affect the verdict, so the history
+                // is checked only after a completion.
                 self.count += 1;
                 (self.judge)(&self.history);
                 self.go();

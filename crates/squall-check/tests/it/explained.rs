@@ -1,9 +1,9 @@
-//! The text for people.
+//! Human-readable explanations of anomalies.
 
 use squall_check::checkers::{Reading, find};
 use squall_history::formats::edn;
 
-/// The gravest anomaly, with and without its core.
+/// Renders the most severe anomaly, with and without its core.
 #[test]
 fn a_proof_is_drawn() {
     let text = "{:process 0 :type :invoke :f :write :value 1}
@@ -39,7 +39,7 @@ fn a_proof_is_drawn() {
     assert_eq!(outcome.explain(), with_core);
 }
 
-/// Operations that nobody knows the end of go on.
+/// Operations with an unknown outcome are drawn as open-ended.
 #[test]
 fn what_is_open_is_drawn_open() {
     let text = "{:process 0 :type :invoke :f :cas :value [0 3]}
@@ -57,8 +57,8 @@ fn what_is_open_is_drawn_open() {
     assert!(said.contains(drawn), "{said}");
 }
 
-/// The first value without a source is met by client 5, and the fewest operations that are as
-/// broken are others. The sentence is about those that stand beneath it.
+/// Client 5 is the first to observe a value that was never written, but the core consists of other
+/// operations. The summary must describe the operations that are drawn below it.
 #[test]
 fn the_sentence_is_about_the_operations_beneath_it() {
     let swaps = [(5, "[2 4]"), (6, "[0 3]"), (7, "[3 0]"), (8, "[3 2]")];

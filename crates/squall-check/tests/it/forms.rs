@@ -1,6 +1,7 @@
-//! One history, written down in every way: the verdict is that of a search through all orders.
+//! Writes the same history in every format, and checks that each verdict matches an exhaustive
+//! search.
 //!
-//! Keys and values are the same few numbers, so that nothing but the form tells one from the other.
+//! Keys and values use the same few numbers, so only the format distinguishes them.
 
 use squall_check::Verdict;
 use squall_check::checkers::{self, Doubt, Guessed, Reading};
@@ -12,7 +13,7 @@ const HISTORIES: u64 = 2_000;
 const OPS_MAX: u64 = 8;
 const CLIENTS: usize = 3;
 
-/// Draws of one history.
+/// The random number generator for one history.
 pub(crate) struct Draws(pub(crate) u64);
 
 impl Draws {
@@ -24,11 +25,11 @@ impl Draws {
     }
 }
 
-/// The object of a key: a register of numbers, or a text.
+/// The object stored under a key: an integer register or a string.
 #[derive(Clone, Copy, PartialEq)]
 enum Object {
     Register,
-    /// A register of numbers, of texts that spell them, and of nil; its key is one of these, too.
+    /// A register whose keys and values may be numbers, numeric strings or nil.
     Mixed,
     Text,
 }
@@ -39,7 +40,7 @@ impl Object {
         if key.is_nil() { self.key(draws) } else { key }
     }
 
-    /// A value that may be equal to a key.
+    /// Returns a random value, which may equal a key.
     fn value(self, draws: &mut Draws) -> Value {
         let number = i64::try_from(draws.below(3)).expect("a small number") + 1;
         match self {
@@ -72,7 +73,7 @@ struct Op {
     f: &'static str,
     key: Value,
     argument: Value,
-    /// What a read returned.
+    /// The result of a read.
     result: Value,
     outcome: Kind,
     start: usize,
@@ -84,10 +85,10 @@ impl Op {
         matches!(self.f, "read" | "get")
     }
 
-    /// The state after it, if it is legal.
+    /// Returns the state after this operation, or `None` if the operation is illegal in `state`.
     fn step(&self, state: &Value) -> Option<Value> {
         match self.f {
-            // A read of nil has no result.
+            // A read that returns nil matches any state.
             "read" => (self.result.is_nil() || self.result == *state).then(|| state.clone()),
             "get" => (self.result == *state).then(|| state.clone()),
             "cas" => {
@@ -103,7 +104,7 @@ impl Op {
     }
 }
 
-/// Operations of a few clients on two keys. Some answers are wrong.
+/// Generates operations of a few clients on two keys. Some responses are wrong.
 fn operations(object: Object, seed: u64) -> Vec<Op> {
     let mut draws = Draws(seed);
     let keys = [object.key(&mut draws), object.key(&mut draws)];
@@ -113,14 +114,15 @@ fn operations(object: Object, seed: u64) -> Vec<Op> {
     for at in 0..2 + draws.below(OPS_MAX - 1) {
         let client = draws.below(CLIENTS as u64);
         let which = if keys[0] == keys[1] { 0 } else { draws.below(2) };
-        // A read shows in every form how keys are named, and a write what the history is of.
+        // Start with a read, which shows how each format encodes keys, and a write, which
+        // identifies the model.
         let f = object.functions()[if at < 2 { at } else { draws.below(4) }];
         let argument = match f {
             "cas" => Value::list([object.value(&mut draws), object.value(&mut draws)]),
             "read" | "get" => Value::Nil,
             _ => object.value(&mut draws),
         };
-        // It takes effect at a moment of its own; others may begin before and end after it.
+        // Each operation takes effect at a distinct time, but may overlap with others.
         let moment = 100 * (at + 2);
         let start = (moment - draws.below(150)).max(free_from[client]);
         let end = (moment + draws.below(150)).max(start) + 1;
@@ -151,7 +153,7 @@ fn operations(object: Object, seed: u64) -> Vec<Op> {
     ops
 }
 
-/// Whether some order of the operations on each key explains them.
+/// Returns whether the operations on each key have a valid linearization.
 fn is_linearizable(object: Object, ops: &[Op]) -> bool {
     fn goes_on(left: &[&Op], state: &Value) -> bool {
         let first_end = left.iter().map(|op| op.end).min();
@@ -168,22 +170,22 @@ fn is_linearizable(object: Object, ops: &[Op]) -> bool {
     })
 }
 
-/// Where the key stands.
+/// The location of the key in an event.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Keys {
     /// In every value: `[KEY VALUE]`.
     Paired,
-    /// In what is asked for, and not in the answer.
+    /// In the request, but not in the response.
     Asked,
-    /// As [`Keys::Asked`], and a read is given nothing but the key.
+    /// Like [`Keys::Asked`], but a read's argument is the bare key.
     Bare,
-    /// In a field of its own.
+    /// In a separate field.
     Field,
-    /// In a field of the invocation.
+    /// In a separate field of the invocation only.
     FieldAsked,
 }
 
-/// The events in order, each with its key, if that stands in a field.
+/// Returns the events in order, each with its key if the key goes in a separate field.
 fn events(ops: &[Op], keys: Keys) -> Vec<(Option<Value>, Event)> {
     let mut moments: Vec<(usize, &Op, Kind)> = Vec::new();
     for op in ops {
@@ -206,7 +208,7 @@ fn events(ops: &[Op], keys: Keys) -> Vec<(Option<Value>, Event)> {
     moments.into_iter().map(event).collect()
 }
 
-/// A line of JSON or EDN for each event.
+/// Formats each event as a line of JSON or EDN.
 fn lines(events: &[(Option<Value>, Event)], is_edn: bool) -> String {
     let line = |(key, event): &(Option<Value>, Event)| {
         let Event { kind, process, f, value, .. } = event;
@@ -227,7 +229,7 @@ fn lines(events: &[(Option<Value>, Event)], is_edn: bool) -> String {
     events.iter().map(line).collect()
 }
 
-/// A line of JSON for each operation, in any order.
+/// Formats each operation as a line of JSON, in arbitrary order.
 fn spans(ops: &[Op]) -> String {
     let line = |op: &Op| {
         let Op { process, f, key, argument, result, outcome, start, end } = op;
@@ -241,7 +243,7 @@ fn spans(ops: &[Op]) -> String {
     ops.iter().rev().map(line).collect()
 }
 
-/// Every way to write it down, with its name.
+/// Returns the name and text of every encoding of the history.
 fn texts(ops: &[Op]) -> Vec<(String, String)> {
     let paired = History::new(events(ops, Keys::Paired).into_iter().map(|(_, event)| event));
     let mut all = vec![
@@ -259,7 +261,7 @@ fn texts(ops: &[Op]) -> Vec<(String, String)> {
     all
 }
 
-/// As `squall check` does it.
+/// Checks a history the way `squall check` does, and returns the checker's name and the verdict.
 fn judged(text: &str) -> (&'static str, Verdict) {
     let format = formats::detect(text.as_bytes()).expect("a form");
     let mut history = (format.read)(text.as_bytes()).expect("a history").history;
@@ -269,7 +271,8 @@ fn judged(text: &str) -> (&'static str, Verdict) {
     let verdict = (checker.check)(&history, &reading).verdict;
     let guessed = Guessed { model: true, keys: true };
     let doubt = checker.doubt(&history, &reading, verdict, guessed);
-    // As one key these would do, and that is asked. Here they are two.
+    // The checker may ask whether keys that differ only in type are the same key. Here they are
+    // distinct.
     assert!(matches!(doubt, None | Some(Doubt::KeyTypes)), "{doubt:?}:\n{text}");
     (checker.name, verdict)
 }
@@ -303,7 +306,7 @@ fn numbers_and_texts_that_spell_them_are_different_keys_and_values() {
     every_form_gets_the_verdict_of_all_orders(Object::Mixed, "register");
 }
 
-/// Among these forms is Porcupine's log: EDN with a field for the key.
+/// The formats include Porcupine's log, which is EDN with a separate key field.
 #[test]
 fn stores_of_texts_get_one_verdict_in_every_form() {
     every_form_gets_the_verdict_of_all_orders(Object::Text, "kv");

@@ -1,39 +1,41 @@
-//! Small histories from a list of choices, so that a failing one shrinks.
+//! Builds small histories from a list of choices, so that failing cases can shrink.
 
 use proptest::prelude::*;
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// How many histories were asked for by `cargo xtask oracles`, if any.
+/// Returns the number of histories that `cargo xtask oracles` requested, if any.
 pub(crate) fn asked() -> Option<u64> {
     std::env::var("SQUALL_ORACLE_HISTORIES").ok()?.parse().ok()
 }
 
-/// Seeds of as many histories as were asked for, else `usual`.
+/// Returns one seed per requested history, or `usual` seeds by default.
 pub(crate) fn seeds(usual: u64) -> std::ops::Range<u64> {
     0..asked().unwrap_or(usual)
 }
 
-/// As many cases as were asked for, else `usual`; nothing is written beside the tests.
+/// Returns a configuration with the requested number of cases, or `usual` by default. Failures are
+/// not saved to disk.
 pub(crate) fn cases(usual: u32) -> ProptestConfig {
     let usual = ProptestConfig { cases: usual, failure_persistence: None, ..Default::default() };
     let Some(asked) = asked() else { return usual };
     let cases = u32::try_from(asked).unwrap_or(u32::MAX);
-    // Some tests are about histories that held, so that more cases are also more rejects.
+    // Some tests discard invalid histories, so more cases also produce more rejects.
     let max_global_rejects = usual.max_global_rejects.max(cases);
     ProptestConfig { cases, max_global_rejects, ..usual }
 }
 
-/// Right histories that were changed, and whether what was wrong then was named.
+/// Counts of mutated histories, and of those in which the injected anomaly was reported.
 #[derive(Default)]
 pub(crate) struct Changed {
     pub tried: u64,
-    /// Those that offered no place for the change, or that it left right.
+    /// Histories to which the mutation did not apply, or that remained valid after it.
     pub discarded: u64,
     pub named: u64,
 }
 
 impl Changed {
-    /// At least 95 % must be named, and fewer than 30 % discarded. Prints how many were.
+    /// Prints the counts, and asserts that at least 95% of the anomalies were reported and fewer
+    /// than 30% of the histories were discarded.
     #[expect(clippy::print_stdout, reason = "the shares are figures that somebody may ask for")]
     pub(crate) fn judge(&self, change: &str) {
         let Self { tried, discarded, named } = *self;
@@ -44,37 +46,37 @@ impl Changed {
     }
 }
 
-/// One choice: which process goes on, and how.
+/// A random choice of the next process to run and its action.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Step {
     pub process: usize,
     pub f: usize,
     pub a: i64,
     pub b: i64,
-    /// 0..10: fail, info, or else ok.
+    /// In 0..10. Selects the outcome: `fail` (0), `info` (1 and 2) or `ok`.
     pub outcome: u8,
-    /// 0..8: small ones lie about the result; odd ones take effect at the invocation, even ones at
-    /// the completion.
+    /// In 0..8. Small values falsify the result. The operation takes effect at its invocation if
+    /// the value is odd, and at its completion otherwise.
     pub luck: u8,
 }
 
-/// Steps of up to `processes` clients.
+/// Returns a strategy that generates steps for up to `processes` clients.
 pub(crate) fn steps(processes: usize, count: usize) -> impl Strategy<Value = Vec<Step>> {
     let step = (0..processes, 0..3_usize, 0..3_i64, 0..3_i64, 0..10_u8, 0..8_u8)
         .prop_map(|(process, f, a, b, outcome, luck)| Step { process, f, a, b, outcome, luck });
     prop::collection::vec(step, 2..count)
 }
 
-/// What the register histories vary in.
+/// Parameters of a generated register history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
-    /// Whether every write writes another value.
+    /// Whether every write uses a distinct value.
     pub unique: bool,
     /// Number of keys; with more than one, values are pairs.
     pub keys: i64,
-    /// Operations at most.
+    /// Maximum number of operations.
     pub ops_max: usize,
-    /// Whether results may be lies.
+    /// Whether results may be wrong.
     pub lies: bool,
 }
 
@@ -87,8 +89,7 @@ struct Pending {
     lie: i64,
 }
 
-/// A history of a register: mostly what a correct one would have answered, with lies if the shape
-/// says so.
+/// Builds the history of a correct register, with some wrong results if `shape.lies` is set.
 pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
     let mut history = History::default();
     let mut state = vec![Value::Nil; 8];
@@ -132,14 +133,14 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
         };
         let effect = match op.invoked_effect.clone() {
             Some(effect) => effect,
-            // Half of the operations that end unknown do not happen.
+            // Half of the operations with an unknown outcome never take effect.
             None if step.outcome == 1 && step.luck < 4 => None,
             None => apply(&mut state, &op),
         };
         let lies = shape.lies && op.luck < 3 && step.luck < 5;
         let (kind, value) = match (step.outcome, effect) {
             (1 | 2, _) => (Kind::Info, op.argument.clone()),
-            // A failure that took effect is a lie as well.
+            // Reporting a failure for an operation that took effect is also a wrong result.
             (0, None) => (Kind::Fail, op.argument.clone()),
             (0, Some(_)) if shape.lies || op.f == "read" => (Kind::Fail, op.argument.clone()),
             (_, None) if lies => (Kind::Ok, op.argument.clone()),
@@ -155,7 +156,7 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
     history
 }
 
-/// What a correct register answers; `None` if a compare-and-set finds another value.
+/// Returns a correct register's response, or `None` if a compare-and-set finds a different value.
 fn apply(state: &mut [Value], op: &Pending) -> Option<Value> {
     let state = &mut state[usize::try_from(op.key).expect("small")];
     match op.f {

@@ -1,4 +1,5 @@
-//! What a history does not say of itself: what is made of it, and what happens if that is wrong.
+//! Inference of the model and conventions that a history does not state, and the handling of
+//! ambiguous cases.
 
 use squall_check::checkers::{self, Doubt, Guessed, OtherType, Reading, Sight};
 use squall_check::linear::NilRead;
@@ -7,7 +8,8 @@ use squall_history::{History, Value, jsonl};
 
 use crate::strangers::history;
 
-/// What `squall check` does with a history: the checker and the verdict, or the question.
+/// Checks a history the way `squall check` does. Returns the checker and verdict, or the question
+/// for the user.
 pub(crate) fn told(mut history: History, reading: Reading) -> (String, Outcome) {
     let Some(checker) = checkers::guess(&history) else {
         return ("which model?".to_owned(), Outcome::clone(&empty()));
@@ -41,7 +43,7 @@ fn says_if_keyed(is_keyed: bool, lines: &[&str]) -> String {
     told(history(lines), Reading { is_keyed: Some(is_keyed), ..Reading::usual() }).0
 }
 
-/// As a program writes it that has a field for the key.
+/// Checks a history whose events have a separate key field.
 fn says_of_fields(lines: &[(&str, &str)]) -> String {
     let line = |(about, value): &(&str, &str)| {
         let [process, kind, f, key] = about.split(' ').collect::<Vec<_>>()[..] else {
@@ -68,7 +70,7 @@ fn an_answer_that_equals_its_key_is_an_answer() {
         let fresh = [write(8), write(7), read(7)].concat();
         assert_eq!(says(&fresh.each_str()), "register held", "{asked}");
     }
-    // Whether something was deleted is true or false, so the key alone only repeats the question.
+    // A delete returns a boolean, so a response that holds only the key just echoes the request.
     let deleted =
         ["0 invoke delete \"k\"", "0 ok delete \"k\"", "0 invoke get \"k\"", "0 ok get nil"];
     assert_eq!(says(&deleted), "kv-delete held");
@@ -84,8 +86,8 @@ impl EachStr for Vec<String> {
     }
 }
 
-/// Where only writes and compare-and-sets name a key, or only answers do, a list of two may be
-/// both.
+/// If only writes and compare-and-sets include a key, or only responses do, a two-element list may
+/// be either a value or a key-value pair.
 #[test]
 fn lists_of_two_are_asked_about_if_the_verdict_depends_on_them() {
     let swapped = [
@@ -108,13 +110,13 @@ fn lists_of_two_are_asked_about_if_the_verdict_depends_on_them() {
     assert_eq!(says(&answered), "which keys?");
     assert_eq!(says_if_keyed(true, &answered), "register held");
     assert_eq!(says_if_keyed(false, &answered), "register broken");
-    // Where both ways lead to one verdict nobody is asked.
+    // The user is not asked if both interpretations give the same verdict.
     let [one, ok, .., read, found] = answered;
     assert_eq!(says(&[one, ok, read, found]), "register held");
     assert_eq!(says(&[one, ok, read, "1 ok read [1 6]"]), "register broken");
 }
 
-/// A list that begins with the key may be the value, or the key with the value.
+/// A list that starts with the key may be either the value or a key-value pair.
 #[test]
 fn answers_that_begin_with_the_key_are_asked_about_if_that_matters() {
     let write = ["0 invoke write [1 [1 2]]", "0 ok write [1 2]"];
@@ -122,10 +124,10 @@ fn answers_that_begin_with_the_key_are_asked_about_if_that_matters() {
     assert_eq!(says(&[write, read].concat()), "which answers?");
     let plain = ["0 invoke write [1 2]", "0 ok write 2"];
     assert_eq!(says(&[plain, read].concat()), "register held");
-    // Another answer has no key, so this one has none either.
+    // Another response omits the key, so this response is assumed to omit it too.
     let bare = ["0 invoke write [1 9]", "0 ok write 9", "1 invoke read [1 nil]", "1 ok read 9"];
     assert_eq!(says(&[&bare[..], &write, &read].concat()), "register held");
-    // A field for the key decides.
+    // A separate key field resolves the ambiguity.
     let field = |answer| {
         says_of_fields(&[
             ("0 invoke write 1", "[1,2]"),
@@ -136,13 +138,14 @@ fn answers_that_begin_with_the_key_are_asked_about_if_that_matters() {
     };
     assert_eq!(field("[1,2]"), "register held");
     assert_eq!(field("2"), "register broken");
-    // A key may be a list itself.
+    // A key may itself be a list.
     let place = ["0 invoke write [[4 nil] 2]", "0 ok write 2", "1 invoke read [4 nil]"];
     assert_eq!(says(&[&place[..], &["1 ok read 2"]].concat()), "register held");
     assert_eq!(says(&[&place[..], &["1 ok read 3"]].concat()), "register broken");
 }
 
-/// Nothing was written to one of the keys, which says nothing about the answers of the others.
+/// One key was never written, so its reads reveal nothing about the response format of the other
+/// keys.
 #[test]
 fn answers_of_keys_that_nobody_wrote_are_no_lists() {
     let answered = |answer| {
@@ -171,7 +174,7 @@ fn a_completion_needs_no_field_for_the_key() {
     assert_eq!(told(history, Reading::usual()).0, "register held");
 }
 
-/// A flag says that values have keys, but not whether answers repeat them.
+/// The flag specifies that values have keys, but not whether responses repeat them.
 #[test]
 fn bare_answers_are_asked_about_although_keys_are_known() {
     let lines =
@@ -264,7 +267,7 @@ fn a_register_returns_no_collections_of_what_was_written() {
     assert_eq!(lines("#{7}"), "which model?");
     assert_eq!(lines("[7 7 7]"), "which model?");
     assert_eq!(lines("7"), "register held");
-    // One list among other values is a wrong answer of a register.
+    // A single list among scalar results is treated as a wrong response from a register.
     let odd = [
         "0 invoke write 7",
         "0 ok write 7",
@@ -297,7 +300,7 @@ fn who_may_release_a_lock_is_asked_if_it_matters() {
     assert_eq!(self::says(&both), "owner-mutex broken");
 }
 
-/// A number may name the lock, or say for how long it is wanted.
+/// A numeric argument may be either the lock's name or a lease duration.
 #[test]
 fn numbers_that_locks_are_acquired_with_are_asked_about_if_it_matters() {
     let both = |one: &str, other: &str| -> Vec<String> {
@@ -314,7 +317,7 @@ fn numbers_that_locks_are_acquired_with_are_asked_about_if_it_matters() {
     assert_eq!(says(&both("30", "30").each_str()), "owner-mutex broken");
 }
 
-/// So may a text. It is a lock if several clients acquire it.
+/// A string argument is ambiguous too. It is taken to be a lock name if several clients acquire it.
 #[test]
 fn names_that_each_client_has_for_itself_are_asked_about_if_it_matters() {
     let acquire = |client: u8, name: &str| {
@@ -329,7 +332,7 @@ fn names_that_each_client_has_for_itself_are_asked_about_if_it_matters() {
     assert_eq!(says_if_keyed(false, &both.each_str()), "owner-mutex broken");
     let shared = [acquire(2, "\"b\""), release(2, "\"b\"")].concat();
     assert_eq!(says(&[shared, both].concat().each_str()), "owner-mutex held");
-    // Beside the name of a lock they change nothing.
+    // Per-client names have no effect when they accompany a lock name.
     let pairs = |locks: [&str; 2]| {
         let [one, other] = locks;
         let all = [acquire(0, &format!("[{one} \"a\"]")), acquire(1, &format!("[{other} \"b\"]"))];
@@ -369,7 +372,7 @@ fn names_and_revisions_tell_stores_apart() {
     assert_eq!(says(&etcd), "etcd-kv held");
 }
 
-/// A value that was there comes back, and it may be the one that is written.
+/// The response holds the previous value, which may equal the value being written.
 #[test]
 fn answers_beside_an_argument_may_stand_alone() {
     let put = ["0 invoke put-if-absent [1 5]", "0 ok put-if-absent true"];
@@ -499,7 +502,7 @@ fn what_registers_hold_at_first_is_found_but_not_assumed() {
     let cas = ["1 invoke cas [0 3]", "1 ok cas [0 3]"];
     assert_eq!(initial(&[read, cas].concat()), is("0"));
     assert_eq!(initial(&[cas, read].concat()), (Verdict::Broken, None));
-    // Each key begins with it.
+    // Every key starts with the same initial value.
     let keyed = [
         "0 invoke read [1 nil]",
         "0 ok read [1 \"\"]",
@@ -513,7 +516,7 @@ fn what_registers_hold_at_first_is_found_but_not_assumed() {
     assert_eq!(initial(&differs), (Verdict::Broken, None));
     let txns = ["0 invoke txn [[:r :x nil] [:w :y 1]]", "0 ok txn [[:r :x 0] [:w :y 1]]"];
     assert_eq!(initial(&txns), is("0"));
-    // Then an empty register is a value out of nowhere again.
+    // With an initial value set, a read of an empty register counts as a thin-air read.
     let checker = checkers::find("txn-map").expect("a name");
     let mut reading = Reading { nil_read: NilRead::Initial, ..Reading::usual() };
     assert_eq!((checker.check)(&history(&txns), &reading).verdict, Verdict::Broken);
@@ -525,7 +528,7 @@ fn what_registers_hold_at_first_is_found_but_not_assumed() {
 
 #[test]
 fn a_sight_can_be_built_from_its_fields() {
-    // Programs may name all fields, and these are all.
+    // Callers may list every field in a struct literal, so adding a field would break them.
     let sight = Sight {
         functions: ["read", "write"].into(),
         reads_lists: false,

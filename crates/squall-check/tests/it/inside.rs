@@ -1,4 +1,4 @@
-//! Parts that the checkers stand on and nobody outside sees, with the tests in their files.
+//! Runs the unit tests of the checkers' private modules.
 
 #![allow(dead_code, reason = "the tests need less than the checkers")]
 

@@ -1,4 +1,4 @@
-//! Isolation against brute force, and against itself on histories that say the same otherwise.
+//! Compares the isolation checker with brute force, and with itself on equivalent histories.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use crate::transactions::{
     Clock, Family, Step, classes, is_serializable, is_strictly_serializable, steps,
 };
 
-/// Orders of transactions, and what a store promises that respects them.
+/// Transaction orders, each with the consistency model that respects it.
 const CLOCKS: [(Clock, &str); 3] = [
     (Clock::None, "serializable"),
     (Clock::Process, "strong-session-serializable"),
@@ -37,7 +37,7 @@ fn names(outcome: &Outcome) -> BTreeSet<&'static str> {
     outcome.anomalies.iter().map(|anomaly| anomaly.class.name).collect()
 }
 
-/// A strictly serializable store is never blamed, and whatever is not strictly serializable is.
+/// Asserts that the checker accepts strictly serializable histories and rejects all others.
 fn agrees(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
     let history = history(steps, 6, is_right);
     let outcome = strict(&history);
@@ -49,7 +49,7 @@ fn agrees(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
     Ok(is_broken)
 }
 
-/// The cycles that were found imply what all cycles together imply.
+/// Asserts that the reported cycles imply the same anomaly classes as the set of all cycles.
 fn classes_agree(history: &History) -> Result<usize, TestCaseError> {
     let mut count = 0;
     for (clock, name) in CLOCKS {
@@ -65,7 +65,7 @@ fn classes_agree(history: &History) -> Result<usize, TestCaseError> {
         let expected = implied(there.iter().map(String::as_str));
         prop_assert!(found.is_subset(&expected), "{found:?} {expected:?}\n{:?}", history.events);
         for missing in expected.difference(&found) {
-            // See `cycles.rs`: the one class that may be missed where writes are in a circle.
+            // This is the only class that may be missed when writes form a cycle; see `cycles.rs`.
             let may_be_missed =
                 missing.starts_with("G-nonadjacent") && found.contains("G1c-realtime");
             prop_assert!(may_be_missed, "{missing}: {found:?}\n{:?}", history.events);

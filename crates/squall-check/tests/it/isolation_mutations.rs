@@ -1,4 +1,4 @@
-//! What each broken history of transactions must be called, and how it is told.
+//! The anomaly class and explanation reported for each invalid list-append history.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,14 @@ use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::transactions::{Family, history, is_strictly_serializable, mops, steps};
 
-/// A transaction in EDN, as it was answered.
+/// A completed transaction: its process, its outcome and its value in EDN.
 pub(crate) type Txn<'t> = (i64, Kind, &'t str);
 
 pub(crate) fn value(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// The same without the results of reads.
+/// Returns the transaction as it was invoked, without read results.
 pub(crate) fn asked(txn: &Value) -> Value {
     let mop = |mop: &Value| match mop.as_list() {
         Some([f, key, _]) if f.as_text() == Some("r") => {
@@ -29,7 +29,7 @@ pub(crate) fn asked(txn: &Value) -> Value {
     txn.as_list().expect("a transaction").iter().map(mop).collect()
 }
 
-/// One transaction after the other.
+/// Builds a history in which the transactions run sequentially.
 pub(crate) fn serial(txns: &[Txn<'_>]) -> History {
     let events = txns.iter().flat_map(|&(process, kind, text)| {
         let txn = value(text);
@@ -39,7 +39,7 @@ pub(crate) fn serial(txns: &[Txn<'_>]) -> History {
     History::new(events)
 }
 
-/// All at the same time.
+/// Builds a history in which all transactions are concurrent.
 pub(crate) fn together(txns: &[&str]) -> History {
     let events = |kind: Kind| {
         (0_i64..).zip(txns).map(move |(process, text)| {
@@ -68,12 +68,12 @@ pub(crate) fn keywords(outcome: &Outcome, key: &str) -> Vec<String> {
     items.iter().map(|item| item.as_text().expect("a name").to_owned()).collect()
 }
 
-/// Transactions at one moment, the classes that they are without doubt, and the weakest models that
-/// these rule out.
+/// Concurrent transactions, the anomaly classes that they definitely exhibit, and the weakest
+/// models that those classes rule out.
 type Case = (&'static [&'static str], &'static [&'static str], &'static [&'static str]);
 
 const CASES: &[Case] = &[
-    // Exchanged appends on one of two shared keys.
+    // The appends are in opposite orders on two shared keys.
     (
         &[
             "[[:append :x 1] [:append :y 1]]",
@@ -83,25 +83,25 @@ const CASES: &[Case] = &[
         &["G0"],
         &["read-uncommitted"],
     ),
-    // Each read the other's append.
+    // Each transaction reads the other's append.
     (
         &["[[:append :x 1] [:r :y [1]]]", "[[:append :y 1] [:r :x [1]]]"],
         &["G1c"],
         &["read-committed"],
     ),
-    // Both read both keys empty, each appends to the other's.
+    // Each transaction reads an empty key and appends to the key that the other read.
     (
         &["[[:r :x nil] [:append :y 1]]", "[[:r :y nil] [:append :x 1]]"],
         &["G2-item"],
         &["repeatable-read"],
     ),
-    // A reader saw one of two appends of a transaction.
+    // A reader sees only one of a transaction's two appends.
     (
         &["[[:append :x 1] [:append :y 1]]", "[[:r :x [1]] [:r :y []]]"],
         &["G-single-item"],
         &["consistent-view", "repeatable-read"],
     ),
-    // Readers saw two appends in opposite order.
+    // Two readers see two appends in opposite orders.
     (
         &[
             "[[:append :x 1]]",
@@ -112,7 +112,8 @@ const CASES: &[Case] = &[
         &["G-nonadjacent-item"],
         &["repeatable-read", "snapshot-isolation"],
     ),
-    // The same, with a shorter cycle between the writers whose rw edges are adjacent.
+    // Two readers see the appends in opposite orders, and the writers form a shorter cycle with
+    // adjacent rw edges.
     (
         &[
             "[[:append :x 1] [:r :p nil] [:append :q 1]]",
@@ -123,7 +124,7 @@ const CASES: &[Case] = &[
         &["G-nonadjacent-item"],
         &["repeatable-read", "snapshot-isolation"],
     ),
-    // Two transactions read a version, and both changed it.
+    // Two transactions read the same version, and both update it.
     (
         &["[[:r :x []] [:append :x 1]]", "[[:r :x nil] [:append :x 2]]", "[[:r :x [1 2]]]"],
         &["G-single-item", "lost-update"],
@@ -165,7 +166,7 @@ const CASES: &[Case] = &[
     ),
 ];
 
-/// All orders of a few things.
+/// Returns all permutations of `all`.
 fn orders<T: Copy>(all: &[T]) -> Vec<Vec<T>> {
     let Some((&first, rest)) = all.split_first() else { return vec![Vec::new()] };
     let insert = |order: Vec<T>| {
@@ -213,7 +214,8 @@ fn what_failed_must_not_be_seen() {
     assert_eq!(titles[0], "T2 read 1 in key :x, which T1 appended, but T1 failed");
     assert_eq!(titles[1], "T2 appended 2 to key :x after T1's 1, but T1 failed");
     assert_eq!(judge(&history, "read-uncommitted").verdict, Verdict::Held);
-    // An unknown transaction in between does not hide it; nor is it a fault to have happened.
+    // An intervening transaction with an unknown outcome neither hides the anomaly nor causes one
+    // by taking effect.
     let history = serial(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (1, Kind::Info, "[[:append :x 2]]"),
@@ -268,7 +270,7 @@ fn older_snapshots_by_process_and_by_time() {
     assert_eq!(names(&judge(&order, "strict-serializable")), ["G0-realtime"]);
 }
 
-/// Each sentence is true of transactions that only look, too.
+/// Each explanation must also be accurate for read-only transactions.
 #[test]
 fn what_is_said_of_a_circle() {
     let one_by_one = |txns: &[&str]| {
@@ -300,8 +302,8 @@ fn what_is_said_of_a_circle() {
     }
 }
 
-/// Ten transactions that each saw what the one before had appended, but the last did not see what
-/// the first had.
+/// Each of ten transactions sees the previous one's append, but the last misses the first one's
+/// append.
 #[test]
 fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
     let first = "[[:append 0 5]]".to_owned();
@@ -310,14 +312,15 @@ fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
     let txns: Vec<String> = [first].into_iter().chain((1..9).map(next)).chain([last]).collect();
     let txns: Vec<Txn<'_>> = (0..).zip(&txns).map(|(at, txn)| (at, Kind::Ok, &**txn)).collect();
 
-    // Where real time counts, the first and the last are enough.
+    // With real-time edges, the first and last transactions are enough.
     let outcome = judge(&serial(&txns), "strict-serializable");
     let told = &outcome.anomalies[0];
     assert_eq!(told.class.name, "G-single-item-realtime");
     assert_eq!(told.ops.iter().map(|op| op.index).collect::<Vec<_>>(), [1, 19]);
     assert!(names(&outcome).contains(&"G-single-item"));
 
-    // Elsewhere all ten are needed. Those that the sentence names are drawn.
+    // Without real-time edges, all ten are needed. The diagram shows those that the summary
+    // mentions.
     let outcome = judge(&serial(&txns), "serializable");
     assert_eq!(outcome.anomalies[0].ops.len(), 10);
     let text = outcome.explain();
@@ -326,7 +329,7 @@ fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
     }
 }
 
-/// A client read what it was about to append, and nobody knows how that ended.
+/// A client reads an element that it appends later, in a transaction with an unknown outcome.
 #[test]
 fn a_session_that_reads_its_own_future() {
     let history = serial(&[
@@ -341,7 +344,7 @@ fn a_session_that_reads_its_own_future() {
 
 #[test]
 fn what_cannot_be_decided() {
-    // No order in real time explains the read, and who appended what it lacks is not known.
+    // No real-time order explains the read, but the missing element has no unique writer.
     let twice = serial(&[
         (0, Kind::Ok, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 1]]"),
@@ -352,7 +355,7 @@ fn what_cannot_be_decided() {
     let reason = outcome.reason.expect("a reason");
     assert_eq!(reason.code.as_str(), "values-not-unique");
     assert_eq!(reason.numbers, [("first", 1), ("second", 3)]);
-    // Whoever fails and tries again is not two writers.
+    // A failed write and its retry do not count as two writers.
     let again = serial(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (0, Kind::Ok, "[[:append :x 1]]"),
@@ -380,7 +383,7 @@ fn what_cannot_be_decided() {
     assert_eq!(outcome.reason.map(|reason| reason.code.as_str()), Some("budget-memory"));
 }
 
-/// What can't be understood is never held against others, and never passes as held.
+/// A malformed transaction never causes others to be blamed, and never yields the verdict `held`.
 #[test]
 fn malformed_transactions() {
     let good = [(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")];
@@ -393,11 +396,11 @@ fn malformed_transactions() {
         assert_eq!(outcome.verdict, Verdict::Unknown, "{bad}");
         assert_eq!(outcome.problems.len(), 1, "{bad}");
     }
-    // Somebody may have appended it.
+    // The malformed transaction may have appended the element.
     let mut history = serial(&[(1, Kind::Ok, "[[:r :x [1]]]")]);
     history.push(Event::new(Kind::Invoke, Process::Client(9), "txn", value("[[:what :x 1]]")));
     assert_eq!(judge(&history, "strict-serializable").verdict, Verdict::Unknown);
-    // What was answered is not what was asked.
+    // The response does not match the request.
     let mut history = serial(&good);
     for (kind, text) in [(Kind::Invoke, "[[:append :x 2]]"), (Kind::Ok, "[[:append :x 3]]")] {
         history.push(Event::new(kind, Process::Client(9), "txn", value(text)));
@@ -406,7 +409,8 @@ fn malformed_transactions() {
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Broken, vec!["request-mismatch"]));
 }
 
-/// A cycle that needs a key with contradictory reads is told, but breaks nothing by itself.
+/// A cycle that depends on a key with contradictory reads is reported, but is not a violation on
+/// its own.
 #[test]
 fn tainted_cycles_are_no_proof() {
     let history = together(&[
@@ -421,7 +425,7 @@ fn tainted_cycles_are_no_proof() {
     assert_eq!(judge(&history, "read-committed").verdict, Verdict::Broken);
 }
 
-/// A right history whose reads are changed in one place.
+/// Mutates one read in an otherwise valid history.
 #[test]
 fn random_reads_that_miss_their_last_element() {
     let mut runner = TestRunner::deterministic();
@@ -457,7 +461,7 @@ fn random_reads_that_miss_their_last_element() {
     assert!(lucky_count * 10 < changed_count * 3, "{lucky_count} of {changed_count}");
 }
 
-/// Elle's examples tell how each transaction ended, and not when it began.
+/// Elle's examples record each transaction's completion, but not its invocation.
 #[test]
 fn histories_of_completions_only() {
     let good = [(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")];
@@ -466,7 +470,7 @@ fn histories_of_completions_only() {
         (0, Kind::Ok, "[[:append :x 1] [:r :y [1]]]"),
         (1, Kind::Ok, "[[:append :y 1] [:r :x [1]]]"),
     ];
-    // Who read nothing may have done so before the append, unless it is the same client.
+    // The empty read may have preceded the append, unless both come from the same client.
     let late = |reader| [(0, Kind::Ok, "[[:append :x 1]]"), (reader, Kind::Ok, "[[:r :x nil]]")];
     let session = "strong-session-serializable";
     for (txns, model, verdict) in [
@@ -486,7 +490,8 @@ fn histories_of_completions_only() {
     }
 }
 
-/// Transactions at one moment, the models that may forbid them and may not, and some that hold.
+/// Concurrent transactions, the models for which the verdict is uncertain, and some models that
+/// hold.
 type Doubtful = (&'static [&'static str], &'static str, &'static str);
 
 const DOUBTFUL: &[Doubtful] = &[
@@ -497,7 +502,7 @@ const DOUBTFUL: &[Doubtful] = &[
          causal-cerone update-atomic prefix parallel-snapshot-isolation causal",
         "read-committed read-uncommitted",
     ),
-    // What was seen did not bring along what had been seen before.
+    // A read sees a write but misses that write's causal dependency.
     (
         &["[[:append :x 1]]", "[[:r :x [1]] [:append :y 1]]", "[[:r :y [1]] [:r :x nil]]"],
         "causal-cerone parallel-snapshot-isolation read-atomic prefix",
@@ -515,7 +520,7 @@ const DOUBTFUL: &[Doubtful] = &[
         "parallel-snapshot-isolation causal-cerone read-atomic consistent-view monotonic-view \
          cursor-stability",
     ),
-    // A write skew.
+    // Write skew.
     (
         &["[[:r :x nil] [:append :y 1]]", "[[:r :y nil] [:append :x 1]]"],
         "update-serializable view-serializable",
@@ -523,8 +528,8 @@ const DOUBTFUL: &[Doubtful] = &[
     ),
 ];
 
-/// Where a model forbids more than is looked for, nothing that may be that passes as held; and the
-/// models that are named instead can be decided.
+/// If a model prohibits more than the checker detects, a possible violation is never reported as
+/// `held`. The models suggested instead must be decidable.
 #[test]
 fn what_nobody_looks_for_is_not_held() {
     for (txns, doubtful, held) in DOUBTFUL {
@@ -556,7 +561,7 @@ fn what_nobody_looks_for_is_not_held() {
     );
 }
 
-/// Who is promised nothing cannot be disappointed, nor has anything been kept.
+/// Without a model, there is no guarantee to violate or to uphold.
 #[test]
 fn without_a_model_nothing_is_held() {
     let history = serial(&[(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")]);
@@ -564,7 +569,7 @@ fn without_a_model_nothing_is_held() {
     assert_eq!(outcome.verdict, Verdict::NotExercised);
     let text = outcome.reason.expect("a reason").text;
     assert_eq!(text, "no consistency model was asked for");
-    // What nothing explains is wrong without a promise.
+    // A thin-air read is a violation even without a model.
     let air = serial(&[(0, Kind::Ok, "[[:r :x [1]]]")]);
     assert_eq!(list_append(&air, &Options::models([])).verdict, Verdict::Broken);
 }
@@ -581,7 +586,7 @@ fn what_the_result_has() {
     let more = (0, Kind::Ok, "[[:append :x 3]]");
     let all_read = [writes[0], writes[1], (1, Kind::Ok, "[[:r :x [1 2]]]")];
     assert_eq!(keys(&all_read), ":valid? :models :coverage");
-    // One who read another key belongs to no edge.
+    // A transaction that reads an unrelated key has no edges.
     let alone = [&all_read[..], &[(2, Kind::Ok, "[[:r :y nil]]")]].concat();
     let outcome = judge(&serial(&alone), "serializable");
     let coverage = outcome.result.get("coverage").expect("coverage");
@@ -592,7 +597,7 @@ fn what_the_result_has() {
     assert_eq!(keys(&few_read), ":valid? :models :note :coverage");
 }
 
-/// A circle of three comes first, and two of them make a shorter one with a fourth.
+/// A cycle of three transactions comes first, but one of them forms a shorter cycle with a fourth.
 #[test]
 fn the_shortest_circle_is_told() {
     let outcome = judge(
@@ -608,7 +613,7 @@ fn the_shortest_circle_is_told() {
     assert_eq!(circle.expect("a circle").edges.len(), 2);
 }
 
-/// What a failed transaction appended is wrong to be there, in whichever order.
+/// Reading a failed transaction's appends is an anomaly, whatever their order.
 #[test]
 fn the_order_of_what_failed_says_nothing() {
     let history = serial(&[

@@ -1,5 +1,5 @@
-//! What must not change the verdict about transactions, and what may change it in one direction
-//! only; for both families.
+//! Metamorphic tests for both transaction families: transformations that must preserve the verdict,
+//! or may change it in only one direction.
 
 use std::collections::BTreeSet;
 
@@ -24,16 +24,16 @@ fn strict(family: Family, history: &History) -> Outcome {
     judge(family, history, &Options::strict_serializable())
 }
 
-/// Classes with their counts.
+/// Anomaly classes with their counts.
 type Counts = BTreeSet<(&'static str, u64)>;
 
-/// Everything that may be compared: verdict, classes, models.
+/// Returns the comparable parts of an outcome: the verdict, anomaly classes and models.
 fn essence(outcome: &Outcome) -> (Verdict, Counts, [Option<&Value>; 2]) {
     let classes = outcome.anomalies.iter().map(|found| (found.class.name, found.count)).collect();
     (outcome.verdict, classes, ["not", "also-not"].map(|key| outcome.result.get(key)))
 }
 
-/// The same history with every name changed, order kept.
+/// Returns the history with everything renamed and the event order unchanged.
 fn renamed(history: &History) -> History {
     let mop = |mop: &Value| {
         let parts = mop.as_list().expect("a micro-operation");
@@ -59,7 +59,7 @@ fn renamed(history: &History) -> History {
     History::new(history.events.iter().map(event))
 }
 
-/// A transaction on a key of its own.
+/// Returns the events of a transaction on a key that no other transaction uses.
 fn apart(family: Family, key: i64, client: i64) -> [Event; 2] {
     let write = if family == Family::ListAppend { "append" } else { "w" };
     [Kind::Invoke, Kind::Ok].map(|kind| {
@@ -70,7 +70,7 @@ fn apart(family: Family, key: i64, client: i64) -> [Event; 2] {
     })
 }
 
-/// The same history with such a transaction between any two events.
+/// Returns the history with an unrelated transaction inserted before each event.
 fn interleaved(family: Family, history: &History) -> History {
     let between = |(at, event): (i64, &Event)| {
         apart(family, 99 + at, 50 + at).into_iter().chain([event.clone()])
@@ -78,7 +78,7 @@ fn interleaved(family: Family, history: &History) -> History {
     History::new((0..).zip(&history.events).flat_map(between))
 }
 
-/// The same history with events that say nothing: failed writes and open reads.
+/// Returns the history with irrelevant events added: failed writes and pending reads.
 fn with_nothing(family: Family, history: &History) -> History {
     let write = if family == Family::ListAppend { "append" } else { "w" };
     let mut events = Vec::new();
@@ -94,7 +94,7 @@ fn with_nothing(family: Family, history: &History) -> History {
     History::new(events)
 }
 
-/// The same history with neighbouring invocations the other way round.
+/// Returns the history with each run of adjacent invocations reversed.
 fn permuted(history: &History) -> History {
     let mut events = history.events.clone();
     for run in events.chunk_by_mut(|a, b| a.kind == b.kind) {
@@ -105,7 +105,7 @@ fn permuted(history: &History) -> History {
     History::new(events.into_iter().map(|event| Event { index: 0, ..event }))
 }
 
-/// The same history, told later and with other numbers.
+/// Returns the history with its timestamps and indices shifted.
 fn moved(history: &History) -> History {
     let mut moved = history.clone();
     for event in &mut moved.events {
@@ -114,7 +114,7 @@ fn moved(history: &History) -> History {
     moved
 }
 
-/// The same history, of which one successful transaction has an unknown end instead.
+/// Returns the history with the outcome of one successful transaction changed to unknown.
 fn forgotten(history: &History, which: usize) -> Option<History> {
     let ok = history.events.iter().enumerate().filter(|(_, event)| event.kind == Kind::Ok);
     let places: Vec<usize> = ok.map(|(place, _)| place).collect();
@@ -122,14 +122,14 @@ fn forgotten(history: &History, which: usize) -> Option<History> {
     let mut changed = history.clone();
     changed.events.remove(place);
     let process = history.events[place].process.clone();
-    // Its client goes on under another name.
+    // The client continues under a new process ID.
     for event in changed.events[place..].iter_mut().filter(|event| event.process == process) {
         event.process = Process::Client(800);
     }
     Some(changed)
 }
 
-/// The same history, of which one transaction ends later.
+/// Returns the history with the completion of one transaction delayed.
 fn extended(history: &History, which: usize) -> Option<History> {
     let place = which % history.events.len().max(1);
     let event = history.events.get(place).filter(|event| event.kind != Kind::Invoke)?;
@@ -163,7 +163,8 @@ proptest! {
                 let changed = strict(family, &other);
                 prop_assert_eq!(&expected, &essence(&changed), "{:?}", other.events);
             }
-            // Transactions on other keys are transactions that depend on something.
+            // The inserted transactions add dependencies, so compare only the anomaly classes and
+            // whether the history is broken.
             let among_others = strict(family, &interleaved(family, &history));
             let (verdict, classes, _) = essence(&among_others);
             prop_assert_eq!(expected.0 == Verdict::Broken, verdict == Verdict::Broken);

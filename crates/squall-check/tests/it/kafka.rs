@@ -1,4 +1,5 @@
-//! Logs against their rules, read out quantifier by quantifier; and changes that must be named.
+//! Compares the log checker with a literal implementation of its rules, and checks that injected
+//! anomalies are reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +15,7 @@ use crate::simulated::Chance;
 /// A message: key and value.
 type Message = (i64, i64);
 
-/// A log that cannot be faster, and is obvious.
+/// A slow but obviously correct reference checker.
 struct Oracle<'c> {
     calls: &'c [Call],
 }
@@ -35,7 +36,7 @@ impl Oracle<'_> {
         self.calls.iter().filter(sent).collect()
     }
 
-    /// Offsets and values of a key.
+    /// Returns the values observed at each offset of a key.
     fn log(&self, key: i64) -> BTreeMap<i64, BTreeSet<i64>> {
         let mut log: BTreeMap<i64, BTreeSet<i64>> = BTreeMap::new();
         for call in self.calls {
@@ -63,7 +64,7 @@ impl Oracle<'_> {
         }
     }
 
-    /// All messages that were sent or polled.
+    /// Returns all messages that were sent or polled.
     fn messages(&self) -> BTreeSet<Message> {
         self.calls.iter().flat_map(Call::moves).map(|step| (step.key, step.value)).collect()
     }
@@ -72,7 +73,7 @@ impl Oracle<'_> {
         self.messages().into_iter().map(|(key, _)| key).collect()
     }
 
-    /// How often each class is there.
+    /// Counts the anomalies of each class.
     fn counts(&self) -> BTreeMap<&'static str, usize> {
         let mut counts: BTreeMap<&'static str, usize> = BTreeMap::new();
         let mut add = |class, count| {
@@ -142,7 +143,8 @@ impl Oracle<'_> {
                 if is_send && call.kind == Kind::Fail {
                     continue;
                 }
-                // Back to the last operation that moved the process, unless it lost the key.
+                // Find the last operation that advanced this process's position, unless the key was
+                // unassigned since.
                 let mut before = None;
                 for earlier in self.calls[..at].iter().rev() {
                     let moves = earlier.kind == Kind::Ok || is_send && earlier.kind == Kind::Info;
@@ -169,7 +171,7 @@ impl Oracle<'_> {
         }
     }
 
-    /// Whether there is a circle of sends and polls; and of those and real time.
+    /// Returns whether sends and polls form a cycle, without and with real-time edges.
     fn cycles(&self) -> (bool, bool) {
         let count = self.calls.len();
         let is_polled_by = |a: &Call, b: &Call| {
@@ -206,8 +208,8 @@ fn counts(outcome: &Outcome) -> BTreeMap<&'static str, usize> {
     outcome.anomalies.iter().map(|anomaly| (anomaly.class.name, count(anomaly.count))).collect()
 }
 
-/// Compares what the checker says of some operations with what the rules say. Returns whether they
-/// are broken.
+/// Asserts that the checker agrees with the rules on `calls`. Returns whether the history is
+/// broken.
 fn agrees(calls: &[Call], seed: u64) -> bool {
     let history = history(calls);
     let outcome = check(&history, &Options::default());
@@ -238,7 +240,7 @@ fn agrees(calls: &[Call], seed: u64) -> bool {
     is_broken
 }
 
-/// A change somewhere, of any kind.
+/// Applies a random mutation to a random operation.
 fn lie(calls: &mut [Call], chance: &mut Chance) {
     let at = chance.below(calls.len());
     let call = &mut calls[at];
@@ -302,22 +304,22 @@ fn every_class_agrees_with_its_rule() {
                int-nonmonotonic-send int-poll-skip int-send-skip lost-write nonmonotonic-poll \
                nonmonotonic-send phantom poll-skip precommitted-read unseen";
     let missing: Vec<&str> = all.split(' ').filter(|class| !seen.contains(class)).collect();
-    // Only among very many histories there is one.
+    // G1c occurs only in very large samples of histories.
     let is_complete = asked().is_some() && missing.is_empty();
     assert!(is_complete || missing == ["G1c"], "G1c has a test of its own, {missing:?} have none");
 }
 
 const LARGE: Shape = Shape { keys: 2, ops: 30, has_faults: true, has_end: true };
 
-/// A message that at least two operations polled, and its place among those of its log.
+/// Picks a random message that a successful poll returned.
 fn polled(calls: &[Call], chance: &mut Chance) -> Option<Move> {
     let all: Vec<&Move> =
         calls.iter().filter(|c| c.kind == Kind::Ok).flat_map(Call::polls).collect();
     (!all.is_empty()).then(|| all[chance.below(all.len())].clone())
 }
 
-/// Applies a change to many right histories: the class must be named in at least 95 % of those it
-/// finds a place in, which must be more than 70 %.
+/// Applies a mutation to many valid histories. It must apply to more than 70% of them, and `class`
+/// must be reported in at least 95% of those.
 fn is_named(class: &str, change: impl Fn(&mut Vec<Call>, &mut Chance) -> Option<()>) {
     let mut changed = Changed::default();
     for seed in 0..400 {
@@ -352,7 +354,7 @@ fn polls_of(calls: &mut [Call]) -> impl Iterator<Item = &mut Vec<Move>> {
 #[test]
 fn a_message_removed_from_all_polls() {
     is_named("lost-write", |calls, chance| {
-        // Not the last of its key: then nobody knows better.
+        // Avoid the key's last message, whose loss would be undetectable.
         let last = |key: i64| {
             calls.iter().flat_map(Call::polls).filter(|s| s.key == key).map(|s| s.offset).max()
         };
@@ -398,7 +400,7 @@ fn an_offset_used_again() {
 #[test]
 fn a_poll_repeated() {
     is_named("nonmonotonic-poll", |calls, chance| {
-        // What a process polled once more, by its next poll of the key.
+        // Repeat a polled message in the process's next poll of the same key.
         let polls: Vec<(usize, Move)> = (0..calls.len())
             .filter(|&at| calls[at].kind == Kind::Ok)
             .flat_map(|at| calls[at].polls().last().cloned().map(|step| (at, step)))
@@ -406,7 +408,7 @@ fn a_poll_repeated() {
         let (at, step) = polls.get(chance.below(polls.len().max(1)))?.clone();
         let process = calls[at].process;
         let place = calls.iter().map(|call| call.end).filter(|end| *end != usize::MAX).max()?;
-        // It stays with its key: the process polls it again at the end.
+        // The key must stay assigned to the process, which polls it again at the end.
         let keeps = |call: &Call| match &call.act {
             Act::Assign(keys) => call.process != process || keys.contains(&step.key),
             Act::Moves(_) | Act::Crash => true,

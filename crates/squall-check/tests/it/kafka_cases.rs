@@ -1,18 +1,19 @@
-//! What each broken log must be called, told by hand; what is told and not broken; and results.
+//! Explicit example histories for the log checker: violations, permitted anomalies and result
+//! fields.
 
 use squall_check::checkers::guess;
 use squall_check::kafka::{Options, check};
 use squall_check::{Outcome, Verdict};
 use squall_history::{Event, History, Kind, ProblemCode, Process, Value};
 
-/// A process, how its operation ended, what it was, and its value: asked and answered.
+/// An operation: its process, outcome, function, request and response.
 type Row<'t> = (i64, Kind, &'static str, &'t str, &'t str);
 
 fn value(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// One after the other.
+/// Builds a history in which the operations run sequentially.
 fn serial(rows: &[Row<'_>]) -> History {
     let mut history = History::default();
     for &(process, kind, f, asked, answered) in rows {
@@ -51,7 +52,7 @@ const fn poll(process: i64, answered: &'static str) -> Row<'static> {
 
 const ALL: &str = "[[:poll {:x [[0 1] [5 2] [6 3]]}]]";
 
-/// What follows on three right sends, the class that it must be called, and how it is told.
+/// The operations that follow three valid sends, with the expected anomaly class and title.
 type Case = (&'static [Row<'static>], &'static str, &'static str);
 
 const CASES: &[Case] = &[
@@ -184,7 +185,7 @@ fn each_class_is_told_with_client_key_offset_and_value() {
     }
 }
 
-/// What was still under way may have polled the message that is missing, and committed less.
+/// Operations still in flight may have polled the missing message or committed a lower offset.
 #[test]
 fn a_run_that_was_cut_off_may_have_gone_on() {
     for (rows, class, _) in CASES {
@@ -217,10 +218,10 @@ fn two_that_polled_each_others_messages() {
     let why: Vec<&str> = outcome.anomalies[0].edges.iter().map(|edge| &edge.why[..]).collect();
     let expected = ["T2 polled 1 of key :x, which T1 sent", "T1 polled 2 of key :y, which T2 sent"];
     assert_eq!(why, expected);
-    // If the order of a key counts, a real log allows that.
+    // With write-write dependencies enabled, this cycle is allowed, as it is in a real log.
     let options = Options { ww_deps: true, ..Options::default() };
     assert_eq!(check(&history, &options).verdict, Verdict::Held);
-    // Without real time nothing orders operations of two processes.
+    // Without real time, operations of different processes are unordered.
     let rows = [poll(1, "[[:poll {:x [[0 1]]}]]"), SENT[0]];
     let options = Options { is_realtime: false, ..Options::default() };
     assert_eq!(check(&serial(&rows), &options).verdict, Verdict::Held);
@@ -229,7 +230,7 @@ fn two_that_polled_each_others_messages() {
 
 #[test]
 fn what_is_told_and_not_broken() {
-    // Between the two of one operation stands another's.
+    // Another client's send falls between the two sends of a transaction.
     let outcome = with(&[
         (1, Kind::Ok, "txn", "[[:send :x 4] [:send :x 6]]", "[[:send :x [7 4]] [:send :x [9 6]]]"),
         (2, Kind::Ok, "send", "[[:send :x 5]]", "[[:send :x [8 5]]]"),
@@ -237,12 +238,12 @@ fn what_is_told_and_not_broken() {
     ]);
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec!["int-send-skip"]));
     assert_eq!(outcome.result.get("bad-error-types"), Some(&Value::list([])));
-    // Who subscribes may lose a key and get it back.
+    // A subscriber may lose a key and have it reassigned.
     let again = [poll(1, ALL), poll(1, "[[:poll {:x [[0 1]]}]]")];
     let subscribe = (1, Kind::Ok, "subscribe", "[:x]", "[:x]");
     assert_eq!(with(&again).verdict, Verdict::Broken);
     assert_eq!(with(&[subscribe, again[0], again[1]]).verdict, Verdict::Held);
-    // Orders of two keys that contradict each other, if orders count.
+    // Two keys have contradictory orders, which matters only with write-write dependencies.
     let txn = |kind, a: &str, b: &str| {
         [(1, a), (2, b)].map(|(p, v)| Event::new(kind, Process::Client(p), "txn", value(v)))
     };
@@ -268,7 +269,7 @@ fn what_is_told_and_not_broken() {
 #[test]
 fn what_breaks_the_promise_is_told_first() {
     let outcome = with(&[(0, Kind::Ok, "send", "[[:send :x 4]]", "[[:send :x [2 4]]]")]);
-    // Without a final phase it is no fault that nobody polled.
+    // Without a final phase, an unpolled message is not a violation.
     assert_eq!(names(&outcome), ["nonmonotonic-send", "unseen"]);
     let are_allowed: Vec<bool> = outcome.anomalies.iter().map(|found| found.is_allowed).collect();
     assert_eq!(are_allowed, [false, true]);
@@ -292,7 +293,7 @@ fn who_goes_back_to_the_beginning_or_changes_keys_begins_again() {
         let outcome = check(&history, &Options::default());
         assert_eq!(outcome.verdict == Verdict::Held, is_right, "{assign} {answered} {outcome:?}");
     }
-    // What a poll tells is excused where it says that its keys changed meanwhile.
+    // Anomalies in a poll are excused if it reports that its keys were rebalanced.
     let rows = [poll(1, ALL), poll(2, "[[:poll {:x [[5 2] [0 1]]}]]")];
     let mut history = serial(&[&SENT[..], &rows].concat());
     assert_eq!(check(&history, &Options::default()).verdict, Verdict::Broken);
@@ -324,7 +325,7 @@ fn commits_that_may_have_come_later_excuse_a_lower_offset() {
             vec![commit(2, Kind::Info, "{:x 5}"), commit(1, Kind::Ok, "{:x 6}"), list("{:x 5}")],
             Verdict::Held,
         ),
-        // The 2 was over when the 6 was committed.
+        // The commit of offset 2 completed before offset 6 was committed.
         (
             vec![
                 commit(1, Kind::Ok, "{:x 9}"),
@@ -334,7 +335,7 @@ fn commits_that_may_have_come_later_excuse_a_lower_offset() {
             ],
             Verdict::Broken,
         ),
-        // What is committed after the listing excuses nothing.
+        // A commit after the listing does not excuse the lower offset.
         (
             vec![commit(1, Kind::Ok, "{:x 6}"), list("{:x 5}"), commit(2, Kind::Ok, "{:x 5}")],
             Verdict::Broken,
@@ -374,7 +375,8 @@ fn what_nobody_polled_counts_if_there_is_a_final_phase() {
 
 #[test]
 fn figures_and_histories_that_do_not_decide() {
-    // It was behind for the 2 seconds from the end of the second send to its own begin.
+    // The consumer lags by 2 seconds: from the completion of the second send to the start of its
+    // poll.
     let rows = [
         SENT[0],
         (1, Kind::Ok, "assign", "[:x]", "[:x]"),

@@ -1,4 +1,4 @@
-//! Histories with a key for each object, and events that say less than others.
+//! Histories with one object per key, including events that omit the key or the value.
 
 use squall_check::checkers::{self, Reading};
 use squall_check::linear::{Options, check};
@@ -6,8 +6,8 @@ use squall_check::{Outcome, Verdict};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// Judged as `squall check` does it: each event is `process type function value`, with `;` between
-/// them.
+/// Checks a history the way `squall check` does. Events have the form `process type function value`
+/// and are separated by `;`.
 fn judged(events: &str) -> (&'static str, Outcome) {
     let event = |event: &str| {
         let [process, kind, f, value] = event.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
@@ -39,7 +39,7 @@ fn keys_are_seen_although_some_events_have_none() {
     ] {
         assert_judged(&format!("{two}; {last}"), "register", Verdict::Held);
     }
-    // One register whose values are pairs: its reads ask for nothing.
+    // A single register whose values are pairs, since its reads have no key.
     let pairs = "0 invoke write [1 5]; 0 ok write [1 5]; 0 invoke write [2 6]; 0 ok write [2 6];
                  1 invoke read nil; 1 ok read [1 5]";
     assert_judged(pairs, "register", Verdict::Broken);
@@ -145,7 +145,7 @@ fn every_object_is_recognised_by_what_only_it_can_do() {
     }
 }
 
-/// Enough operations for several threads.
+/// Uses enough operations to be checked on several threads.
 #[test]
 fn what_is_said_of_many_keys_does_not_depend_on_threads() {
     let mut history = History::default();
@@ -171,7 +171,7 @@ fn what_is_said_of_many_keys_does_not_depend_on_threads() {
     assert_eq!(titles, [title(7), title(33)]);
     for _ in 0..5 {
         assert_eq!(check(&history, &Options::lin_kv()), outcome);
-        // Nothing behind the first broken key is told where only the verdict is asked for.
+        // If only the verdict is requested, keys after the first broken one are not reported.
         let brief = check(&history, &Options { explains: false, ..Options::lin_kv() });
         assert_eq!(brief.result.get("failures"), Some(&Value::list([7.into()])));
         assert_eq!(

@@ -1,6 +1,5 @@
-//! The search for an order against the definition: some permutation of all successful operations
-//! and some of the unknown ones, which a register could have executed, and which respects real
-//! time.
+//! Compares the linearizability search with the definition: some permutation of all successful
+//! operations and a subset of the unknown ones must be legal for a register and respect real time.
 
 use proptest::prelude::*;
 use squall_check::linear::{FailedCas, NilRead, Options, check};
@@ -11,7 +10,7 @@ use squall_history::{Event, History, Kind, Operation, Process, Value};
 use crate::generate::{Shape, cases, register, seeds, steps};
 use crate::simulated::{self, Chance};
 
-/// Whether there is such a permutation. Slow and obvious.
+/// Returns whether a valid linearization exists. Slow, but obviously correct.
 fn oracle(history: &History, options: &Options) -> bool {
     let operations = history.operations();
     let mut keys: Vec<Value> = vec![Value::Nil];
@@ -42,13 +41,13 @@ fn met_no_key(op: &Operation<'_>) -> bool {
     op.outcome() == Kind::Fail && op.error() == Some(&no_key())
 }
 
-/// How Maelstrom's clients tell of error 20.
+/// Returns error 20 in the form that Maelstrom's clients record.
 fn no_key() -> Value {
     Value::list([Value::keyword("key-does-not-exist"), "there is none".into()])
 }
 
-/// The same history of a store that does not answer with nil: it says that there is no such key, to
-/// readers and to every second client whose compare-and-set is refused.
+/// Rewrites the history for a store that reports a missing key as an error instead of nil. The
+/// error goes to all such reads and to every second failed compare-and-set.
 fn without_nil(history: &History) -> History {
     let mut events = history.events.clone();
     for event in &mut events {
@@ -131,9 +130,9 @@ pub(crate) fn agree(history: &History, is_keyed: bool) -> Result<(), TestCaseErr
         prop_assert_eq!(broken, !outcome.anomalies.is_empty());
         let briefly = Options { explains: false, ..options.clone() };
         prop_assert_eq!(check(history, &briefly).verdict, outcome.verdict);
-        // Up to the operation that is blamed the history is broken, and before its end it is not.
+        // The history must be broken once the blamed operation completes, and not before.
         if let (false, Some(end)) = (is_keyed, blamed(history, &outcome)) {
-            // That an operation failed is known from the beginning.
+            // Failed operations count as failed in every prefix, even before they complete.
             let failed = history.operations().list;
             let failed = failed.iter().filter(|op| op.outcome() == Kind::Fail);
             let failed: Vec<(usize, Option<usize>)> = failed.map(|op| (op.start, op.end)).collect();
@@ -154,7 +153,7 @@ pub(crate) fn agree(history: &History, is_keyed: bool) -> Result<(), TestCaseErr
     Ok(())
 }
 
-/// The place where the operation ends that no order gets past.
+/// Returns the position at which the first operation that cannot be linearized completes.
 fn blamed(history: &History, outcome: &Outcome) -> Option<usize> {
     let index = outcome.anomalies.iter().find_map(|anomaly| anomaly.details.get("blocked"))?;
     history.events.iter().position(|event| event.index.to_string() == index.as_text().unwrap_or(""))
@@ -185,7 +184,7 @@ proptest! {
         agree(&without_nil(&history), true)?;
     }
 
-    /// Two processes, more operations each.
+    /// Uses only two processes, with more operations each.
     #[test]
     fn agrees_with_brute_force_on_longer_ones(steps in steps(2, 40), lies in any::<bool>()) {
         let shape = Shape { unique: false, keys: 1, ops_max: 14, lies };
@@ -193,7 +192,7 @@ proptest! {
     }
 }
 
-/// The same without a strategy, which would take longer than the checker.
+/// Uses seeds instead of a proptest strategy, which would take longer than the checker.
 #[test]
 fn two_registers_agree_with_brute_force() {
     for seed in seeds(800) {
@@ -202,7 +201,7 @@ fn two_registers_agree_with_brute_force() {
     }
 }
 
-/// The histories above must be worth judging: neither nearly all broken nor nearly all held.
+/// The generated histories must be a useful mix: neither nearly all broken nor nearly all valid.
 #[test]
 fn both_verdicts_are_common() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
@@ -217,8 +216,8 @@ fn both_verdicts_are_common() {
     assert!((200..800).contains(&broken_count), "{broken_count}");
 }
 
-/// Two unknown operations can set the first value that is read; only one of them can set it again.
-/// A search that does not remember which one it has used takes the second way for the first.
+/// Either of two unknown operations can explain the first read, but only the write can explain the
+/// second. A search that does not track which one it used would confuse the two states.
 #[test]
 fn an_unknown_write_is_kept_for_later() {
     let text = "{:type :invoke :process 8 :f :write :value 1}
@@ -231,7 +230,7 @@ fn an_unknown_write_is_kept_for_later() {
     assert_eq!(check(&history, &Options::register()).verdict, Verdict::Held);
 }
 
-/// Whoever only looks is put in its place at once: a hundred reads at the same time cost no search.
+/// Read-only operations are linearized immediately, so a hundred concurrent reads need no search.
 #[test]
 fn reads_cost_no_steps() {
     let mut history = History::default();
@@ -252,7 +251,8 @@ fn judged(text: &str, options: &Options) -> Outcome {
     check(&edn::read(text.as_bytes()).expect("a history").history, options)
 }
 
-/// Thirty writes that nobody heard of again, each read later: each must have happened before that.
+/// Thirty writes have unknown outcomes. Each value is read later, so its write must precede that
+/// read.
 #[test]
 fn unknown_writes_that_were_read_cost_little() {
     let mut text = String::new();
@@ -271,7 +271,7 @@ fn unknown_writes_that_were_read_cost_little() {
     assert_eq!(judged(&text, &options).verdict, Verdict::Held);
 }
 
-/// A write under no key may have been to any of them, unless it failed.
+/// A write without a key may have affected any key, unless it failed.
 #[test]
 fn a_write_without_a_key() {
     let with = |last: &str| {

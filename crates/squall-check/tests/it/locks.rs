@@ -1,5 +1,5 @@
-//! Locks: every rule against what it says, the rules against the specification, and changes that
-//! must be named.
+//! Tests the lock checker: each rule against its definition, the rules against the specification,
+//! and the detection of injected anomalies.
 
 use std::collections::BTreeSet;
 
@@ -24,13 +24,13 @@ fn process<'h>(op: &Operation<'h>) -> &'h Process {
     &op.invocation.process
 }
 
-/// The rules about a lock that is held once, quantifier by quantifier.
+/// Evaluates the rules of a non-reentrant lock literally, and returns those that are violated.
 fn rules(history: &History, has_tokens: bool) -> BTreeSet<&'static str> {
     let operations = history.operations().list;
     let all = || operations.iter().filter(|op| op.outcome() != Kind::Fail);
     let ok = || all().filter(|op| op.outcome() == Kind::Ok);
     let acquires = || ok().filter(|op| is_acquire(op));
-    // Where the hold that an acquire began certainly ends.
+    // The position up to which the acquiring client definitely holds the lock.
     let end = |acquire: &Operation<'_>| {
         let mut own = all().filter(|op| op.f() == "release" && process(op) == process(acquire));
         own.find(|op| Some(op.start) > acquire.end).map_or(usize::MAX, |op| op.start)
@@ -67,7 +67,7 @@ fn rules(history: &History, has_tokens: bool) -> BTreeSet<&'static str> {
     found
 }
 
-/// Right histories and others, judged by the rules, the specification and the checker.
+/// Asserts that the rules, the specification and the checker agree on valid and invalid histories.
 fn agree<T: Default>(kind: Lock, name: &str, simulated: &Simulated<T>) {
     let mut broken_count = 0;
     let mut named_count = 0;
@@ -103,13 +103,13 @@ fn locks_agree_with_their_rules_and_their_specification() {
     agree(Lock::Fenced, "fenced", &simulated::fenced());
 }
 
-/// Changes 400 right histories of a lock with tokens: at most 30 % may offer no place, and in 95 %
-/// of the others the class must be named.
+/// Mutates 400 valid histories of a fenced lock. At most 30% may be discarded, and `class` must be
+/// reported in 95% of the rest.
 fn is_named(class: &str, change: impl Fn(&mut History, &mut Chance) -> Option<()>) {
     let mut changed = Changed { tried: 400, ..Changed::default() };
     for seed in 0..400 {
         let chance = &mut Chance(seed);
-        // Short histories without a place are drawn again.
+        // Regenerate histories that are too short for the mutation.
         let found = (0..40).find_map(|_| {
             let mut history = simulated::fenced().history(chance, 40, false);
             assert_ne!(
@@ -131,7 +131,7 @@ fn is_named(class: &str, change: impl Fn(&mut History, &mut Chance) -> Option<()
 #[test]
 fn holds_that_overlap_and_tokens_that_fall() {
     is_named("mutual-exclusion", |history, _| {
-        // The release between two holds fails.
+        // Make the release between two acquisitions fail.
         let ops = history.operations().list;
         let acquires: Vec<_> =
             ops.iter().filter(|op| is_acquire(op) && op.outcome() == Kind::Ok).collect();
@@ -160,7 +160,7 @@ fn holds_that_overlap_and_tokens_that_fall() {
     });
 }
 
-/// One after the other.
+/// Builds a history in which the operations run sequentially.
 fn serial(rows: &[(i64, Kind, &'static str, Value)]) -> History {
     let events = rows.iter().flat_map(|(process, kind, f, value)| {
         let process = Process::Client(*process);
@@ -222,14 +222,14 @@ fn what_each_case_is_called() {
         let named = squall_check::checkers::guess(&history).map(|checker| checker.name);
         assert_eq!(named, Some("fenced"));
     }
-    // A holder may write as often as it likes.
+    // The lock holder may write any number of times.
     let writes = [write(1, 1), write(1, 1)];
     let right = [acquire(1, 1), release(1, ok), acquire(2, 2), write(2, 2)];
     let right = [&right[..1], &writes, &right[1..]].concat();
     let outcome = check(&serial(&right), Lock::Fenced, &Options::register());
     assert_eq!(outcome.verdict, Verdict::Held, "{outcome:?}");
     assert_eq!(outcome.result.get("acquire-count"), Some(&Value::Int(2)));
-    // Two keys are two locks.
+    // Different keys are different locks.
     let mut history = serial(&[acquire(1, 1), acquire(2, 2)]);
     for (event, key) in history.events.iter_mut().zip([1, 1, 2, 2]) {
         event.value = Value::list([Value::Int(key), event.value.clone()]);

@@ -1,4 +1,4 @@
-//! A right log with several keys, clients that send to it and poll it, and what they saw.
+//! Simulates a correct multi-key log with producers and consumers, and records their history.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(crate) struct Move {
     pub offset: Option<i64>,
 }
 
-/// What a client does.
+/// A client action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
     /// Micro-operations: a send, or a poll of any number of messages.
@@ -24,7 +24,7 @@ pub(crate) enum Act {
     Crash,
 }
 
-/// An operation, with the places of its events among all.
+/// An operation, with the positions of its events in the history.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub process: i64,
@@ -66,7 +66,8 @@ impl Call {
         }
     }
 
-    /// The value of an event: with results, or as it was asked.
+    /// Returns the value of the completion if `with_results` is set, or else that of the
+    /// invocation.
     fn value(&self, with_results: bool) -> Value {
         let int = |int: Option<i64>| int.map_or(Value::Nil, Value::Int);
         let pair = |step: &Move| Value::list([int(step.offset), Value::Int(step.value)]);
@@ -100,8 +101,8 @@ impl Call {
     }
 }
 
-/// The history of some operations. An open one ends nowhere, an operation that did not succeed
-/// tells what it has got.
+/// Builds a history from `calls`. Pending operations have no completion, and unsuccessful ones
+/// record their partial results.
 pub(crate) fn history(calls: &[Call]) -> History {
     let mut events: Vec<(usize, Event)> = Vec::new();
     for call in calls {
@@ -120,26 +121,26 @@ pub(crate) fn history(calls: &[Call]) -> History {
     History::new(events.into_iter().map(|(_, event)| event))
 }
 
-/// What the histories vary in.
+/// Parameters of a generated history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     pub keys: usize,
     pub ops: usize,
-    /// Whether operations may be lost, fail, or end unknown.
+    /// Whether operations may be lost, fail or have an unknown outcome.
     pub has_faults: bool,
-    /// Whether every client polls everything in the end.
+    /// Whether every client polls all messages at the end.
     pub has_end: bool,
 }
 
 #[derive(Default)]
 struct Client {
     process: i64,
-    /// By key that it polls: how many messages it has had.
+    /// Number of messages consumed from each assigned key.
     positions: BTreeMap<i64, usize>,
     open: Option<(Call, bool)>,
 }
 
-/// A log, and whose messages are where.
+/// A simulated log, with the offset and value of each key's messages.
 struct Log<'c> {
     chance: &'c mut Chance,
     keys: Vec<Vec<(i64, i64)>>,
@@ -148,7 +149,7 @@ struct Log<'c> {
     calls: Vec<Call>,
 }
 
-/// What the clients of a right log saw.
+/// Generates the operations that the clients of a correct log observe.
 pub(crate) fn right(chance: &mut Chance, shape: Shape) -> Vec<Call> {
     let mut clients: Vec<Client> =
         (0..3).map(|process| Client { process, ..Client::default() }).collect();
@@ -172,7 +173,7 @@ pub(crate) fn right(chance: &mut Chance, shape: Shape) -> Vec<Call> {
             }
             None => {}
             Some((mut call, false)) => {
-                // It takes effect, or is lost on the way; one that is lost can't succeed.
+                // The request either takes effect or is lost. A lost request cannot succeed.
                 if shape.has_faults && log.chance.below(10) == 0 {
                     call.kind = if log.chance.below(2) == 0 { Kind::Fail } else { Kind::Info };
                 } else {
@@ -241,7 +242,7 @@ impl Log<'_> {
         vec![Move { is_send: true, key, value, offset: None }]
     }
 
-    /// All of it at one moment: first polls, then sends.
+    /// Applies an operation atomically: first its polls, then its sends.
     fn apply(&mut self, call: &mut Call, client: &mut Client) {
         match &mut call.act {
             Act::Crash => {}
@@ -276,7 +277,8 @@ impl Log<'_> {
         }
     }
 
-    /// Every client crashes, begins again with all keys, and polls until it has everything.
+    /// Runs the final phase: every client crashes, restarts with all keys assigned, and polls until
+    /// it has caught up.
     fn end(&mut self, clients: &mut [Client]) {
         let keys: Vec<i64> = (0..).take(self.keys.len()).collect();
         for client in clients {

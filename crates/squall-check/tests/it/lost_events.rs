@@ -1,5 +1,5 @@
-//! Logs that lack events: cut off at their front, with a line lost, or with two clients under one
-//! name. A right run must not look broken because of that, whatever the checker.
+//! Histories with missing information: the beginning is truncated, a line is lost, or two clients
+//! share a name. No checker may report a valid run as broken for these reasons.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use squall_history::{Event, History, Kind, ProblemCode, Process};
 use crate::generate::seeds;
 use crate::metamorphic::{families, reading};
 
-/// Judges what is left of each history that has held.
+/// Applies `change` to each valid history and checks the events that remain.
 fn each_that_held(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event], &str))) {
     for family in families() {
         let checker = checkers::find(family.name).expect("a checker");
@@ -24,7 +24,7 @@ fn each_that_held(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event
                 let history = History { events: events.to_vec(), ..History::default() };
                 let outcome = (checker.check)(&history, &reading());
                 let is_told = outcome.problems.iter().any(|problem| problem.code.caps_verdict());
-                // Where nothing tells that events are missing, nobody can know.
+                // Missing events cannot be detected if they leave no trace in the history.
                 let is_right =
                     !is_told || matches!(outcome.verdict, Verdict::Unknown | Verdict::NotExercised);
                 let text = edn::write(&history);
@@ -60,7 +60,7 @@ fn a_log_without_one_of_its_invocations_is_not_broken() {
 #[test]
 fn clients_under_one_name_do_not_make_a_run_broken() {
     each_that_held(|name, whole, judge| {
-        // Who did it matters to the others.
+        // The other checkers depend on which client performed each operation.
         if !["register", "kv", "fifo", "list-append", "rw-register", "counter"].contains(&name) {
             return;
         }
@@ -105,7 +105,7 @@ fn what_was_answered_is_enough_to_explain_a_read() {
     }
 }
 
-/// What contradicts itself needs no beginning.
+/// A self-contradictory history is broken even if its beginning is missing.
 #[test]
 fn a_log_that_was_cut_may_still_be_broken() {
     let id = |process| format!("{{:process {process} :type :ok :f :generate :value 7}}");

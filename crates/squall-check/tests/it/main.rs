@@ -1,4 +1,4 @@
-//! Checkers against brute force, mutations, and the real histories of others.
+//! Tests the checkers against brute force, mutated histories and real histories from other tools.
 
 mod arbitrary;
 

@@ -1,9 +1,9 @@
-//! Changes to a history that must not change what is said of it, and changes that may only help,
-//! for every checker of the registry.
+//! Metamorphic tests for every registered checker: transformations that must preserve the verdict,
+//! and transformations that must not break a valid history.
 //!
-//! A family has histories (half of them wrong) and says which changes fit it: what an operation
-//! that failed or is still open looks like, whether keys and values may have other names, and
-//! whether knowing less can only help. The last is not so where something must be read in the end.
+//! Each family generates histories, half of them invalid, and declares which transformations apply:
+//! how to build a failed or pending operation, whether keys and values can be renamed, and whether
+//! an outcome can safely be made unknown. The last is unsafe for checkers that require final reads.
 
 use std::collections::BTreeMap;
 
@@ -23,28 +23,28 @@ use crate::simulated::{self, Chance, Simulated};
 use crate::transactions;
 use crate::{chats, clocks, elections, placements, presences, queues, stores};
 
-/// Histories of a family.
+/// Number of histories per family.
 const HISTORIES: u64 = 500;
 
 /// A function and its argument.
 type Asked = (&'static str, Value);
 
 pub(crate) struct Family {
-    /// The checker.
+    /// The name of the checker.
     pub(crate) name: &'static str,
-    /// The history of a seed; one of an odd seed may be wrong.
+    /// Generates a history from a seed. An odd seed may give an invalid history.
     pub(crate) history: fn(u64) -> History,
-    /// An operation whose failure must not matter, with a fresh number in it.
+    /// Builds an operation from an unused number. Its failure must not affect the verdict.
     failed: Option<fn(i64) -> Asked>,
-    /// An operation that may stay open.
+    /// An operation that can be left pending without affecting the verdict.
     open: Option<Asked>,
-    /// A new name for the integers of a value; `None`: they are amounts or places.
+    /// Renames the integers in a value. `None` if they are amounts or positions.
     rename: Option<fn(i64) -> i64>,
-    /// Whether a success of which nobody knows never hurts.
+    /// Whether a history stays valid when a success is changed to an unknown outcome.
     may_know_less: bool,
-    /// Whether the order of two invocations without anything between never matters.
+    /// Whether adjacent invocations can be swapped without affecting the verdict.
     may_swap: bool,
-    /// Whether operations that take longer never hurt.
+    /// Whether a history stays valid when an operation takes longer.
     may_take_longer: bool,
 }
 
@@ -95,8 +95,8 @@ fn kafka(seed: u64) -> History {
     logs::history(&calls)
 }
 
-/// What two clients asked and were told, one operation after the other; the answer depends on how
-/// many there were before, and on whether it may be wrong.
+/// Generates sequential operations of two clients. Each response depends on the number of earlier
+/// operations and on whether wrong results are allowed.
 pub(crate) fn serial(
     seed: u64,
     call: impl Fn(&mut Chance, i64, bool) -> (&'static str, Value, Value),
@@ -160,12 +160,12 @@ const PLAIN: Family = Family {
     may_take_longer: true,
 };
 
-/// A name for every number, in another order.
+/// Maps each number to another, reversing their order.
 const fn other(int: i64) -> i64 {
     1_000 - 3 * int
 }
 
-/// A name for every number, in the same order.
+/// Maps each number to another, preserving their order.
 const fn larger(int: i64) -> i64 {
     3 * int + 7
 }
@@ -182,7 +182,7 @@ pub(crate) fn families() -> Vec<Family> {
         .collect()
 }
 
-/// Those that are only searched, never swept over.
+/// Returns the families that are checked only by search, never by a sweep.
 fn larger_objects() -> Vec<Family> {
     let mop = |f: &str, value: Value| Value::list([Value::list([f.into(), 0.into(), value])]);
     vec![
@@ -229,7 +229,7 @@ fn larger_objects() -> Vec<Family> {
             failed: Some(|_| ("ts", Value::Nil)),
             open: Some(("ts", Value::Nil)),
             rename: Some(larger),
-            // Of two things that are wrong it names the one that comes first.
+            // If there are two anomalies, the checker reports only the first.
             may_swap: false,
             ..PLAIN
         },
@@ -341,7 +341,7 @@ fn transactions_and_logs() -> Vec<Family> {
     ]
 }
 
-/// Who knows of whom, and who leads.
+/// Returns the families that check what nodes know about each other and about the leader.
 fn nodes() -> Vec<Family> {
     vec![
         Family {
@@ -370,7 +370,7 @@ fn nodes() -> Vec<Family> {
     ]
 }
 
-/// What a store has, and where.
+/// Returns the families that check a store's contents and key placement.
 fn keys() -> Vec<Family> {
     let store = |promise: Promise| Family {
         name: promise.checker(),
@@ -394,7 +394,7 @@ fn locks() -> Vec<Family> {
     let lock = |name, history| Family {
         name,
         history,
-        // One that is open may have taken it for good.
+        // A pending acquire may have taken the lock forever.
         failed: Some(|_| ("acquire", Value::Nil)),
         may_know_less: false,
         ..PLAIN
@@ -419,7 +419,7 @@ fn sums_and_sets() -> Vec<Family> {
             open: Some(("read", Value::Nil)),
             rename: Some(other),
             may_know_less: false,
-            // Of two reads at once the one that was invoked later is the later one.
+            // Concurrent reads are ordered by their invocations.
             may_swap: false,
             may_take_longer: false,
         },
@@ -457,7 +457,7 @@ fn sums_and_sets() -> Vec<Family> {
             rename: Some(other),
             ..PLAIN
         },
-        // An echo that fails, or is not answered, is wrong while no fault is in force.
+        // A failed or unanswered echo is a violation when no fault is in force.
         Family { name: "echo", history: echo, rename: Some(other), may_know_less: false, ..PLAIN },
     ]
 }
@@ -466,7 +466,8 @@ pub(crate) fn reading() -> Reading {
     Reading { nil_read: NilRead::Initial, ..Reading::usual() }
 }
 
-/// What must stay: the verdict, and the classes with their counts.
+/// Returns the parts of an outcome that must not change: the verdict and the count of each anomaly
+/// class.
 fn said(outcome: &Outcome) -> (Verdict, BTreeMap<&'static str, u64>) {
     let counts = outcome.anomalies.iter().map(|anomaly| (anomaly.class.name, anomaly.count));
     (outcome.verdict, counts.collect())
@@ -490,7 +491,7 @@ fn renamed(value: &Value, rename: fn(i64) -> i64) -> Value {
     }
 }
 
-/// With every client under another name, and times and indices moved.
+/// Returns the history with all clients renamed, and with timestamps and indices shifted.
 fn relabelled(history: &History) -> History {
     each(history, |event| {
         if let Process::Client(client) = event.process {
@@ -501,7 +502,7 @@ fn relabelled(history: &History) -> History {
     })
 }
 
-/// With invocations that follow each other in the other order.
+/// Returns the history with adjacent invocations swapped.
 fn swapped(history: &History) -> History {
     let mut history = history.clone();
     let mut at = 0;
@@ -517,7 +518,7 @@ fn swapped(history: &History) -> History {
     History::new(history.events)
 }
 
-/// With a failed operation before each event, and one that stays open.
+/// Returns the history with a failed operation and a pending one inserted before each event.
 fn littered(history: &History, family: &Family) -> History {
     let mut all = Vec::new();
     for (number, event) in (2_000..).zip(&history.events) {
@@ -542,7 +543,7 @@ fn littered(history: &History, family: &Family) -> History {
     History::new(all)
 }
 
-/// With one completion later, behind all events of others up to the next of its process.
+/// Returns the history with one completion delayed until just before its process's next event.
 fn longer(history: &History, which: usize) -> History {
     let mut events = history.events.clone();
     if !events.is_empty() {
@@ -558,7 +559,7 @@ fn longer(history: &History, which: usize) -> History {
     History::new(events)
 }
 
-/// With one success of which nobody knows any more.
+/// Returns the history with one success changed to an unknown outcome.
 fn vaguer(history: &History, which: usize) -> History {
     let mut history = history.clone();
     let count = history.events.len().max(1);
@@ -567,7 +568,7 @@ fn vaguer(history: &History, which: usize) -> History {
     {
         event.kind = Kind::Info;
         let process = event.process.clone();
-        // Its process goes on under a new name.
+        // The process continues under a new name.
         for later in &mut history.events[which % count + 1..] {
             if later.process == process {
                 later.process = Process::Named("another".into());

@@ -1,5 +1,5 @@
-//! Right register histories with one thing changed: each change must be named. And changes that
-//! must change nothing.
+//! Mutates valid register histories. Injected anomalies must be reported, and harmless changes must
+//! preserve the verdict.
 
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
@@ -15,21 +15,21 @@ fn options() -> Options {
     Options { nil_read: NilRead::Initial, ..Options::register() }
 }
 
-/// Up to thirty operations of four clients, every value written once, as a correct register
-/// answers.
+/// Generates a valid history of up to thirty operations by four clients, in which each value is
+/// written once.
 fn right(runner: &mut TestRunner) -> History {
     let steps = steps(4, 70).new_tree(runner).expect("steps").current();
     register(&steps, Shape { unique: true, keys: 1, ops_max: 30, lies: false })
 }
 
-/// Changes 300 right histories; `change` returns the index of the operation that must be named, if
-/// it found a place. At most 30 % of the histories may offer none.
+/// Mutates 300 valid histories. `change` returns the index of the operation that must be reported,
+/// or `None` if it does not apply, which is allowed for at most 30% of them.
 fn each_is_named(class: &str, change: impl Fn(&mut History) -> Option<u64>) {
     let mut runner = TestRunner::deterministic();
     let mut changed = Changed::default();
     for _ in 0..300 {
         changed.tried += 1;
-        // Short histories without a place are drawn again.
+        // Regenerate histories that are too short for the mutation.
         let found = (0..20).find_map(|_| {
             let mut history = right(&mut runner);
             assert_ne!(check(&history, &options()).verdict, Verdict::Broken);
@@ -58,7 +58,7 @@ fn is_ok(f: &'static str) -> impl Fn(&&Operation<'_>) -> bool {
     move |op| op.f() == f && op.outcome() == Kind::Ok
 }
 
-/// Replaces the value of the event at a place.
+/// Replaces the value of the event at position `place`, and returns the event's index.
 fn set(history: &mut History, place: usize, value: Value) -> Option<u64> {
     history.events[place].value = value;
     Some(history.events[place].index)
@@ -111,7 +111,7 @@ fn reads_of_nothing_and_of_what_was_refused() {
 
 #[test]
 fn compare_and_sets_that_must_not_win() {
-    // It expects what was never there.
+    // The compare-and-set expects a value that was never written.
     each_is_named("thin-air-read", |history| {
         let ops = history.operations().list;
         let cas = ops.iter().find(is_ok("cas"))?;
@@ -120,7 +120,7 @@ fn compare_and_sets_that_must_not_win() {
         set(history, start, value.clone());
         set(history, end, value)
     });
-    // Two win from one value that was there once.
+    // Two compare-and-sets succeed on a value that was written only once.
     let mut runner = TestRunner::deterministic();
     let mut changed_count = 0;
     for _ in 0..1000 {
@@ -177,7 +177,7 @@ fn a_reply_to_another_request() {
     assert_eq!(outcome.anomalies[0].class.name, "request-mismatch");
 }
 
-/// The same history with every integer changed by `rename`, and other processes.
+/// Returns the history with every integer mapped through `rename` and with different process IDs.
 fn renamed(history: &History, rename: impl Fn(i64) -> Value + Copy) -> History {
     fn value(of: &Value, rename: impl Fn(i64) -> Value + Copy) -> Value {
         match of {
@@ -198,8 +198,7 @@ fn renamed(history: &History, rename: impl Fn(i64) -> Value + Copy) -> History {
     history
 }
 
-/// With seventy clients that write one value which nobody reads, from before the start until after
-/// the end.
+/// Adds seventy writes that span the whole history, all of one value that is never read.
 fn crowded(history: &History) -> History {
     let crowd = |kind| {
         let client = (1000..1070).map(Process::Client);
@@ -209,7 +208,7 @@ fn crowded(history: &History) -> History {
     History::new(crowd(Kind::Invoke).chain(events).chain(crowd(Kind::Ok)))
 }
 
-/// With operations that failed or are open, and must not matter.
+/// Adds failed and pending operations, which must not affect the verdict.
 fn littered(history: &History) -> History {
     let mut all = Vec::new();
     for (number, event) in (2000..).step_by(2).zip(&history.events) {
@@ -222,7 +221,7 @@ fn littered(history: &History) -> History {
     History::new(all)
 }
 
-/// Adds a key to every value, and a second, right key beside it.
+/// Adds a key to every value, and valid operations on a second key.
 fn keyed(history: &History) -> History {
     let mut all = Vec::new();
     for event in &history.events {
@@ -262,7 +261,7 @@ proptest! {
         prop_assert_eq!(check(&edn, &options()), check(&history, &options()));
     }
 
-    /// Knowing less never breaks what held.
+    /// Making an outcome unknown never breaks a valid history.
     #[test]
     fn unknown_results_only_help(steps in steps(4, 40), which in any::<prop::sample::Index>()) {
         let shape = Shape { unique: false, keys: 1, ops_max: 16, lies: true };
@@ -279,7 +278,8 @@ proptest! {
     }
 }
 
-/// Many writes at once, and a read that none of them explains, but that has a source.
+/// Builds a history with many concurrent writes, and a read whose value was written but which no
+/// order explains.
 fn hard(writes: i64) -> History {
     let event =
         |kind, client, f: &'static str, value| Event::new(kind, Process::Client(client), f, value);
@@ -292,7 +292,8 @@ fn hard(writes: i64) -> History {
     events.push(event(Kind::Ok, 0, "write", Value::Int(-2)));
     events.push(event(Kind::Invoke, 0, "read", Value::Nil));
     events.push(event(Kind::Ok, 0, "read", Value::Int(-1)));
-    // It comes too late, but a look at what is left does not tell.
+    // This write starts too late to explain the read, but a quick scan of the remaining operations
+    // cannot detect that.
     events.push(event(Kind::Invoke, 0, "write", Value::Int(-1)));
     events.extend((1..writes).map(|n| event(Kind::Ok, n, "write", Value::Int(n))));
     History::new(events)
@@ -313,7 +314,7 @@ fn a_budget_that_is_used_up() {
     }
     let searched = Options { uses_special_cases: false, ..options() };
     assert_eq!(check(&hard(8), &searched).verdict, Verdict::Broken);
-    // The value that was read was gone, which is seen without a search.
+    // The value had been overwritten before it was read, which is detected without a search.
     assert_eq!(check(&hard(30), &Options { steps_max: 1, ..options() }).verdict, Verdict::Broken);
 }
 
@@ -326,7 +327,7 @@ fn events_that_do_not_fit_together() {
     );
     let outcome = check(&open_twice, &options());
     assert_eq!((outcome.verdict, outcome.problems.len()), (Verdict::Unknown, 1));
-    // Somebody wrote something that can't be read: nothing can be said against the others.
+    // A malformed operation may have written anything, so the other operations cannot be blamed.
     let unreadable = read(
         "{:type :invoke :process 0 :f :cas :value 7} {:type :ok :process 0 :f :cas :value 7}
          {:type :invoke :process 0 :f :read} {:type :ok :process 0 :f :read :value 3}",
@@ -371,7 +372,7 @@ fn the_result_of_a_broken_key() {
     assert_eq!(anomaly.ops.iter().map(|op| op.index).collect::<Vec<_>>(), [5, 3]);
 }
 
-/// Who is told of, if more replaced a value than can have found it.
+/// Checks which clients are reported when too many compare-and-sets replace the same value.
 #[test]
 fn clients_that_take_one_value_are_named() {
     let write =
@@ -391,7 +392,7 @@ fn clients_that_take_one_value_are_named() {
         (&[write, &begin, &other_begin, &end, &other_end], once),
         (&[write, &begin, &other_begin, &other_end, &end], once),
         (&[write, write, &begin, &other_begin, &end, &other_end], each),
-        // Nobody knows of the first, but somebody read what it wrote.
+        // The first compare-and-set has an unknown outcome, but a read observed its value.
         (&[write, &begin, &unknown, &other_begin, read, &other_end], once),
     ];
     for (history, title) in cases {

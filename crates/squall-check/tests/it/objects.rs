@@ -1,8 +1,9 @@
-//! Every specification against the definition: some permutation of all successful operations and
-//! some of the unknown ones that the object could have executed, and that respects real time.
+//! Compares every specification with the definition of linearizability: some permutation of all
+//! successful operations and a subset of the unknown ones must be legal for the object and respect
+//! real time.
 //!
-//! Histories come from a simulated object (`simulated.rs`). In every second history there are two
-//! of them, of which each answers some of the operations, as replicas that do not talk.
+//! Histories come from a simulated object (`simulated.rs`). Every second history uses two copies
+//! that each serve some of the operations, like replicas that never synchronize.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +16,10 @@ use crate::generate::seeds;
 use crate::isolation_mutations::serial;
 use crate::simulated::{self, Chance, Simulated};
 
-/// An operation with its start and its end, if it has one.
+/// An operation with its start position and, if it completed, its end position.
 type Timed<O> = (O, usize, Option<usize>);
 
-/// Whether there is such a permutation for each key. Slow and obvious.
+/// Returns whether every key has a valid linearization. Slow, but obviously correct.
 pub(crate) fn oracle<S: Spec>(spec: &S, history: &History) -> bool {
     let operations = history.operations();
     let mut by_key: BTreeMap<Value, Vec<Timed<S::Op>>> = BTreeMap::new();
@@ -69,7 +70,7 @@ fn permute<S: Spec>(spec: &S, ops: &[Timed<S::Op>], done: &mut [bool], state: &S
     false
 }
 
-/// How many histories of a family are compared, and how long they are.
+/// Number of histories compared per family, and their maximum length.
 const HISTORIES: u64 = 2500;
 const OPS_MAX: usize = 7;
 
@@ -91,7 +92,7 @@ fn agree<S: Spec, T: Default>(name: &str, spec: &S, simulated: &Simulated<T>) {
         if seed % 2 == 0 {
             assert!(expected, "a right object: {name} {seed}\n{}", edn::write(&history));
         }
-        // The same under its name.
+        // Looking up the specification by name must give the same outcome.
         let by_name = named(name).expect("a name").check(&history, &special);
         assert_eq!(by_name, check_spec(spec, &history, &special));
     }
@@ -115,7 +116,7 @@ fn texts_whose_words_tell_who_wrote_them() {
     agree("kv", &specs::Kv::default(), &simulated::kv_of_unique_words());
 }
 
-/// Texts that were put together in different ways are one state, whatever their hash is.
+/// Equal strings are the same state, regardless of how they were built or hashed.
 #[test]
 fn a_text_is_one_state() {
     let kv = specs::Kv::default();
@@ -211,7 +212,7 @@ fn transactions_on_a_map() {
     agree("txn-map", &specs::TxnMap, &simulated::txn_map());
 }
 
-/// Of a key that nobody wrote, nil and the empty list are one answer.
+/// For a key that was never written, nil and the empty list are equivalent.
 #[test]
 fn a_map_that_nobody_wrote() {
     for (txns, verdict) in [
@@ -226,7 +227,7 @@ fn a_map_that_nobody_wrote() {
     }
 }
 
-/// A process that does nothing else: the nemesis, and completions that belong to nobody.
+/// An unknown name has no specification, and a history with only nemesis events exercises none.
 #[test]
 fn a_name_that_nobody_has() {
     assert!(named("stack of pancakes").is_none());
@@ -238,11 +239,11 @@ fn a_name_that_nobody_has() {
     }
 }
 
-/// What is asked for the n-th time.
+/// Returns the n-th request.
 type Asked<'a> = dyn Fn(i64) -> (&'static str, Value) + 'a;
 
-/// Every state of an object that only grows is larger than the one before. All of them together
-/// must not take more than the memory that is allowed.
+/// Each state of a grow-only object is larger than the last. Their total size must stay within the
+/// memory limit.
 #[test]
 fn large_states_use_up_the_memory() {
     const CALLS: i64 = 700;
@@ -252,11 +253,11 @@ fn large_states_use_up_the_memory() {
             Some(f) => Value::list([f.into(), key.into(), 0.into()]),
             None => pair(key, 0),
         };
-        // Whoever touches two things at once keeps them together.
+        // An operation on two keys prevents them from being checked separately.
         Value::list([one(at), one(at + 1)])
     };
     let calls: [(&str, &Asked<'_>); 6] = [
-        // Texts are shared, and each piece of them counts.
+        // Strings share storage, and each segment counts toward the limit.
         ("kv", &|at| ("append", Value::list([0.into(), format!("{at:>5000}").into()]))),
         ("fifo", &|at| ("enqueue", at.into())),
         ("set", &|at| ("add", at.into())),
@@ -271,7 +272,7 @@ fn large_states_use_up_the_memory() {
             history.push(Event::new(Kind::Invoke, Process::Client(0), f, value.clone()));
             history.push(Event::new(Kind::Ok, Process::Client(0), f, value));
         }
-        // Who reads a set keeps its elements together.
+        // A read of the whole set prevents its elements from being checked separately.
         if name == "set" {
             let all: Value = (0..CALLS).map(Value::Int).collect();
             history.push(Event::new(Kind::Invoke, Process::Client(0), "read", Value::Nil));
@@ -303,7 +304,7 @@ fn an_answer_to_another_transaction() {
     }
 }
 
-/// Whoever was answered something else may not have done what it asked for.
+/// An operation with a mismatched response may not have taken effect.
 #[test]
 fn a_wrong_answer_ends_nothing() {
     let text = "{:process 0 :type :invoke :f :put :value [x 1]}

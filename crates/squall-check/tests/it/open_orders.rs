@@ -1,4 +1,4 @@
-//! Transactions on registers whose reads leave the order of some writes open.
+//! Register transactions whose reads do not determine the order of some writes.
 
 use proptest::prelude::*;
 use squall_check::isolation::{Options, Registers, rw_register};

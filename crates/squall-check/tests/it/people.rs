@@ -1,4 +1,4 @@
-//! Histories as people write them: text in, verdict out.
+//! End-to-end checks of histories in the ad hoc formats that users write.
 
 use squall_check::checkers::Reading;
 use squall_check::linear::NilRead;
@@ -6,12 +6,12 @@ use squall_history::formats;
 
 use crate::guesses::told;
 
-/// The checker and the verdict for lines of JSON, each without its brackets and with `'` for `"`.
+/// Returns the checker and verdict for JSON lines that omit the outer braces and use `'` for `"`.
 pub(crate) fn says(lines: &[&str]) -> String {
     says_with(lines, Reading::usual()).0
 }
 
-/// The same, with the note that the outcome has.
+/// Like `says`, but also returns the outcome's note.
 fn says_with(lines: &[&str], reading: Reading) -> (String, String) {
     let text: String =
         lines.iter().map(|line| format!("{{{}}}\n", line.replace('\'', "\""))).collect();
@@ -50,7 +50,8 @@ fn a_refusal_that_names_its_reason_must_have_been_right() {
     ] {
         assert_eq!(refused(&format!(",'error':{error}")).0, "register broken", "{error}");
     }
-    // Without a reason it may have failed for any, which a note says; another reason settles that.
+    // Without an error, the cause of the failure is unknown, and a note points this out. An
+    // unrelated error removes the doubt.
     let (said, note) = refused("");
     assert_eq!(said, "register held");
     assert!(note.contains("--failed-cas observe"), "{note}");
@@ -96,7 +97,7 @@ fn a_success_with_a_bad_status_is_none() {
     }
 }
 
-/// What a missing key is answered with over HTTP.
+/// HTTP services report a missing key with status 404.
 #[test]
 fn a_status_of_not_found_is_an_answer() {
     let lines = [
@@ -122,7 +123,8 @@ fn a_number_and_its_text_are_one_key_if_answers_say_so() {
     };
     assert_eq!(both("1", "'1'", "1"), "register held");
     assert_eq!(both("1", "'1'", "2"), "register broken");
-    // Where nothing says so, and it matters, somebody else has to.
+    // If the history does not settle the key's type and the verdict depends on it, the user must
+    // decide.
     assert_eq!(both("'1'", "'1'", "1"), "which type?");
     assert_eq!(both("'1'", "'1'", "2"), "register broken");
 }
@@ -179,7 +181,8 @@ fn the_client_in_an_object_is_no_part_of_the_lock() {
     assert_eq!(both("['a','L']", "['b','L']"), "owner-mutex broken");
 }
 
-/// Each says the same: y was written with x, and a later read found only x.
+/// Each encoding describes the same history: x and y were written together, and a later read found
+/// only x.
 #[test]
 fn transactions_may_be_objects() {
     let ways = [
@@ -220,7 +223,7 @@ fn transactions_may_be_objects() {
     }
 }
 
-/// A transaction that reads what it wrote itself has read nothing of others.
+/// A read of a transaction's own write creates no dependency on other transactions.
 #[test]
 fn objects_without_order_may_read_their_own_writes() {
     let value = "{'reads':{'x':1},'writes':{'x':1}}";
@@ -248,7 +251,7 @@ fn a_line_may_be_a_whole_operation() {
         assert_eq!(says(fields, apart), "register broken", "{fields:?}");
     }
     let fields = ["start", "end"];
-    // At one moment, or one during the other.
+    // The operations share a timestamp or overlap.
     assert_eq!(says(fields, [["1", "2"], ["3", "4"], ["4", "6"]]), "register broken", "one client");
     assert_eq!(says(fields, [["1", "2"], ["3", "5.5"], ["5", "6"]]), "register held");
     assert_eq!(says(fields, [["1", "2"], ["3", "null"], ["5", "6"]]), "register held");

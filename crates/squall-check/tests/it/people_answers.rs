@@ -1,8 +1,9 @@
-//! Answers as people write them: what was returned is told apart from what was asked for.
+//! Responses in user-written formats, where results must be distinguished from arguments.
 
 use crate::people::says;
 
-/// What two events say of one operation: its process, function, argument and answer.
+/// Formats an operation as an invocation and a completion, given its process, function, argument
+/// and response.
 fn operation(process: u32, f: &str, asked: &str, answered: &str) -> [String; 2] {
     let event =
         |kind: &str, value: &str| format!("'type':'{kind}','process':{process},'f':'{f}'{value}");
@@ -65,7 +66,7 @@ fn the_value_of_a_whole_operation_may_be_its_answer() {
         ),
         (&[(0, "'f':'add','value':2"), (0, "'f':'contains','value':[2,true]")], "set held"),
         (&[(0, "'f':'add','value':2"), (0, "'f':'contains','value':[2,false]")], "set broken"),
-        // Always written, and empty where nothing went wrong.
+        // The error field is always present, and empty on success.
         (
             &[
                 (0, "'f':'write','value':1,'error':''"),
@@ -77,7 +78,7 @@ fn the_value_of_a_whole_operation_may_be_its_answer() {
     ] {
         assert_eq!(lines(told), right, "{told:?}");
     }
-    // Nobody can tell these, so the file has to.
+    // These values could be arguments or results, so the file must specify which.
     for told in [
         &[(0, "'f':'acquire','value':9"), (0, "'f':'release'"), (1, "'f':'acquire','value':7")][..],
         &[(0, "'f':'put','value':5"), (0, "'f':'get-and-set','value':6")],
@@ -115,7 +116,7 @@ fn an_answer_beside_an_argument_is_one_with_keys_and_without() {
 fn a_count_is_no_value() {
     let (five, one) = (",'value':5", ",'value':1");
     let read = |value| (1, "read", "", value);
-    // How many elements there are now, and how many rows were written.
+    // The responses are the new size of the set and the number of rows written.
     let added = [(0, "add", five, one), (0, "add", ",'value':6", ",'value':2")];
     assert_eq!(all(&[added[0], added[1], read(",'value':[5,6]")]), "set-full held");
     assert_eq!(all(&[(0, "write", five, one), read(five)]), "register held");
@@ -185,7 +186,7 @@ fn an_answer_may_say_that_nothing_is_known() {
         let lines = [write(",'value':1", ",'value':1"), write(",'value':2", told), read];
         assert_eq!(all(&lines), "register held", "{told}");
     }
-    // What was taken without an answer may be gone.
+    // A dequeue that timed out may have removed an element.
     let told = [
         "'process':0,'f':'enqueue','value':1,'start':0,'end':1",
         "'process':0,'f':'enqueue','value':2,'start':2,'end':3",

@@ -1,8 +1,9 @@
-//! Fields as programs write them of their own accord, each beside a history that differs in one.
+//! Field conventions that programs commonly use, each tested with histories that differ in one
+//! field.
 
 use crate::people::says;
 
-/// Whole operations, one after the other.
+/// Checks a sequential history with one operation per line.
 fn all(operations: &[&str]) -> String {
     let line =
         |(at, told): (usize, &&str)| format!("{told},'start':{},'end':{}", 2 * at, 2 * at + 1);
@@ -78,7 +79,7 @@ fn what_was_not_there_is_told_by_a_field_of_its_own() {
     let found = |told: &str| format!("'client':'a','op':'get','key':'x',{told}");
     assert_eq!(all(&[PUT_1, &gone, &found("'value':'','found':false")]), "kv-delete held");
     assert_eq!(all(&[PUT_1, &found("'value':'','found':false"), &gone]), "kv-delete broken");
-    // From behind a cache, and still a value.
+    // A cache miss still returns a value.
     assert_eq!(all(&[PUT_1, &found("'value':'1','hit':false")]), "kv held");
 }
 
@@ -128,7 +129,7 @@ fn the_field_that_says_most_tells_how_a_request_ended() {
     ] {
         assert_eq!(all(&[&write(told), read]), right, "{told}");
     }
-    // Whoever goes on after a time-out is another client from then on.
+    // A client that continues after a timeout is treated as a new client.
     let lines = [
         write("'status':'timeout'"),
         "'client':'a','op':'write','value':2,'status':'rejected'".to_owned(),
@@ -144,7 +145,7 @@ fn what_comes_back_may_be_called_as_what_was_given() {
         let lines = [job("p", "enqueue", "'item':'u'"), job("c", "dequeue", told)];
         assert_eq!(all(&lines.each_ref().map(String::as_str)), right);
     }
-    // A program that leaves out what is 0.
+    // The program omits fields whose value is zero.
     let lines = [job("a", "write", "'value':5"), job("a", "write", "'key':'y'")];
     let said = all(&lines.each_ref().map(String::as_str));
     assert_eq!(said, "this `write` has no `value`: write what it was given");
@@ -162,7 +163,7 @@ fn an_answer_may_have_more_than_its_value() {
     let id = |id: u32| format!("'op':'generate','result':{{'id':{id},'node':'n{id}'}}");
     assert_eq!(both(&id(5), &id(6)), "unique-ids held");
     assert_eq!(both(&id(5), &id(5)), "unique-ids broken");
-    // Whoever got no token has not got the lock.
+    // An acquire that returns no token did not get the lock.
     let acquired = "'op':'acquire','result':1";
     assert_eq!(both(acquired, "'op':'acquire','result':null"), "fenced held");
     assert_eq!(both(acquired, "'op':'acquire','result':2"), "fenced broken");

@@ -1,4 +1,4 @@
-//! Ways to place keys on servers, and what is said of each.
+//! Strategies for placing keys on servers, and the verdict for each.
 
 use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
@@ -6,8 +6,8 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::simulated::Chance;
 use crate::strangers;
 
-/// So many keys among three servers, among four, and among three again. `place` gets a key and a
-/// number of servers.
+/// Places `keys` keys on three servers, then four, then three again. `place` maps a key and a
+/// server count to a server.
 fn history(keys: u64, mut place: impl FnMut(u64, usize) -> usize) -> History {
     let mut history = History::default();
     let name = |server: usize| Value::from(format!("s{server}"));
@@ -26,13 +26,13 @@ fn history(keys: u64, mut place: impl FnMut(u64, usize) -> usize) -> History {
     history
 }
 
-/// Rendezvous hashing: the server that scores highest with the key.
+/// Rendezvous hashing: returns the server with the highest score for the key.
 fn highest(key: u64, count: usize) -> usize {
     let score = |server: &usize| Chance(key * 1_000 + *server as u64).below(1 << 30);
     (0..count).max_by_key(score).expect("there are servers")
 }
 
-/// One of an odd seed may put a key anywhere.
+/// Generates a placement history. With an odd seed, some keys may be placed at random.
 pub(crate) fn any(seed: u64) -> History {
     let mut chance = Chance(seed);
     history(3, |key, count| match seed % 2 == 1 && chance.below(4) == 0 {

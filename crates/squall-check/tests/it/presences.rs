@@ -1,11 +1,11 @@
-//! Presence: who must be shown, who must not, and when nobody can tell.
+//! Tests the presence checker: when a user must be listed, must not be listed, or may be either.
 
 use squall_check::{FaultSpan, presence};
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::simulated::Chance;
 
-/// An operation of a client that takes a tenth of a second.
+/// Appends a client operation that takes 100 ms.
 fn add(history: &mut History, client: i64, seconds: u64, f: &'static str, told: &[&str]) {
     let asked = if f == "alive" { Value::record([("user", told[0].into())]) } else { Value::Nil };
     let answer = match f {
@@ -19,7 +19,8 @@ fn add(history: &mut History, client: i64, seconds: u64, f: &'static str, told: 
     }
 }
 
-/// Somebody is there for some seconds, and then is not. One of an odd seed may be shown wrongly.
+/// Generates a history in which a user is online for a few seconds and then leaves. With an odd
+/// seed, the user's status may be reported incorrectly.
 pub(crate) fn any(seed: u64) -> History {
     let chance = &mut Chance(seed);
     let mut history = History::default();
@@ -38,7 +39,7 @@ pub(crate) fn any(seed: u64) -> History {
 #[test]
 fn who_is_there_is_shown_and_nobody_else() {
     for (asked_at, shown, says) in [
-        // News may take a while.
+        // Updates may take a while to propagate.
         (1, &[][..], "not exercised "),
         (3, &["ann"], "not exercised "),
         (3, &[], "broken not-shown"),

@@ -1,5 +1,5 @@
-//! Work queues: right ones under everything that can happen to requests and workers, and wrong ones
-//! that must be named.
+//! Tests the work queue checker: a correct queue must pass whatever happens to requests and
+//! workers, and each injected bug must be reported.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use squall_history::{Event, History, Kind, Process, Value};
 use crate::generate::seeds;
 use crate::simulated::Chance;
 
-/// What a queue does wrong.
+/// A bug injected into the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mistake {
     HandOutReserved,
@@ -66,7 +66,7 @@ struct Job {
     is_dead: bool,
 }
 
-/// A queue that does one thing after the other.
+/// A simulated queue that handles requests sequentially.
 struct Queue {
     jobs: Vec<Job>,
     token: i64,
@@ -81,7 +81,7 @@ enum Asked {
     DeadLetters,
 }
 
-/// What comes back: a value, or the name of an error.
+/// A response: a value or an error name.
 type Answer = Result<Value, &'static str>;
 
 fn int(int: u64) -> Value {
@@ -225,12 +225,12 @@ impl Queue {
     }
 }
 
-/// A client, and what it does.
+/// A client and its current state.
 #[derive(Clone, Debug, Default)]
 struct Client {
     process: i64,
     held: Option<(i64, i64, i64)>,
-    /// What it has asked, when that takes effect, when it is answered, and with what.
+    /// The pending request, the time it takes effect, the time of its response, and the response.
     asked: Option<(Asked, u64, u64, Option<Answer>)>,
 }
 
@@ -268,21 +268,21 @@ fn draw(chance: &mut Chance, client: &Client, next_value: &mut i64) -> Option<As
     if chance.below(5) < 2 {
         return Some(Asked::Dequeue { lease_ms: 20 });
     }
-    // Now and then somebody enqueues a job again.
+    // Occasionally enqueue the same job again.
     let value = if *next_value > 1 && chance.below(5) == 0 { *next_value - 1 } else { *next_value };
     *next_value = (*next_value).max(value + 1);
     let delay_ms = if value % 4 == 0 { 30 } else { 0 };
     Some(Asked::Enqueue { value, priority: value / 2 % 2, delay_ms })
 }
 
-/// What clients see of a queue with a mistake, or without.
+/// Generates the client history of a queue, optionally with an injected bug.
 pub(crate) fn history(seed: u64, mistake: Option<Mistake>) -> History {
     let (chance, mut history) = (&mut Chance(seed), History::default());
     let mut queue = Queue { jobs: Vec::new(), token: 0, mistake };
     let mut clients: Vec<Client> =
         (0..4).map(|process| Client { process, ..Client::default() }).collect();
     let mut next_value = 1;
-    // Whoever is not answered excuses much: of wrong queues more is heard.
+    // Lost responses can mask a bug, so buggy queues lose fewer of them.
     let losses = if mistake.is_some() { 150 } else { 20 };
     for now_ms in 0..=MAIN_MS {
         for client in &mut clients {
@@ -327,7 +327,7 @@ pub(crate) fn history(seed: u64, mistake: Option<Mistake>) -> History {
     history
 }
 
-/// In the end somebody does what is left, and looks at the dead letters.
+/// Runs the final phase: one client processes the remaining jobs and reads the dead-letter queue.
 fn drain(history: &mut History, queue: &mut Queue) {
     let mut now_ms = MAIN_MS + 1_000;
     let mut ask = |now_ms: u64, asked: &Asked| {
@@ -350,7 +350,7 @@ fn drain(history: &mut History, queue: &mut Queue) {
     ask(now_ms, &Asked::DeadLetters).ok();
 }
 
-/// Every other history is one of some wrong queue.
+/// Returns the history of a correct queue for an even seed, and of a buggy one for an odd seed.
 pub(crate) fn any(seed: u64) -> History {
     let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
     history(seed, (seed % 2 == 1).then_some(wrong))

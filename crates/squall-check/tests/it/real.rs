@@ -1,12 +1,12 @@
-//! Real histories with known verdicts. *Unknown* is no agreement.
+//! Real histories with known verdicts. An *unknown* verdict counts as a mismatch.
 
 use std::path::{Path, PathBuf};
 
 use squall_check::{Verdict, consistency, isolation, linear};
 use squall_history::formats::{edn, etcd_log};
 
-/// `$HISTORIES_DIR`, else `../shared/data/histories` beside the workspace; `None`, with a message,
-/// if there is none.
+/// Returns `$HISTORIES_DIR`, or `../shared/data/histories` relative to the workspace. Prints a
+/// message and returns `None` if the directory does not exist.
 #[expect(clippy::print_stdout, reason = "a skipped test must say so")]
 fn histories() -> Option<PathBuf> {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data/histories");
@@ -104,7 +104,7 @@ fn what_is_said_about_the_small_ones() {
     }
 }
 
-/// The example of the paper about Elle.
+/// The example from the Elle paper.
 #[test]
 fn transactions_that_missed_what_another_saw() {
     let Some(folder) = histories().map(|folder| folder.join("elle")) else { return };

@@ -1,4 +1,4 @@
-//! What each broken history of registers must be called, and how it is told.
+//! The anomaly class and explanation reported for each invalid rw-register history.
 
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
@@ -25,14 +25,14 @@ fn linearizable_keys() -> Registers {
     Registers { linearizable_keys: true, ..Registers::usual() }
 }
 
-/// Transactions at one moment, the classes that they are, and the weakest models that these rule
+/// Concurrent transactions, their anomaly classes, and the weakest models that those classes rule
 /// out.
 type Case = (&'static [&'static str], &'static [&'static str], &'static [&'static str]);
 
 const CASES: &[Case] = &[
-    // Each read the other's write.
+    // Each transaction reads the other's write.
     (&["[[:w :x 1] [:r :y 1]]", "[[:w :y 1] [:r :x 1]]"], &["G1c"], &["read-committed"]),
-    // Each wrote over the other's write, on one of two keys.
+    // Each transaction overwrites the other's write on one of two keys.
     (
         &[
             "[[:r :x nil] [:w :x 1] [:r :y 2] [:w :y 1]]",
@@ -41,21 +41,21 @@ const CASES: &[Case] = &[
         &["G0"],
         &["read-committed"],
     ),
-    // Both read both keys empty, each writes the other's.
+    // Each transaction reads an empty key and writes the key that the other read.
     (&["[[:r :x nil] [:w :y 1]]", "[[:r :y nil] [:w :x 1]]"], &["G2-item"], &["repeatable-read"]),
-    // A reader saw one of two writes of a transaction.
+    // A reader sees only one of a transaction's two writes.
     (
         &["[[:w :x 1] [:w :y 1]]", "[[:r :x 1] [:r :y nil]]"],
         &["G-single-item"],
         &["consistent-view", "repeatable-read"],
     ),
-    // Readers saw two writes in opposite order.
+    // Two readers see two writes in opposite orders.
     (
         &["[[:w :x 1]]", "[[:w :y 1]]", "[[:r :x 1] [:r :y nil]]", "[[:r :x nil] [:r :y 1]]"],
         &["G-nonadjacent-item"],
         &["repeatable-read", "snapshot-isolation"],
     ),
-    // Two transactions read a version, and both replaced it.
+    // Two transactions read the same version, and both overwrite it.
     (
         &["[[:r :x nil] [:w :x 1]]", "[[:r :x nil] [:w :x 2]]"],
         &["G2-item", "lost-update"],
@@ -63,7 +63,7 @@ const CASES: &[Case] = &[
     ),
     (&["[[:r :x 1] [:w :x 1]]"], &["future-read"], &["read-committed"]),
     (&["[[:w :x 1] [:r :x nil]]"], &["internal"], &["read-atomic"]),
-    // A reader saw a version and then another one.
+    // A reader sees two different versions of a key.
     (
         &["[[:w :x 1]]", "[[:r :x 1] [:r :x nil]]"],
         &["G-single-item", "internal"],
@@ -74,13 +74,14 @@ const CASES: &[Case] = &[
         &["G-single-item", "internal"],
         &["consistent-view", "read-atomic", "repeatable-read"],
     ),
-    // Whichever of the two came first, the reader missed a write that it also saw.
+    // Whichever write came first, the reader both missed and saw the later one.
     (
         &["[[:w :x 7]]", "[[:w :x 8]]", "[[:r :x 7] [:r :x 8]]"],
         &["G-single-item", "internal"],
         &["consistent-view", "read-atomic", "repeatable-read"],
     ),
-    // It saw another's write in place of its own, and missed the other write of that transaction.
+    // A transaction reads another's write instead of its own, but misses that transaction's second
+    // write.
     (
         &["[[:w :x 1] [:w :y 1]]", "[[:w :x 2] [:r :x 1] [:r :y nil]]"],
         &["G-single-item", "internal"],
@@ -88,7 +89,7 @@ const CASES: &[Case] = &[
     ),
     (&["[[:r :x 7]]"], &["thin-air-read"], &["read-committed"]),
     (&["[[:w :x 1] [:w :x 2]]", "[[:r :x 1]]"], &["G1b"], &["read-committed"]),
-    // Each replaced what the other had written: one of them comes before itself.
+    // Each transaction overwrites the other's value, so the version order is cyclic.
     (
         &["[[:r :x 1] [:w :x 2]]", "[[:r :x 2] [:w :x 1]]"],
         &["G1c", "cyclic-versions"],
@@ -143,7 +144,7 @@ fn what_failed_must_not_be_seen() {
     assert_eq!(names(&outcome), ["G1a"]);
     let title = "T2 read 1 in key :x, which T1 wrote, but T1 failed";
     assert_eq!(outcome.anomalies[0].title, title);
-    // Nor what was there at first, but that is no reason to blame an unknown one.
+    // A write with an unknown outcome may have committed, so reading it is allowed.
     let history = serial(&[(0, Kind::Info, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
     assert_eq!(usual(&history, "strict-serializable").verdict, Verdict::Held);
 }
@@ -180,7 +181,8 @@ fn older_versions_by_process_and_by_time() {
         assert_eq!(names(&outcome), [class]);
         assert_eq!(usual(&serial(&txns(reader)), "serializable").verdict, Verdict::Held);
     }
-    // A key goes back to an older value: seen only if keys are assumed to be linearizable.
+    // A key reverts to an older value. This is detected only if keys are assumed to be
+    // linearizable.
     let back = serial(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 2]]"),
@@ -194,10 +196,10 @@ fn older_versions_by_process_and_by_time() {
                  linearizable";
     assert_eq!(outcome.anomalies[0].title, title);
     assert_eq!(keywords(&outcome, "assumed"), ["linearizable-keys"]);
-    // By processes alone nothing is wrong.
+    // Process order alone shows no anomaly.
     let sequential = Registers { sequential_keys: true, ..Registers::usual() };
     assert_eq!(judge(&back, "serializable", &sequential).verdict, Verdict::Held);
-    // Somebody knows the order.
+    // The user supplies the version order.
     let order = vec![(value(":x"), vec![value("2"), value("1")])];
     let given = Registers { version_order: order, ..Registers::usual() };
     let outcome = judge(&back, "strict-serializable", &given);
@@ -207,7 +209,8 @@ fn older_versions_by_process_and_by_time() {
     assert!(edges.any(|edge| edge.why == why), "{outcome:#?}");
 }
 
-/// Of a value that was written twice a given order does not say which write it means.
+/// If a value was written twice, a user-supplied version order does not identify which write it
+/// refers to.
 #[test]
 fn a_given_order_of_values_that_come_twice() {
     let judged = |other: &str| {
@@ -220,7 +223,7 @@ fn a_given_order_of_values_that_come_twice() {
     assert_eq!(judged("[[:w :x 5]]"), Verdict::Unknown);
 }
 
-/// What follows from reads that precede writes says nothing below read-committed.
+/// The inference that writes follow reads does not apply to models weaker than read committed.
 #[test]
 fn read_uncommitted_is_not_judged_by_what_it_does_not_promise() {
     let history = together(CASES[1].0);
@@ -228,7 +231,7 @@ fn read_uncommitted_is_not_judged_by_what_it_does_not_promise() {
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec![]));
     let outcome = usual(&history, "read-committed");
     assert_eq!(outcome.verdict, Verdict::Broken);
-    // What needs no assumption is told without one.
+    // Edges that need no assumption are explained without one.
     let told: Vec<&str> = outcome.anomalies[0].edges.iter().map(|edge| &*edge.why).collect();
     let [x, y] =
         [("T2", "T1's 1", ":x", 2), ("T1", "T2's 2", ":y", 1)].map(|(who, what, key, then)| {
@@ -246,13 +249,13 @@ fn what_was_there_at_first() {
     let initial = vec![(value(":x"), value("3"))];
     let known = Registers { initial, ..Registers::usual() };
     assert_eq!(judge(&history, "strict-serializable", &known).verdict, Verdict::Held);
-    // Then it must not come back.
+    // The initial value must not reappear after a write.
     let back = serial(&[(1, Kind::Ok, "[[:w :x 4]]"), (0, Kind::Ok, "[[:r :x 3]]")]);
     let outcome = judge(&back, "strict-serializable", &known);
     assert_eq!(names(&outcome), ["G-single-item-realtime"]);
 }
 
-/// Keys and values of several kinds are different ones, and nothing fails on them.
+/// Keys and values of different types are distinct, and the checker handles them all.
 #[test]
 fn keys_and_values_of_any_kind() {
     for [a, b] in [["1", "\"1\""], [":x", "\"x\""], ["9223372036854775807", "9223372036854775808"]]
@@ -268,7 +271,7 @@ fn keys_and_values_of_any_kind() {
     }
 }
 
-/// An answer to a part of what was asked is none.
+/// A response that covers only part of the transaction is a mismatch.
 #[test]
 fn a_truncated_transaction_is_no_answer() {
     let mut history = serial(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
@@ -281,7 +284,7 @@ fn a_truncated_transaction_is_no_answer() {
 
 #[test]
 fn what_cannot_be_decided() {
-    // No order in real time explains the read, and who wrote what it lacks is not known.
+    // No real-time order explains the read, but the missing value has no unique writer.
     let twice = serial(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
@@ -291,14 +294,15 @@ fn what_cannot_be_decided() {
     let reason = outcome.reason.expect("a reason");
     assert_eq!((outcome.verdict, reason.code.as_str()), (Verdict::Unknown, "values-not-unique"));
     assert_eq!(reason.numbers, [("first", 1), ("second", 3)]);
-    // The rest is judged nevertheless.
+    // The rest of the history is still checked.
     let broken = serial(&[
         (0, Kind::Ok, "[[:w :x 1] [:w :y 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
         (2, Kind::Ok, "[[:r :x 1] [:r :y nil]]"),
     ]);
     assert_eq!(names(&usual(&broken, "strict-serializable")), ["G-single-item-realtime"]);
-    // Two who replaced what they read, but perhaps not the same.
+    // Two transactions overwrite the value that they read, but may have read different versions of
+    // it.
     let replaced = serial(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
@@ -306,21 +310,21 @@ fn what_cannot_be_decided() {
         (3, Kind::Ok, "[[:r :x 1] [:w :x 3]]"),
     ]);
     assert_eq!(names(&usual(&replaced, "serializable")), [""; 0]);
-    // Nil was there at first.
+    // Nil is also the initial value.
     let nil = serial(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x nil]]"),
         (2, Kind::Ok, "[[:r :x nil]]"),
     ]);
     assert_eq!(usual(&nil, "strict-serializable").verdict, Verdict::Held);
-    // Whoever fails and tries again is not two writers.
+    // A failed write and its retry do not count as two writers.
     let again = serial(&[
         (0, Kind::Fail, "[[:w :x 1]]"),
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:r :x 1]]"),
     ]);
     assert_eq!(usual(&again, "strict-serializable").verdict, Verdict::Held);
-    // Too large a graph keeps nobody from seeing what can be seen without.
+    // Anomalies that need no graph are still found when the graph is too large.
     let small = Options { edges_max: 0, ..Options::strict_serializable() };
     let verdict = |history: &History| {
         let outcome = rw_register(history, &small, &Registers::usual());
@@ -340,13 +344,14 @@ fn what_cannot_be_decided() {
     }
 }
 
-/// Sessions without real time can be broken by what needs none, and held by no model that does.
+/// A history without real time can show violations that do not depend on it, but cannot confirm a
+/// model that requires it.
 #[test]
 fn histories_without_real_time() {
     let good = plume::read(b"w(1,7,0,0)\nr(1,7,1,3)\n").expect("a history").history;
     let fractured = plume::read(b"w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n");
     let fractured = fractured.expect("a history").history;
-    // Session 1 read the old version; in the file that comes after the write.
+    // Session 1 reads the old version, although the read follows the write in the file.
     let late = plume::read(b"w(1,7,0,0)\nr(1,0,1,3)\nr(1,7,1,4)\n").expect("a history").history;
     for (history, model, verdict) in [
         (&good, "strict-serializable", Verdict::NotExercised),
@@ -367,7 +372,7 @@ fn histories_without_real_time() {
         let code = outcome.reason.map(|reason| reason.code.as_str());
         assert_eq!(code == Some("no-real-time"), verdict == Verdict::NotExercised);
     }
-    // Whatever is named instead can be held without real time.
+    // Every suggested alternative model can be confirmed without real time.
     for model in Model::all().filter(|model| model.needs_real_time()) {
         let judge = |model| {
             let options = Options { has_real_time: false, ..Options::models([model]) };
@@ -380,8 +385,8 @@ fn histories_without_real_time() {
     }
 }
 
-/// Who wrote 2 did not read what that replaced. With few transactions all orders are tried; with
-/// many of them the verdict says what is left open.
+/// The write of 2 is blind: its transaction did not read the previous value. With few transactions,
+/// all orders are tried; with many, a note reports what remains undecided.
 #[test]
 fn blind_writes_are_ordered_or_told() {
     let judge = |txns: &[&str]| {
@@ -403,7 +408,7 @@ fn blind_writes_are_ordered_or_told() {
     assert!(said.starts_with("the order of one write is only partly known"), "{said}");
 }
 
-/// A right history in which one read is changed to something that is wrong.
+/// Changes one read in a valid history to a wrong value.
 #[test]
 fn random_reads_that_are_changed() {
     let mut runner = TestRunner::deterministic();
@@ -429,7 +434,8 @@ fn random_reads_that_are_changed() {
     }
 }
 
-/// The last read that can be changed in a way, and what it must be called.
+/// Applies mutation `how` to the last suitable read. Returns the history and the expected anomaly
+/// classes.
 fn changed(right: &History, how: usize) -> Option<(History, &'static [&'static str])> {
     let ops = right.operations().list;
     let ok = || ops.iter().filter(|op| op.outcome() == Kind::Ok);
@@ -463,7 +469,8 @@ fn changed(right: &History, how: usize) -> Option<(History, &'static [&'static s
                     .filter(|value| !mops.iter().any(|mop| mop.2 == value)),
                 2 => Some(Value::Int(999)),
                 3 => Some(Value::Int(998)),
-                // Nothing, although the version that was read had been there before.
+                // Return nil, although the version that was read existed before this transaction
+                // began.
                 _ => (!old.is_nil()
                     && ok().any(|other| {
                         other.end.is_some_and(|end| end < op.start)

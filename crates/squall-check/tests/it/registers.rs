@@ -1,5 +1,5 @@
-//! Transactions of registers against brute force: orders of all transactions, and the definitions
-//! of every anomaly looked at one by one.
+//! Compares the rw-register checker with brute force: all transaction orders, and a direct
+//! implementation of each anomaly's definition.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use crate::transactions::{
     time,
 };
 
-/// Which assumptions are made beside the usual source.
+/// Additional assumptions about version order: sequential keys and linearizable keys.
 const ASSUMPTIONS: [(bool, bool); 4] = [(false, false), (true, false), (false, true), (true, true)];
 
 fn registers((sequential_keys, linearizable_keys): (bool, bool)) -> Registers {
@@ -27,7 +27,7 @@ fn names(outcome: &Outcome) -> BTreeSet<String> {
     outcome.anomalies.iter().map(|anomaly| anomaly.class.name.to_owned()).collect()
 }
 
-/// What a transaction read of a key from outside, and what it wrote to it last.
+/// A transaction's external read of a key, and its last write to that key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Touch {
     key: Value,
@@ -51,8 +51,8 @@ fn touches(op: &Operation<'_>) -> Vec<Touch> {
     touches
 }
 
-/// What a transaction read of a key: first, and later if it had not written that itself. With what
-/// it wrote to the key last, if that came after it.
+/// Returns a transaction's first read of each key and any later reads of values that it did not
+/// write, each with its last subsequent write to the key.
 fn reads(op: &Operation<'_>) -> Vec<Touch> {
     let mops = mops(op);
     let read = |(at, &(writes, key, value)): (usize, &(bool, &Value, &Value))| {
@@ -69,13 +69,13 @@ fn reads(op: &Operation<'_>) -> Vec<Touch> {
     mops.iter().enumerate().filter_map(read).collect()
 }
 
-/// The definitions, over all pairs of everything.
+/// A reference checker that applies the definitions to all pairs of operations.
 struct Oracle<'h> {
     ops: Vec<Operation<'h>>,
     failed: Vec<Operation<'h>>,
 }
 
-/// That a version of a key comes before another.
+/// A key and two of its versions, the first of which precedes the second.
 type Order = (Value, Value, Value);
 
 impl<'h> Oracle<'h> {
@@ -112,7 +112,7 @@ impl<'h> Oracle<'h> {
         all.filter(|order| order.1 != order.2).collect()
     }
 
-    /// What is touched by transactions that come one after the other.
+    /// Returns the version orders implied by transactions that `comes_before` orders.
     fn keys(&self, comes_before: impl Fn(usize, usize) -> bool) -> BTreeSet<Order> {
         let mut orders = self.steps();
         for a in 0..self.ops.len() {
@@ -132,7 +132,7 @@ impl<'h> Oracle<'h> {
         orders
     }
 
-    /// The order of versions, and whether some source had to be left out.
+    /// Returns the version order, and whether any source of ordering had to be discarded.
     fn versions(&self, (sequential, linearizable): (bool, bool)) -> (BTreeSet<Order>, bool) {
         let is_ok = |op: usize| self.ops[op].outcome() == Kind::Ok;
         let process = |op: usize| &self.ops[op].invocation.process;
@@ -180,7 +180,7 @@ impl<'h> Oracle<'h> {
             let writer = touch.read.and_then(|read| self.writer(&touch.key, &read));
             kinds.extend((writer == Some(a)).then_some('r'));
         }
-        // Of two versions that were read, one comes after the other; no matter which.
+        // If a transaction reads two versions, one must follow the other; it does not matter which.
         for first in reads(&self.ops[a]) {
             for second in reads(&self.ops[a]).into_iter().filter(|read| read.key == first.key) {
                 let [one, other] = [&first, &second]
@@ -204,7 +204,7 @@ impl<'h> Oracle<'h> {
         classes_of(&edges)
     }
 
-    /// The anomalies that need no graph.
+    /// Returns the anomalies that can be found without a dependency graph.
     fn alone(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
         for op in self.ok() {
@@ -231,7 +231,7 @@ impl<'h> Oracle<'h> {
                 is("G1b", !is_last && !is_own);
             }
         }
-        // The first read of a key, and a write after it.
+        // Find each first read of a key that is followed by a write.
         let updates: Vec<(Value, Value)> = self
             .ok()
             .flat_map(|op| {
@@ -271,8 +271,8 @@ fn has_circle(orders: &BTreeSet<Order>, key: &Value) -> bool {
     }
 }
 
-/// A strictly serializable store is never blamed, whatever is assumed; and who is blamed has no
-/// explanation.
+/// Asserts soundness under every assumption: a strictly serializable store is accepted, and a
+/// rejected history has no valid order.
 fn is_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
     let history = history(Family::RwRegister, steps, 6, is_right);
     let is_explained = is_strictly_serializable(Family::RwRegister, &history);
@@ -288,7 +288,7 @@ fn is_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
     Ok(is_broken)
 }
 
-/// The same steps, but every write is of a key that was read before, and nothing ends unknown.
+/// Rewrites the steps so that every write follows a read of its key and no outcome is unknown.
 fn careful(steps: &[Step]) -> Vec<Step> {
     let careful = |step: &Step| {
         let read_first =
@@ -302,7 +302,7 @@ fn careful(steps: &[Step]) -> Vec<Step> {
     steps.iter().map(careful).collect()
 }
 
-/// What is found is what the definitions say, and rules out the same models.
+/// Asserts that the reported anomalies match the definitions and rule out the same models.
 fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, TestCaseError> {
     let oracle = Oracle::of(history);
     let outcome = rw_register(history, &Options::strict_serializable(), &registers(assumed));
@@ -316,7 +316,8 @@ fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, 
         (oracle.cycles(&versions), alone)
     };
     let (mut there, mut alone) = all(assumed);
-    // What is asked for makes each key linearizable; what only that shows needs real time.
+    // The requested model makes each key linearizable. Anomalies that follow only from this are
+    // real-time anomalies.
     if there.is_empty() && alone.is_empty() {
         (there, alone) = all((assumed.0, true));
         let in_real_time =
@@ -325,7 +326,7 @@ fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, 
     }
     let found = names(&outcome);
     let told = || format!("{:#?}\n{:?}", outcome.anomalies, history.events);
-    // Where no cycle of known dependencies shows it, trying all orders does.
+    // If the known dependencies form no cycle, the violation is found by trying all orders.
     if found.iter().eq(["not-linearizable"]) {
         prop_assert!(there.is_empty() && alone.is_empty(), "{:?} {:?} {}", there, alone, told());
         prop_assert!(!is_strictly_serializable(Family::RwRegister, history), "{}", told());
@@ -336,7 +337,7 @@ fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, 
     let (cycles, others): (BTreeSet<_>, BTreeSet<_>) = found.into_iter().partition(is_cycle);
     prop_assert_eq!(&others, &alone, "{}", told());
     prop_assert!(cycles.is_subset(&there), "{:?} {:?} {}", cycles, there, told());
-    // A version that nobody may have written hides what comes behind it.
+    // A version with no valid writer hides the versions that follow it.
     if !alone.contains("G1a") && !alone.contains("thin-air-read") {
         let refuted = |classes: &BTreeSet<String>| {
             let ruled_out = ruled_out(classes.iter().map(String::as_str));
@@ -371,7 +372,7 @@ proptest! {
         let steps = careful(&steps);
         for is_right in [true, false] {
             let history = history(Family::RwRegister, &steps, 5, is_right);
-            // What an open transaction read is not known.
+            // The reads of a transaction with an unknown outcome are not recorded.
             if history.operations().list.iter().any(|op| op.outcome() == Kind::Info) {
                 continue;
             }

@@ -1,5 +1,5 @@
-//! Echo, answers, statistics and availability against their rules, read out quantifier by
-//! quantifier over the calls that a history is made of.
+//! Compares the echo, answers, statistics and availability checkers with literal implementations of
+//! their rules over a history's calls.
 
 use proptest::prelude::*;
 use squall_check::statistics::{self, Target};
@@ -10,17 +10,17 @@ use crate::generate::cases;
 
 const FUNCTIONS: [&str; 4] = ["echo", "read", "cas", "crash"];
 
-/// One call of a client of its own.
+/// A call, made by a client that makes no other calls.
 #[derive(Clone, Debug)]
 struct Call {
     f: &'static str,
     sent: Value,
     begin: u64,
-    /// How and when it ended, if it did.
+    /// The outcome and completion time, if the call completed.
     end: Option<(Kind, u64)>,
     got: Value,
     error: Option<&'static str>,
-    /// Whether a text stands beside the name of the error.
+    /// Whether the error name is accompanied by a message.
     has_text: bool,
 }
 
@@ -56,13 +56,13 @@ fn call() -> impl Strategy<Value = Call> {
     let end = prop::option::weighted(0.9, (kind, 0..3_u64));
     (f, sent, 0..8_u64, end, got, error).prop_map(|(f, sent, begin, end, got, error)| {
         let end = end.map(|(kind, after)| (kind, begin + after));
-        // What succeeds has no error.
+        // A successful call has no error.
         let name = error.0.filter(|_| !matches!(end, Some((Kind::Ok, _))));
         Call { f, sent, begin, end, got, error: name, has_text: error.1 }
     })
 }
 
-/// A few calls, in order of their begin.
+/// Generates a few calls, sorted by start time.
 fn calls() -> impl Strategy<Value = Vec<Call>> {
     prop::collection::vec(call(), 0..7).prop_map(|mut calls| {
         calls.sort_by_key(|call| call.begin);
@@ -80,7 +80,7 @@ fn some_functions() -> impl Strategy<Value = Vec<&'static str>> {
     prop::sample::subsequence(FUNCTIONS.to_vec(), 0..3)
 }
 
-/// The history of the calls, with a nemesis that nobody should count.
+/// Builds the history of the calls, plus a nemesis event that the checkers must ignore.
 fn history(calls: &[Call]) -> History {
     let mut events = vec![Event::new(Kind::Info, Process::NEMESIS, "start", Value::Nil)];
     for (client, call) in (0..).zip(calls) {
@@ -108,19 +108,19 @@ fn names(functions: &[&'static str]) -> Vec<squall_history::Name> {
     functions.iter().map(|&f| f.into()).collect()
 }
 
-/// What `by-f` says about a function.
+/// Returns the `by-f` entry for function `f`.
 fn of_f<'o>(outcome: &'o Outcome, f: &str) -> Option<&'o Value> {
     outcome.result.get("by-f").expect("a map").get(f)
 }
 
-/// Whether a success of `f` is to be expected of a run, and is there.
+/// Returns whether `f` succeeded at least once or is exempt from having to succeed.
 fn is_counted(calls: &[Call], f: &str, refusals_count: &[&str]) -> bool {
     let mut mine = calls.iter().filter(|call| call.f == f);
     let is_refusal = |call: &Call| refusals_count.contains(&f) && call.has_ended(Kind::Fail);
     f == "crash" || mine.any(|call| call.is_ok() || is_refusal(call))
 }
 
-/// Whether anybody answered: a success, a refusal, or any error but a timeout.
+/// Returns whether the call got a response: a success, a refusal or any error other than a timeout.
 fn is_answered(call: &Call) -> bool {
     match (call.end, call.error) {
         (None, _) => false,
@@ -134,7 +134,7 @@ fn answers_of_f(calls: &[Call], f: &str, faults: &[FaultSpan], refusals: &[&str]
     let mine: Vec<&Call> = calls.iter().filter(|call| call.f == f).collect();
     let is_definite =
         |call: &&Call| matches!(call.error, None | Some("abort" | "precondition-failed"));
-    // Nobody knows how long the client of an open call would have waited.
+    // A pending call has no known deadline, so only its start time is considered.
     let is_spared = |call: &&Call| {
         let end = call.end.map_or(call.begin, |(_, end)| end);
         faults.iter().all(|fault| end < fault.begin_ns || fault.end_ns < call.begin)
@@ -152,7 +152,8 @@ fn answers_of_f(calls: &[Call], f: &str, faults: &[FaultSpan], refusals: &[&str]
 proptest! {
     #![proptest_config(cases(300))]
 
-    /// Every answer carries what was sent and is no error, and every call without one met a fault.
+    /// Every response must echo the request without an error, and every unanswered call must
+    /// overlap a fault.
     #[test]
     fn echo_agrees_with_its_rule(calls in calls(), faults in faults()) {
         let outcome = echo::check(&history(&calls), &echo::Options { faults: faults.clone() });
@@ -184,8 +185,8 @@ proptest! {
         prop_assert_eq!(outcome.result.get("errors"), Some(&Value::from(wrong)));
     }
 
-    /// Every function that was promised or called was answered once, or was called under faults
-    /// only.
+    /// Every required or called function must get at least one response, unless it was called only
+    /// during faults.
     #[test]
     fn answers_agree_with_their_rule(
         calls in calls(),
@@ -199,7 +200,7 @@ proptest! {
             faults: faults.clone(),
         };
         let outcome = answers::check(&history(&calls), &options);
-        // Nobody is asked by a client that gives up.
+        // A client crash sends no request.
         let calls: Vec<Call> = calls.into_iter().filter(|call| call.f != "crash").collect();
         let is_judged =
             |f: &&str| functions.contains(f) || calls.iter().any(|call| call.f == *f);
@@ -225,7 +226,7 @@ proptest! {
         }
     }
 
-    /// Every function that was called succeeded once, or need not.
+    /// Every called function must succeed at least once, unless it is exempt.
     #[test]
     fn statistics_agree_with_their_rule(calls in calls(), refusals in some_functions()) {
         let outcome = statistics::check(&history(&calls), &names(&refusals));
@@ -254,7 +255,7 @@ proptest! {
         }
     }
 
-    /// Of every million calls at least so many succeeded.
+    /// The share of successful calls must be at least `millionths` parts per million.
     #[test]
     fn availability_agrees_with_its_rule(
         calls in calls(),
@@ -273,7 +274,7 @@ proptest! {
             let outcome = statistics::availability(&history, target);
             prop_assert_eq!(outcome.verdict == Verdict::Held, is_met);
             prop_assert_eq!(outcome.verdict == Verdict::Broken, !is_met);
-            // The greatest number of eight digits that is not too large.
+            // The fraction is rounded down to eight decimal places.
             let text = outcome.result.get("ok-fraction").expect("a number").to_json();
             let (whole, part) = text.split_once('.').expect("a fraction");
             let digits: usize = format!("{whole}{part:0<8}").parse().expect("digits");

@@ -1,5 +1,5 @@
-//! Ids that grow and have no gaps, counters that only grow, replies to other requests: rules about
-//! what one client sees after another, read out quantifier by quantifier.
+//! Compares checkers with literal implementations of their per-client rules: increasing and gapless
+//! IDs, grow-only counters, and mismatched responses.
 
 use squall_check::{Outcome, Verdict, bank, counter, kafka, set_full, unique_ids};
 use squall_history::formats::edn;
@@ -8,8 +8,9 @@ use squall_history::{Event, History, Kind, Operation, Process, Value};
 use crate::generate::{Changed, seeds};
 use crate::simulated::Chance;
 
-/// Up to `ops` operations of three clients, each on its node. `ask` gives function and argument,
-/// `answer` what comes back; an eighth of the operations end unknown, as many fail.
+/// Generates up to `ops` operations by three clients, each on its own node. `ask` supplies the
+/// request and `answer` the response. One in eight operations has an unknown outcome, and one in
+/// eight fails.
 fn history(
     chance: &mut Chance,
     ops: usize,
@@ -31,7 +32,7 @@ fn history(
         let (kind, value) = match chance.below(8) {
             0 => (Kind::Fail, asked),
             1 => {
-                // Half of those happened.
+                // Half of the operations with an unknown outcome take effect.
                 if chance.below(2) == 0 {
                     answer(chance, f, &asked);
                 }
@@ -92,7 +93,7 @@ fn ids_that_grow_without_gaps() {
             *count += u64::from(expected);
         }
         assert_eq!(outcome.verdict == Verdict::Broken, expected.contains(&true));
-        // What is not promised is not judged.
+        // Properties that were not requested are not checked.
         let free = unique_ids::check(&history, &unique_ids::Options::default());
         assert_eq!(free.verdict == Verdict::Broken, is_double);
     }
@@ -110,7 +111,7 @@ fn ids_that_are_no_integers_have_no_gaps() {
     assert_eq!((outcome.verdict, outcome.problems.len()), (Verdict::Unknown, 1));
 }
 
-/// Adds and reads of a counter that only grows; with lies some reads come from an old state.
+/// Generates adds and reads of a grow-only counter. If `lies` is set, some reads are stale.
 fn growing(seed: u64, lies: bool) -> History {
     let mut states = vec![0];
     let ask = |chance: &mut Chance| match chance.below(2) {
@@ -186,7 +187,7 @@ fn a_delta_added_to_a_final_read() {
         }
         let outcome = counter::check(&history, &counter::Options::default());
         changed.tried += 1;
-        // An add of which nobody knows may explain it.
+        // An add with an unknown outcome may explain the wrong sum.
         changed.discarded += u64::from(sums.contains(&wrong));
         changed.named += u64::from(!sums.contains(&wrong));
         assert_eq!(has(&outcome, "counter-out-of-bounds"), !sums.contains(&wrong), "seed {seed}");
@@ -204,7 +205,8 @@ fn commits_that_are_forgotten() {
             0 => ("list_committed_offsets", Value::list(["x".into()])),
             _ => ("commit_offsets", offsets(i64::try_from(chance.below(6)).expect("small"))),
         };
-        // Some stores keep the last offset, some the highest, and wrong ones any.
+        // Correct stores keep either the last offset or the highest; buggy ones keep an arbitrary
+        // one.
         let mut states = vec![Value::map([])];
         let history = history(&mut Chance(seed), 12, ask, |chance, f, asked| {
             let now = states.last().expect("a state").clone();
@@ -227,7 +229,8 @@ fn commits_that_are_forgotten() {
                 let is_before = |op: &&Operation<'_>| op.end.is_some_and(|end| end < listing.start);
                 of("commit_offsets").filter(is_before)
             };
-            // Nothing that succeeded before the listing came wholly after it.
+            // A commit may be the last one if no commit that succeeded before the listing strictly
+            // follows it.
             let may_be_last = |op: &&Operation<'_>| {
                 listing.end.is_some_and(|end| op.start < end)
                     && !before().any(|other| op.end.is_some_and(|end| end < other.start))

@@ -1,5 +1,5 @@
-//! Set-full against its definition, read out quantifier by quantifier, and mutations of a right
-//! history.
+//! Compares the set-full checker with a literal implementation of its definition, and tests it on
+//! mutations of a valid history.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use squall_history::{Event, History, Kind, Operation, Process, Value};
 
 use crate::generate::{Step, cases, steps};
 
-/// What the definitions say about one history, in the order of the first add.
+/// The expected classification of a history's elements, in the order of their first add.
 #[derive(Debug, Default, PartialEq)]
 struct Expected {
     stable: Vec<Value>,
@@ -22,7 +22,7 @@ struct Expected {
     duplicated: BTreeMap<Value, usize>,
     phantom: Vec<Value>,
     not_converged: BTreeMap<Value, Vec<Value>>,
-    /// Whether a read succeeded, and some element was proved by an add or a read.
+    /// Whether a read succeeded and at least one element was confirmed by an add or a read.
     is_exercised: bool,
 }
 
@@ -34,13 +34,13 @@ fn node(read: &Operation<'_>) -> Value {
     read.invocation.node.as_ref().map_or(Value::Nil, |node| Value::str(&**node))
 }
 
-/// The place of the first add that did not fail.
+/// Returns the start position of the first add of `e` that did not fail.
 fn begin(adds: &[&Operation<'_>], e: &Value) -> Option<usize> {
     let mine = adds.iter().filter(|add| add.invocation.value == *e);
     mine.filter(|add| add.outcome() != Kind::Fail).map(|add| add.start).min()
 }
 
-/// What somebody tried to add, that of which every add failed last.
+/// Returns every element that a client tried to add. Elements whose adds all failed come last.
 fn elements<'h>(adds: &[&'h Operation<'h>]) -> Vec<&'h Value> {
     let mut elements: Vec<&Value> = Vec::new();
     for has_failed in [false, true] {
@@ -53,7 +53,7 @@ fn elements<'h>(adds: &[&'h Operation<'h>]) -> Vec<&'h Value> {
     elements
 }
 
-/// What a read should not contain, or not so often.
+/// Records the unexpected and duplicated elements in the reads.
 fn intruders(adds: &[&Operation<'_>], reads: &[&Operation<'_>], expected: &mut Expected) {
     for read in reads {
         for e in members(read) {
@@ -70,7 +70,7 @@ fn intruders(adds: &[&Operation<'_>], reads: &[&Operation<'_>], expected: &mut E
     }
 }
 
-/// Slow and obvious.
+/// Computes the expected result. Slow, but obviously correct.
 fn oracle(history: &History) -> Expected {
     let ops = history.operations().list;
     let adds: Vec<_> = ops.iter().filter(|op| op.f() == "broadcast").collect();
@@ -203,8 +203,8 @@ fn agree(history: &History) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// Three nodes that tell each other what they know at every step of luck 7, and lie if the steps
-/// say so.
+/// Simulates three nodes that exchange their elements at every step whose `luck` is 7. If `lies` is
+/// set, some steps return wrong results.
 pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History {
     let mut history = History::default();
     let mut nodes: Vec<Vec<i64>> = vec![Vec::new(); 3];
@@ -228,7 +228,7 @@ pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History 
                 pending[worker] = Some(("read", 0));
             }
             None => {
-                // Now and then the same element again.
+                // Occasionally add the same element again.
                 let element = if step.luck == 1 { next_element / 2 } else { next_element };
                 next_element += 1;
                 push(&mut history, Kind::Invoke, ids[worker], "broadcast", element.into(), node);
@@ -301,8 +301,7 @@ proptest! {
         agree(&history(&steps, lies, final_reads))?;
     }
 
-    /// Nodes that share everything before the final reads are never broken then, unless a node
-    /// forgot.
+    /// Nodes that exchange all their elements before the final reads must converge.
     #[test]
     fn right_nodes_converge(steps in steps(4, 40)) {
         let outcome = check(&history(&steps, false, true), &Options::broadcast());
@@ -311,7 +310,8 @@ proptest! {
     }
 }
 
-/// Six adds, a read after each by node n0, and a final read of each of three nodes.
+/// Builds a valid history: six adds, each followed by a read on n0, and a final read on each of
+/// three nodes.
 fn right() -> History {
     let mut history = History::default();
     let mut add = |kind, process, f: &'static str, value: Value, node: &'static str, is_final| {
@@ -353,14 +353,14 @@ fn mutations_are_named() {
         .filter(|&at| right.events[at].kind == Kind::Ok && right.events[at].f == "read")
         .collect();
 
-    // An element is missing from all reads after the one that follows its add.
+    // An element appears in the read that follows its add, but in no later read.
     let mut lost = right.clone();
     for &read in &reads[2..] {
         change(&mut lost, read, |items| items.retain(|item| *item != Value::Int(1)));
     }
     assert_eq!(classes(&lost), ["lost"]);
 
-    // Only from the final read of one node, and not of the last one.
+    // An element is missing only from the final read of one node, which is not the last to read.
     let mut unequal = right.clone();
     change(&mut unequal, reads[7], |items| drop(items.pop()));
     assert_eq!(classes(&unequal), ["not-converged"]);
@@ -392,7 +392,7 @@ fn too_little_happened() {
     let outcome = check(&history, &Options::broadcast());
     assert_eq!(outcome.verdict, Verdict::NotExercised);
 
-    // Every add ends unknown or fails, and no read contains anything.
+    // Every add fails or has an unknown outcome, and every read is empty.
     for kind in [Kind::Info, Kind::Fail] {
         let mut idle = right();
         for event in idle.events.iter_mut().filter(|event| event.kind == Kind::Ok) {
@@ -414,7 +414,7 @@ fn too_little_happened() {
         assert!(reason.text.starts_with("no value was ever acknowledged"), "{}", reason.text);
     }
 
-    // One add is acknowledged, but no read that could show it began after that: it is undecided.
+    // One add is acknowledged, but no read starts after it, so the result is inconclusive.
     let mut undecided = right();
     undecided.events.truncate(4);
     undecided.events.swap(1, 2);
@@ -441,8 +441,8 @@ fn too_little_happened() {
     assert_eq!(outcome.result.get("valid?"), Some(&Value::keyword("unknown")));
 }
 
-/// `right()` with a seventh element whose add begins at one place and ends at another, and which
-/// the final reads of n1 and n2 contain.
+/// Extends `right()` with a seventh element, whose add spans positions `begin` to `end`. Only the
+/// final reads of n1 and n2 contain it.
 fn with_a_late_element(begin: usize, (end, how): (usize, Kind)) -> History {
     let mut events = right().events;
     for read in [27, 29] {
@@ -457,17 +457,17 @@ fn with_a_late_element(begin: usize, (end, how): (usize, Kind)) -> History {
 
 #[test]
 fn what_is_added_in_the_final_phase_may_be_missed() {
-    // The final phase begins at place 24; n0 answers at 25.
+    // The final phase starts at position 24, and n0 responds at position 25.
     let during = with_a_late_element(25, (26, Kind::Ok));
     assert_eq!(during.events[24].value, Value::Nil);
     assert!(during.events[24].is_final);
     assert_eq!(check(&during, &Options::broadcast()).verdict, Verdict::Held);
 
-    // Begun before it and acknowledged within it.
+    // The add starts before the final phase and is acknowledged during it.
     let across = with_a_late_element(24, (26, Kind::Ok));
     assert_eq!(check(&across, &Options::broadcast()).verdict, Verdict::Held);
 
-    // Given up: it has arrived by then or never will, so that the reads agree.
+    // An abandoned add takes effect before the final phase or never, so the final reads must agree.
     let given_up = with_a_late_element(24, (25, Kind::Info));
     assert_eq!(classes(&given_up), ["not-converged"]);
     let options = Options { final_reads_agree: false, ..Options::broadcast() };

@@ -1,11 +1,11 @@
-//! What does not look like an operation of its checker is told, but not without end.
+//! Malformed operations are reported, up to a limit.
 
 use squall_check::checkers::{CHECKERS, Reading};
 use squall_check::linear::{self, Options};
 use squall_check::{ReasonCode, Verdict};
 use squall_history::{Event, History, Kind, PROBLEMS_MAX, ProblemCode, Process, Value};
 
-/// Functions of all checkers.
+/// The function names of all checkers.
 const FUNCTIONS: &[&str] = &[
     "read",
     "write",
@@ -58,18 +58,19 @@ fn no_code_is_told_more_often_than_anybody_reads() {
         }
     }
     silent.dedup();
-    // To these, a value is a value.
+    // These checkers accept values of any shape.
     let stores = ["store", "store-fresh", "store-durable", "store-eventual"];
     assert_eq!(silent, [&stores[..], &["set-full", "unique-ids", "echo"]].concat());
 }
 
-/// Whoever hears that the budget is used up can do something about that.
+/// An exhausted budget is reported even if the history has other problems, because the user can
+/// raise it.
 #[test]
 fn a_problem_of_the_history_does_not_hide_why_nothing_is_known() {
     let event = |process, kind, f: &'static str, value: i64| {
         Event::new(kind, Process::Client(process), f, value.into())
     };
-    // All at once, and each value twice.
+    // All operations are concurrent, and each value is written twice.
     let all = || (0..12).map(|at| (at, if at % 2 == 0 { "write" } else { "read" }, at / 4));
     let begin = all().map(|(client, f, value)| event(client, Kind::Invoke, f, value));
     let end = all().map(|(client, f, value)| event(client, Kind::Ok, f, value));

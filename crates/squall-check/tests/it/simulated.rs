@@ -1,11 +1,11 @@
-//! Right objects, as somebody would write them who has never heard of specifications, and histories
-//! of clients that use them.
+//! Correct objects, implemented independently of the specifications, and generators of client
+//! histories for them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// A generator of numbers that repeats itself only after a long time (Vigna's SplitMix64).
+/// A pseudorandom number generator with a long period (Vigna's SplitMix64).
 pub(crate) struct Chance(pub u64);
 
 impl Chance {
@@ -31,8 +31,8 @@ impl Chance {
     }
 }
 
-/// An object: what clients ask of it (with a number that is never given twice), and what it answers
-/// to whom; `None` if it refuses.
+/// A simulated object. `ask` builds a request from a unique number, and `answer` returns the
+/// response for a client, or `None` to refuse.
 pub(crate) struct Simulated<T> {
     ask: fn(&mut Chance, i64) -> (&'static str, Value),
     answer: fn(&mut T, i64, &str, &Value) -> Option<Value>,
@@ -41,13 +41,14 @@ pub(crate) struct Simulated<T> {
 struct Pending {
     f: &'static str,
     argument: Value,
-    /// Refused or answered, if it has come to that.
+    /// The response or refusal, once the operation has taken effect.
     answer: Option<Option<Value>>,
 }
 
 impl<T: Default> Simulated<T> {
-    /// A history of up to `ops_max` operations of two to four clients. If it `is_split`, two
-    /// objects answer, and now and then one says no and does it, or says what was said before.
+    /// Generates a history of up to `ops_max` operations by two to four clients. If `is_split` is
+    /// set, two separate objects respond, and occasionally one applies a request that it refused or
+    /// repeats an earlier response.
     pub(crate) fn history(&self, chance: &mut Chance, ops_max: usize, is_split: bool) -> History {
         let clients = 2 + chance.below(3);
         let ops = 2 + chance.below(ops_max - 1);
@@ -187,13 +188,13 @@ pub(crate) fn kv() -> Simulated<BTreeMap<Value, String>> {
     }
 }
 
-/// As [`kv`], but most words tell who wrote them, as in the tests of many stores.
+/// Like [`kv`], but most words identify their writer, as in many stores' test suites.
 pub(crate) fn kv_of_unique_words() -> Simulated<BTreeMap<Value, String>> {
     let ask = |chance: &mut Chance, fresh: i64| {
         let f = chance.one_of(&["get", "get", "get", "put", "append", "append", "append"]);
         let word = match chance.below(12) {
             0 => String::new(),
-            // Now and then the same one again.
+            // Occasionally repeat the previous word.
             1 | 2 => format!("{};", fresh - 1),
             _ => format!("{fresh};"),
         };
@@ -240,7 +241,7 @@ pub(crate) fn kv_delete() -> Simulated<Map> {
 fn set_answer(set: &mut BTreeSet<Value>, _: i64, f: &str, argument: &Value) -> Option<Value> {
     let element = argument.clone();
     Some(match f {
-        // Every other element says nothing.
+        // For every other element, the response omits whether it was new.
         "add" if element.as_int().is_some_and(|int| int % 2 == 0 || int > 90) => {
             set.insert(element.clone());
             element
@@ -334,7 +335,7 @@ pub(crate) fn mutex() -> Simulated<bool> {
     }
 }
 
-/// Who holds a lock, how often, and how often that may be.
+/// The holder of a lock and its hold count.
 #[derive(Default)]
 pub(crate) struct Held {
     by: i64,
@@ -394,7 +395,7 @@ pub(crate) fn numbers() -> Simulated<i64> {
     Simulated { ask: |_, _| ("ts", Value::Nil), ..ids() }
 }
 
-/// A store that keeps every change: revision, key, value or nil if deleted.
+/// A store that records every change as a revision, a key and a value (nil for a deletion).
 #[derive(Default)]
 pub(crate) struct Changes {
     list: Vec<(i64, Value, Value)>,
@@ -402,7 +403,7 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    /// Value, mod, create, version of a key.
+    /// Returns a key's value, modification revision, creation revision and version.
     fn get(&self, key: &Value) -> [Value; 4] {
         let mine: Vec<_> = self.list.iter().filter(|(_, k, _)| k == key).collect();
         let since = mine.iter().rposition(|(.., value)| value.is_nil()).map_or(0, |at| at + 1);
@@ -416,7 +417,7 @@ impl Changes {
         [last.2.clone(), Value::Int(last.0), Value::Int(first.0), Value::uint(count as u64)]
     }
 
-    /// Keys are 0, 1 and 2.
+    /// Deletes the keys in `from..to` and returns how many existed. The only keys are 0, 1 and 2.
     fn delete(&mut self, from: i64, to: i64, revision: i64) -> i64 {
         let keys = (from..to).filter(|key| !self.get(&Value::Int(*key))[0].is_nil());
         let gone: Vec<_> = keys.map(|key| (revision, Value::Int(key), Value::Nil)).collect();
@@ -499,7 +500,7 @@ pub(crate) fn etcd_kv() -> Simulated<Changes> {
 pub(crate) fn txn_map() -> Simulated<Map> {
     Simulated {
         ask: |chance, fresh| {
-            // Key 2 has lists, the others have values.
+            // Key 2 holds a list; the other keys hold scalars.
             let access = |chance: &mut Chance| {
                 let key = chance.int(3);
                 let write = if key == 2 { "append" } else { "w" };

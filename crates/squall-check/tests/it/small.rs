@@ -1,4 +1,4 @@
-//! Echo, unique ids, answers and statistics.
+//! Tests the echo, unique-ids, answers and statistics checkers.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::generate::cases;
 
-/// One operation of a client of its own: when it was invoked, how it ended and when, and its error.
+/// An operation by its own client: function, argument, start time, outcome, result, end time and
+/// error.
 type Row = (&'static str, Value, u64, Kind, Value, u64, Option<&'static str>);
 
 fn history(rows: &[Row]) -> History {
@@ -19,7 +20,7 @@ fn history(rows: &[Row]) -> History {
         let mut invocation = Event::new(Kind::Invoke, Process::Client(client), *f, sent.clone());
         invocation.time = *begin;
         events.push(invocation);
-        // `Invoke` as an end: none.
+        // The outcome `Invoke` means that the operation never completes.
         if *kind != Kind::Invoke {
             let mut completion = Event::new(*kind, Process::Client(client), *f, got.clone());
             completion.time = *end;
@@ -98,7 +99,7 @@ fn numbers_in_an_echo_keep_their_kind() {
     }
 }
 
-/// Ids that are easily equal, and some that only look so.
+/// Generates IDs that often collide, and some that only look equal.
 fn id() -> impl Strategy<Value = Value> {
     prop_oneof![
         (0..6_i64).prop_map(Value::Int),
@@ -137,7 +138,7 @@ proptest! {
         }
         let verdict = match (ok.is_empty(), duplicated.is_empty()) {
             (_, false) => Verdict::Broken,
-            // Nobody knows what a success without an id is.
+            // A success without an ID cannot be checked.
             _ if has_none => Verdict::Unknown,
             (true, _) => Verdict::NotExercised,
             (_, true) => Verdict::Held,
@@ -174,13 +175,13 @@ fn answers_are_judged() {
     for (rows, verdict) in [
         (vec![call(0, Kind::Ok, None)], Verdict::Held),
         (vec![call(150, Kind::Ok, None)], Verdict::Held),
-        // A refused compare-and-set is a result; a refused read is none.
+        // A failed compare-and-set is a valid result, but a failed read is not.
         (vec![call(0, Kind::Fail, Some("precondition-failed"))], Verdict::Held),
         (vec![call(0, Kind::Info, Some("net-timeout"))], Verdict::Broken),
         (vec![call(0, Kind::Fail, Some("net-timeout"))], Verdict::Broken),
         (vec![call(0, Kind::Invoke, None)], Verdict::Broken),
         (vec![call(150, Kind::Info, Some("net-timeout"))], Verdict::NotExercised),
-        // The fault began while the node could still answer.
+        // The fault starts before the request times out.
         (vec![call(96, Kind::Info, Some("net-timeout"))], Verdict::NotExercised),
         (vec![call(94, Kind::Info, Some("net-timeout"))], Verdict::Broken),
         (vec![call(0, Kind::Info, Some("crash"))], Verdict::NotExercised),

@@ -1,5 +1,5 @@
-//! What is decided without a search, against the search; and histories that each specification
-//! must reject.
+//! Compares the fast paths with the general search, and checks that each specification rejects
+//! known bad histories.
 
 use proptest::prelude::*;
 use squall_check::linear::{NilRead, Options, SPECS, Spec, check, check_spec, named, specs};
@@ -25,7 +25,7 @@ fn class(outcome: &Outcome) -> Option<&'static str> {
 proptest! {
     #![proptest_config(cases(800))]
 
-    /// Not only the verdict: where it is broken, too, and the whole explanation.
+    /// Compares the location and full explanation of a violation as well as the verdict.
     #[test]
     fn registers_with_unique_values(steps in steps(5, 120), lies in any::<bool>()) {
         let shape = Shape { unique: true, keys: 1, ops_max: 40, lies };
@@ -36,7 +36,7 @@ proptest! {
         prop_assert_eq!(special, searched);
     }
 
-    /// Many clients, who write the same few values again and again.
+    /// Many clients repeatedly write the same few values.
     #[test]
     fn registers_with_repeated_values(steps in steps(8, 100), lies in any::<bool>()) {
         let shape = Shape { unique: false, keys: 1, ops_max: 40, lies };
@@ -47,8 +47,8 @@ proptest! {
     }
 }
 
-/// Of two who write 1 the first ends last. Before that two writes must change places, so that an
-/// order is not found at once.
+/// Two clients write 1, and the first finishes last. Two earlier writes must be reordered, so the
+/// search does not find an order immediately.
 #[test]
 fn a_value_that_somebody_may_still_set_is_not_gone() {
     let text = "{:process 0 :type :invoke :f :write :value 3}
@@ -69,7 +69,8 @@ fn a_value_that_somebody_may_still_set_is_not_gone() {
     assert_eq!(check(&history, &options()).verdict, Verdict::Held);
 }
 
-/// Without a single lie: stale reads and double compare-and-sets of two registers that do not talk.
+/// Two registers that never synchronize produce stale reads and duplicate compare-and-set
+/// successes, even if each is correct on its own.
 #[test]
 fn registers_that_do_not_talk() {
     let mut doubles = 0;
@@ -85,7 +86,8 @@ fn registers_that_do_not_talk() {
     assert!(doubles > 20, "{doubles}");
 }
 
-/// The verdicts on long histories, and the classes that came up.
+/// Asserts that the fast path and the search agree on long histories. Returns the anomaly classes
+/// found.
 fn same_verdict<S: Spec, T: Default>(spec: &S, simulated: &Simulated<T>) -> Vec<&'static str> {
     let mut classes = Vec::new();
     for seed in seeds(800) {
@@ -122,7 +124,7 @@ fn growing_numbers() {
     assert_eq!(same_verdict(&specs::Tso, &simulated::numbers()), ["duplicate", "order"]);
 }
 
-/// Three histories for each, and what each of them is called.
+/// Each specification has three invalid histories, labelled with the expected anomaly class.
 #[test]
 fn what_each_specification_rejects() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/linear");
@@ -139,7 +141,7 @@ fn what_each_specification_rejects() {
             let expected = title.trim_start_matches("; ").split(':').next();
             assert_eq!(class(&outcome), expected, "{} {title}", spec.name);
             assert!(outcome.problems.is_empty(), "{} {title}", spec.name);
-            // Its first half alone is fine.
+            // The first half of the history is valid on its own.
             let events = history.events[..history.events.len() / 2].to_vec();
             let half = spec.check(&History::new(events), &options());
             assert_ne!(half.verdict, Verdict::Broken, "{} {title}", spec.name);
@@ -161,7 +163,7 @@ fn what_is_said_about_an_object() {
     assert_eq!(op.get("index"), Some(&Value::Int(3)));
 }
 
-/// A value of a shape that nobody can read is a problem, and takes nothing from the others.
+/// A malformed value is reported as a problem, but does not hide violations in other operations.
 #[test]
 fn values_of_the_wrong_shape() {
     let read = |text: &str| edn::read(text.as_bytes()).expect("a history").history;
@@ -176,13 +178,14 @@ fn values_of_the_wrong_shape() {
     );
     let outcome = check_spec(&specs::PnCounter, &read(&and_broken), &options());
     assert_eq!((outcome.verdict, outcome.problems.len()), (Verdict::Broken, 1));
-    // But not if it may have changed what the others saw.
+    // The verdict is unknown if the malformed operation may have affected the others.
     let and_unclear = and_broken.replace(":f :add :value 1", ":f :add :value x");
     let outcome = check_spec(&specs::PnCounter, &read(&and_unclear), &options());
     assert_eq!(outcome.verdict, Verdict::Unknown);
 }
 
-/// Adds of powers of two that nobody knows about, and a sum that none of their subsets has.
+/// Adds of powers of two have unknown outcomes, and a read returns a sum that no subset of them
+/// produces.
 #[test]
 fn a_budget_that_is_used_up() {
     let mut text = String::new();
@@ -203,8 +206,8 @@ fn a_budget_that_is_used_up() {
     }
 }
 
-/// What no algorithm has to decide quickly: it ends within its bound all the same, with a verdict,
-/// or with the reason and what to do about it.
+/// Checks an intractable history. The search must stop within its budget, with either a verdict or
+/// a reason and a suggested remedy.
 fn ends(text: &str, open: usize) -> Verdict {
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let bounded = Options { steps_max: 200_000, memo_bytes_max: 64 << 20, ..options() };
@@ -226,11 +229,11 @@ fn thirty_writes_at_once_of_which_nobody_knows_what_became() {
         let event = "{:process 99 :f :read";
         format!("{event} :type :invoke}} {event} :type :ok :value {value}}}")
     };
-    // Each value is written by two, and read twice with others in between.
+    // Each value is written by two clients and read twice, with other values read in between.
     let writes: String = (0..30).map(|client| write(client, client / 2)).collect();
     let reads: String = (0..15).chain(0..15).map(read).collect();
     assert_eq!(ends(&format!("{writes}{reads}"), 30), Verdict::Held);
-    // A third time is once too often.
+    // Two writes cannot explain a third read of the same value.
     let verdict = ends(&format!("{writes}{reads}{}{}", read(3), read(4)), 30);
     assert!([Verdict::Broken, Verdict::Unknown].contains(&verdict), "{verdict:?}");
 }
@@ -256,7 +259,8 @@ fn ten_thousand_writes_of_one_key_at_once() {
     }
 }
 
-/// Right histories of up to 3,000 operations, every eighth unknown: decided, and never broken.
+/// Asserts that valid histories of up to 3,000 operations, one in eight with an unknown outcome,
+/// are decided and never broken.
 fn decided<S: Spec, T: Default>(name: &str, spec: &S, simulated: &Simulated<T>) {
     let few_steps = Options { steps_max: 200_000, ..options() };
     for seed in 0..3 {

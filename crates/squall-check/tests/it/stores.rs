@@ -1,4 +1,4 @@
-//! Stores: each promise against the one below it, and against its definition.
+//! Compares each store guarantee with the next weaker one and with its definition.
 
 use squall_check::Verdict;
 use squall_check::checkers::Reading;
@@ -10,8 +10,8 @@ use squall_history::{Event, History, Kind, Operation, Process, Value};
 use crate::simulated::Chance;
 use crate::strangers;
 
-/// Three clients on two keys, with two final reads of each. With an odd seed, a read may return an
-/// older value, and a key may fall back to one.
+/// Generates a history of three clients on two keys, with two final reads per key. With an odd
+/// seed, a read may be stale and a key may revert to an older value.
 pub(crate) fn any(seed: u64) -> History {
     let chance = &mut Chance(seed);
     let mut history = History::default();
@@ -57,7 +57,7 @@ pub(crate) fn any(seed: u64) -> History {
     history
 }
 
-/// The definition of a fresh read, by comparing all operations with each other.
+/// Returns whether any read is stale by definition, comparing all pairs of operations.
 fn has_stale_read(history: &History) -> bool {
     let operations = history.operations();
     let pair = |op: &Operation<'_>| op.value().as_pair().map(|(k, v)| (k.clone(), v.clone()));
@@ -102,7 +102,7 @@ fn each_promise_of_a_store_allows_what_it_says_and_no_more() {
         ("write 1, write 2, read! 2, read! 1", ["broken diverged"; 4]),
         ("write 1, read 7, read! 1", ["broken thin-air-read"; 4]),
         ("write 1, fail 2, read! 2", ["broken aborted-read"; 4]),
-        // A write without an answer may come late, but it cannot come and go.
+        // An unacknowledged write may take effect late, but cannot appear and then disappear.
         ("write 1, info 2, read! 1, read! 2", ["held"; 4]),
         ("write 1, info 2, read 2, read! 1", ["broken not-linearizable", "held", "held", "held"]),
         ("write 1, read 1", ["held", "held", "not exercised", "not exercised"]),

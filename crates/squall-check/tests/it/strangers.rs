@@ -1,11 +1,12 @@
-//! Histories as strangers write them: small ones, each judged by what fits.
+//! Small histories that follow other tools' conventions, each checked with the matching checker.
 
 use squall_check::checkers::{self, Reading};
 use squall_check::linear::NilRead;
 use squall_check::{Outcome, Verdict};
 use squall_history::{Event, History, Kind, Process, Value, name};
 
-/// What comes back is `0 ok read 1`; `read!` is one of the final phase.
+/// Parses events such as `0 ok read 1`. A `!` after the function, as in `read!`, marks the final
+/// phase.
 pub(crate) fn history(lines: &[&str]) -> History {
     let event = |line: &&str| {
         let words: Vec<&str> = line.splitn(4, ' ').collect();
@@ -20,7 +21,8 @@ pub(crate) fn history(lines: &[&str]) -> History {
     History::new(lines.iter().map(event))
 }
 
-/// The checker that is taken, the verdict, and the gravest class that was found.
+/// Returns a summary of the chosen checker, the verdict and the most severe anomaly class, along
+/// with the outcome.
 pub(crate) fn judged(
     model: Option<&str>,
     mut history: History,
@@ -53,11 +55,11 @@ fn an_add_that_is_still_answered_may_come_between_final_reads() {
         "1 ok read! [7]",
     ];
     assert_eq!(says(&lines), "set-full held");
-    // If it was answered before, the first read has lost it.
+    // If the add was acknowledged earlier, the first read must contain the element.
     let [add, read, found, added, rest @ ..] = lines;
     let lost = [&[add, added, read, found][..], &rest].concat();
     assert_eq!(says(&lost), "set-full broken not-converged");
-    // An add that was given up before the final phase has arrived by then, or never will.
+    // An add abandoned before the final phase takes effect by then or never.
     let given_up = [&[add, "0 info add 7", read, found][..], &rest].concat();
     assert_eq!(says(&given_up), "set-full broken not-converged");
 }
@@ -89,7 +91,8 @@ fn the_name_of_a_lock_may_be_a_number() {
     };
     assert_eq!(says(twice(5, [5, 6]), None), "fenced held");
     assert_eq!(says(twice(5, [5, 3]), None), "fenced broken token-not-increasing");
-    // Answers that only repeat the name are no tokens, unless somebody says so.
+    // Responses that only repeat the lock's name are not tokens, unless the user selects the fenced
+    // model.
     assert_eq!(says(twice(1, [1, 1]), None), "owner-mutex held");
     let asked = says(twice(1, [1, 1]), Some("fenced"));
     assert_eq!(asked, "fenced broken token-not-increasing");
@@ -115,14 +118,15 @@ fn writes_with_a_token_belong_to_the_lock() {
     };
     let says = |lines: Vec<String>| says(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(says(lines(["L", "L"])), "fenced broken stale-write-accepted");
-    // Of which of two locks is the token?
+    // The token could belong to either of two locks.
     assert_eq!(says(lines(["L", "M"])), "fenced unknown");
     let named = |line: String| line.replace("[2 \"b\"]", "[\"M\" [2 \"b\"]]");
     let named = |line: String| named(line).replace("[1 \"a\"]", "[\"L\" [1 \"a\"]]");
     assert_eq!(says(lines(["L", "M"]).into_iter().map(named).collect()), "fenced held");
 }
 
-/// As `applyCompare` of etcd: "Always fail if comparing a value on a key/keys that doesn't exist".
+/// Matches etcd's `applyCompare`: "Always fail if comparing a value on a key/keys that doesn't
+/// exist".
 #[test]
 fn no_comparison_with_the_value_of_a_missing_key_holds() {
     let asked = r#"[["value" "!=" "k" "a"]] [["put" "k" "b"]] []"#;
@@ -162,12 +166,12 @@ fn keys_are_found_where_reads_name_them_in_other_ways() {
         let stale = [write, ["0 invoke write [\"x\" 3]", "0 ok write [\"x\" 3]"], read].concat();
         assert!(says(&stale).starts_with("register broken"), "{read:?}");
     }
-    // Without anything that names a key these are values.
+    // If no read names a key, the pairs are plain values.
     let values = ["0 invoke write [1 2]", "0 ok write [1 2]", "1 invoke read nil", "1 ok read 1"];
     assert_eq!(says(&values), "register broken thin-air-read");
 }
 
-/// Names in JSON are always texts.
+/// JSON object keys are always strings.
 #[test]
 fn numbers_of_a_log_may_come_back_as_texts() {
     let lines = |key: &str| {
@@ -194,14 +198,15 @@ fn what_is_lost_without_a_trace_is_mentioned() {
         (said, outcome.result.get("note").is_some())
     };
     assert_eq!(note(&lines, Reading::usual()), ("register held".to_owned(), true));
-    // Before the write it is as it should be.
+    // A read that starts before the write may return nil.
     let begun = [&["1 invoke read nil"], &write[..], &["1 ok read nil"]].concat();
     assert_eq!(note(&begun, Reading::usual()), ("register held".to_owned(), false));
     let strict = Reading { nil_read: NilRead::Initial, ..Reading::usual() };
     assert_eq!(note(&lines, strict).0, "register broken not-linearizable");
 }
 
-/// Strict serializability makes each key linearizable, so an old value is not read again.
+/// Strict serializability makes each key linearizable, so an overwritten value cannot be read
+/// again.
 #[test]
 fn real_time_orders_the_versions_of_registers() {
     let txn = |client: usize, steps: &str, done: &str| {
@@ -218,13 +223,13 @@ fn real_time_orders_the_versions_of_registers() {
     assert_eq!(said, "rw-register broken cyclic-versions");
     let not = outcome.result.get("not").expect("what is ruled out").to_edn();
     assert_eq!(not, "#{:strict-serializable}");
-    // A model without real time allows it.
+    // A model without real-time order allows the stale read.
     let model = squall_check::consistency::Model::named("serializable");
     let reading = Reading { models: model.into_iter().collect(), ..Reading::usual() };
     assert_eq!(judged(None, history(&stale), reading).0, "rw-register held");
 }
 
-/// A client repeats what was refused, together with something else.
+/// A client retries a failed append in a transaction with another append.
 #[test]
 fn an_append_may_be_repeated_behind_another_one() {
     let refused = ["0 invoke txn [[:append :k 5]]", "0 fail txn [[:append :k 5]]"];
@@ -242,7 +247,7 @@ fn an_append_may_be_repeated_behind_another_one() {
     assert_eq!(says("[5 6]"), "list-append broken incompatible-order");
 }
 
-/// A register is one by whatever name it is read and written.
+/// A register is recognized under any of the common names for reads and writes.
 #[test]
 fn functions_of_a_register_have_other_names() {
     for (write, read) in [("w", "r"), ("set", "get"), ("put", "get"), ("Write", "Read")] {
@@ -257,7 +262,7 @@ fn functions_of_a_register_have_other_names() {
             assert_eq!(judge(8), "register broken thin-air-read", "{write}");
         }
     }
-    // Collections are not what a register returns for single values.
+    // A register that is given scalars never returns a collection.
     let set = history(&["0 invoke set 7", "0 ok set 7", "1 invoke get nil", "1 ok get [7]"]);
     assert!(checkers::guess(&set).is_none());
 }
@@ -273,7 +278,7 @@ fn a_store_without_any_key_has_one_value() {
     assert_eq!(lines("7"), "kv-delete broken not-linearizable");
 }
 
-/// Redis answers with the new length.
+/// Redis responds to an append with the new length.
 #[test]
 fn an_append_may_be_answered_with_a_length() {
     for (asked, said) in [("[\"x\" \"a\"]", "1"), ("[\"x\" \"a\"]", "[\"x\" 1]"), ("\"a\"", "1")] {
@@ -305,12 +310,12 @@ fn lengths_in_transactions_are_told_from_answers_to_others() {
     };
     assert_eq!(judge([1, 2], "[7 9]"), (true, Verdict::Held));
     assert_eq!(judge([7, 9], "[7 9]"), (false, Verdict::Held));
-    // No length, and nobody saw whether it is one.
+    // The responses are not lengths, or no read confirms that they are.
     assert_eq!(judge([1, 3], "[7 9]"), (false, Verdict::Broken));
     assert_eq!(judge([1, 2], "nil"), (false, Verdict::Broken));
 }
 
-/// A history in which everything succeeds: what was called, with what, and what came back.
+/// Formats successful operations as event lines, given each one's function, argument and result.
 fn calls(all: &[(&str, &str, &str)]) -> Vec<String> {
     let lines = all
         .iter()
@@ -336,7 +341,7 @@ fn what_a_checker_does_not_know_is_not_dropped_without_a_word() {
     ] {
         assert_eq!(says_of(Some(model), all), format!("{model} unknown"), "{all:?}");
     }
-    // What contradicts itself does so whatever the others were.
+    // A duplicate ID is a violation regardless of what the unrecognized operations did.
     let twice = [("generate", "nil", "1"), ("create", "nil", "7"), ("generate", "nil", "1")];
     assert_eq!(says_of(Some("unique-ids"), &twice), "unique-ids broken duplicate-id");
 }
@@ -377,7 +382,7 @@ fn an_answer_of_the_server_is_not_a_changed_request() {
             &[("read", "nil", "{0 1}"), ("transfer", "nil", "false"), ("read", "nil", "{0 1}")],
             "bank held",
         ),
-        // A number may be another element.
+        // A numeric response could be a different element.
         (&[("add", "1", "2"), ("read!", "nil", "[1]")], "set-full broken request-mismatch"),
     ] {
         assert_eq!(says_of(None, all), said, "{all:?}");
@@ -435,7 +440,7 @@ fn what_was_asked_is_shown_where_the_answer_says_no_more() {
     assert!(texts.contains(&"cas [2 3]"), "{texts:?}");
 }
 
-/// Whoever answers `false` to an `add` has refused it, or had the element before.
+/// A `false` response to an `add` means that the element was either rejected or already present.
 #[test]
 fn what_was_answered_with_no_may_be_there_or_not() {
     for found in ["[]", "[1]"] {
@@ -477,7 +482,7 @@ fn a_total_or_a_length_is_no_other_request() {
         says_of(None, &[lengths[0], lengths[1], ("dequeue", "nil", "20")]),
         "fifo broken order"
     );
-    // Nobody has put in so many.
+    // The response is too large to be the queue's length.
     let other = [("enqueue", "10", "20"), ("dequeue", "nil", "10")];
     assert_eq!(says_of(None, &other), "fifo broken request-mismatch");
 }

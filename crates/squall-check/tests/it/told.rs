@@ -1,4 +1,4 @@
-//! What is told beside the verdict.
+//! The diagnostics that accompany a verdict.
 
 use squall_check::checkers::Reading;
 use squall_check::consistency::Model;
@@ -27,7 +27,7 @@ fn an_edge_names_both_ends_and_why() {
     assert!(names[..2] == ["\"T1\"", "\"T2\""] || names[..2] == ["\"T2\"", "\"T1\""], "{names:?}");
     assert_eq!(names[2..], [":x", "1"]);
     assert!(rw.get("why").and_then(Value::as_text).is_some_and(|why| why.contains("key :x")));
-    // Where a value may have been there at first, a written one still comes later.
+    // Even if unexplained values may be initial values, a written value comes after them.
     let registers = Registers { thin_air: ThinAir::Initial, ..Registers::usual() };
     let lenient = Reading { registers, ..Reading::usual() };
     assert_eq!(judged(None, history(&lines), lenient).0, said);
@@ -52,7 +52,7 @@ fn answers_are_counted_by_kind() {
     assert_eq!(counts, [Some(3), Some(1), Some(2)]);
 }
 
-/// Who polls what nobody seems to have sent may have it from there.
+/// A polled message with no known sender may have come from a malformed send.
 #[test]
 fn what_nobody_can_read_may_have_been_sent() {
     let poll = ["1 invoke poll [[:poll]]", "1 ok poll [[:poll {\"k\" [[0 5]]}]]"];
@@ -99,7 +99,7 @@ fn no_checker_is_taken_for_functions_that_it_does_not_know() {
     }
 }
 
-/// Writes in a circle are forbidden by the weakest models, if reads have nothing to do with it.
+/// The weakest models prohibit a write cycle, provided that it does not depend on reads.
 #[test]
 fn writes_in_a_circle_rule_out_read_uncommitted() {
     let ruled_out = |lines: &[&str], order: [(&str, [i64; 2]); 2], model: &str| {
@@ -121,7 +121,8 @@ fn writes_in_a_circle_rule_out_read_uncommitted() {
     let crossed = [("x", [1, 2]), ("y", [2, 1])];
     let found = ruled_out(&beside, crossed, "read-uncommitted");
     assert_eq!(found, says("G0", "read-uncommitted"));
-    // What follows from reads holds from here on only, and may be part of it.
+    // Orders inferred from reads apply only from read committed upward, and may be part of the
+    // cycle.
     let found = ruled_out(&beside, crossed, "serializable");
     assert_eq!(found, says("G0", "read-committed"));
 
@@ -149,7 +150,7 @@ fn a_reply_of_another_key_is_none() {
     assert!(outcome.problems[0].hint.contains("another key"), "{:?}", outcome.problems);
 }
 
-/// An operation whose begin is missing is a point in the picture.
+/// An operation without an invocation is drawn as a point.
 #[test]
 fn what_has_no_begin_is_drawn_as_a_point() {
     let lines = ["0 invoke generate nil", "0 ok generate 7", "1 ok generate 7"];
@@ -160,7 +161,7 @@ fn what_has_no_begin_is_drawn_as_a_point() {
     assert!(point.contains("├ ") && !point.contains("├─"), "{text}");
 }
 
-/// Nobody knows what a lost write without a key did, so it is told.
+/// A write with no key and an unknown outcome could have done anything, so it is reported.
 #[test]
 fn a_write_without_a_key_is_a_problem_even_if_its_end_is_unknown() {
     let lines = [
@@ -176,8 +177,8 @@ fn a_write_without_a_key_is_a_problem_even_if_its_end_is_unknown() {
     assert_eq!(outcome.problems.len(), 1);
 }
 
-/// The begin and the end of an operation that succeeds: `0 read nil -> 1`, or `0 write 1` if
-/// nothing comes back.
+/// Returns the invocation and completion of a successful operation, given as `0 read nil -> 1`, or
+/// as `0 write 1` if it has no result.
 fn ends(operation: &str) -> [String; 2] {
     let (asked, answered) = operation.split_once(" -> ").unwrap_or((operation, ""));
     let words: Vec<&str> = asked.splitn(3, ' ').collect();
@@ -190,12 +191,12 @@ fn of_lines(lines: &[String]) -> History {
     history(&lines.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// Operations that all succeed, each after the one before.
+/// Builds a history of sequential, successful operations.
 pub(crate) fn one_by_one(operations: &[&str]) -> History {
     of_lines(&operations.iter().flat_map(|operation| ends(operation)).collect::<Vec<_>>())
 }
 
-/// So many clients that do something at once, after one that did it alone.
+/// Builds a history of `count` concurrent operations, optionally preceded by `first`.
 fn at_once(first: Option<&str>, count: usize, operation: impl Fn(usize) -> String) -> History {
     let (begins, ends_of_all): (Vec<String>, Vec<String>) =
         (1..=count).map(|client| ends(&format!("{client} {}", operation(client))).into()).unzip();
@@ -203,7 +204,7 @@ fn at_once(first: Option<&str>, count: usize, operation: impl Fn(usize) -> Strin
     of_lines(&first.chain(begins).chain(ends_of_all).collect::<Vec<_>>())
 }
 
-/// Enough for a few operations, not for [`MANY`].
+/// Returns a step budget that suffices for a few operations, but not for [`MANY`].
 fn few_steps() -> linear::Options {
     let register = linear::Options::register();
     linear::Options { steps_max: 5, uses_special_cases: false, ..register }
@@ -254,7 +255,7 @@ fn what_has_nothing_in_common_is_judged_apart() {
     }
 }
 
-/// In which state an object was when nothing could come next.
+/// The report includes the object's state at the point where no operation could follow.
 #[test]
 fn the_state_is_told() {
     let cases: &[(&str, &[&str], &str)] = &[
@@ -288,7 +289,7 @@ fn the_state_is_told() {
     }
 }
 
-/// etcd deletes from the first key up to the second, without that.
+/// etcd deletes a half-open range, which excludes the second key.
 #[test]
 fn a_range_that_is_deleted_has_two_ends() {
     let spec = linear::named("etcd-kv").expect("a specification");
@@ -309,11 +310,11 @@ fn a_range_that_is_deleted_has_two_ends() {
     assert_eq!(verdict("2 -> [2 [:b 3 3 1 5]]"), Verdict::Broken);
 }
 
-/// Of two reads that contradict each other, the first of the longest says the order.
+/// If two reads contradict each other, the first of the longest reads determines the order.
 #[test]
 fn nothing_is_said_about_what_is_in_no_order() {
-    // The first saw what the second added to z, and added to y before it. Whether it also added to
-    // x before it nobody knows.
+    // The first transaction saw the second's append to z, yet appended to y before it. The order of
+    // their appends to x is unknown.
     let (_, outcome) = judged(
         None,
         one_by_one(&[
@@ -370,11 +371,11 @@ fn a_search_that_is_given_up_tells_how_far_it_got() {
         let reason = linear::check(&history(&lines), &options).reason.expect("it is given up");
         reason.numbers.iter().find(|(name, _)| *name == "deepest_op").map(|&(_, index)| index)
     };
-    // As long as no order had to be given up, there is none that got farther than others.
+    // Until the search has backtracked, it has no deepest attempt to report.
     assert_eq!([1, 2].map(deepest), [None, Some(3)]);
 }
 
-/// What a process began and nobody knows the end of may come after all that it does later.
+/// An operation with an unknown outcome may take effect after all later operations of its process.
 #[test]
 fn a_process_orders_only_what_it_saw_the_end_of() {
     let lines = [
@@ -392,7 +393,7 @@ fn a_process_orders_only_what_it_saw_the_end_of() {
         let reading = Reading { registers, ..Reading::usual() };
         judged(None, history(lines), reading).0
     };
-    // That it went on is a problem of its own.
+    // A process that continues after an unknown outcome is reported as a separate problem.
     assert_eq!(verdict(&lines), "rw-register unknown");
     let ended = lines.map(|line| line.replace("info", "ok"));
     assert_eq!(
@@ -401,7 +402,8 @@ fn a_process_orders_only_what_it_saw_the_end_of() {
     );
 }
 
-/// That who reads a version and writes another one puts it after the first is no assumption.
+/// If a transaction reads one version and writes another, their order follows without any
+/// assumption.
 #[test]
 fn an_order_that_needs_no_assumption_is_told_without() {
     let lines = [
@@ -416,18 +418,18 @@ fn an_order_that_needs_no_assumption_is_told_without() {
     assert_eq!(circle.map(|found| &*found.title), Some(title));
 }
 
-/// Who does not know whether it added something may read a counter without that.
+/// A client's read of a counter may omit its own add if that add has an unknown outcome.
 #[test]
 fn a_session_misses_only_what_it_has_surely_added() {
     let lines = ["0 invoke add 5", "0 ok add 5", "0 invoke read nil", "0 ok read 0"];
     let says = |lines: &[&str]| judged(Some("g-counter"), history(lines), Reading::usual()).0;
     assert_eq!(says(&lines), "g-counter broken non-monotonic-read");
     let lost = lines.map(|line| line.replace("ok add", "info add"));
-    // That it went on is a problem of its own.
+    // A process that continues after an unknown outcome is reported as a separate problem.
     assert_eq!(says(&lost.each_ref().map(String::as_str)), "g-counter unknown");
 }
 
-/// A text is charged once, however many texts begin with it.
+/// A string counts toward the memory budget once, however many strings share it as a prefix.
 #[test]
 fn texts_that_go_on_take_what_is_added() {
     let piece = "a".repeat(1000);
@@ -471,14 +473,14 @@ fn who_means_another_store_is_told_its_name() {
     assert!(outcome.problems[0].hint.contains("kv-delete"), "{:?}", outcome.problems);
 }
 
-/// What a lock is called is no token, in whatever order they are given back.
+/// Lock names are not fencing tokens, regardless of the order in which the locks are released.
 #[test]
 fn locks_may_have_numbers() {
     let operations = ["0 acquire 1", "0 acquire 2", "0 release 1", "0 release 2"];
     assert_eq!(judged(None, one_by_one(&operations), Reading::usual()).0, "owner-mutex held");
 }
 
-/// Nobody knows which of two values was taken, so none of them is named.
+/// Either of two values may have been dequeued, so the report names neither.
 #[test]
 fn what_an_unknown_dequeue_left() {
     let history = one_by_one(&["0 enqueue 1", "0 enqueue 2", "0 enqueue 3", "1 dequeue nil -> 3"]);

@@ -1,4 +1,5 @@
-//! Transactions as people write them down: any function, short reads, values that come twice.
+//! Transactions in user-written forms: arbitrary function names, abbreviated reads and repeated
+//! values.
 
 use proptest::prelude::*;
 use squall_check::Verdict;
@@ -12,7 +13,7 @@ use crate::generate::cases;
 use crate::strangers::{history, judged};
 use crate::transactions::{self, Family, is_strictly_serializable, steps};
 
-/// The answer to a history in each of its file forms, which must be the same.
+/// Checks a history in each file format, asserts that the results agree, and returns the result.
 fn says(model: Option<&str>, lines: &[&str]) -> String {
     let history = history(lines);
     let from_edn = edn::read(edn::write(&history).as_bytes()).expect("EDN").history;
@@ -38,7 +39,8 @@ fn a_transaction_is_known_by_its_value_and_not_by_its_function() {
     assert_eq!(says(Some("txn-map"), &stale), "txn-map broken not-linearizable");
     assert_eq!(says(None, &stale[..4]), "list-append held");
 
-    // The reader of a value needs the operation that wrote it, whatever that is called.
+    // A read depends on the operation that wrote its value, whatever that operation's function name
+    // is.
     let written = [
         "0 invoke write [[:w 8 1]]",
         "0 ok write [[:w 8 1]]",
@@ -63,7 +65,7 @@ fn transactions_called_read_and_write_are_no_operations_of_one_register() {
         "1 ok read [[:r 3 nil] [:r 4 9]]",
     ];
     assert_eq!(says(None, &lines), "rw-register held");
-    // A register may hold lists of anything else.
+    // Other nested lists are ordinary register values.
     let lists = ["0 invoke write [[4 9]]", "0 ok write [[4 9]]", "0 invoke read nil"];
     let lists = [&lists[..], &["0 ok read [[4 9]]"]].concat();
     assert_eq!(says(Some("register"), &lists), "register held");
@@ -103,7 +105,7 @@ fn an_answer_without_results_says_nothing_about_them() {
     }
 }
 
-/// An operation that is no transaction may have done anything.
+/// An operation that is not a transaction may have had any effect.
 #[test]
 fn no_operation_is_dropped_without_a_word() {
     let lines = [
@@ -140,7 +142,7 @@ fn a_value_may_be_written_twice() {
     assert_eq!(said, "rw-register broken not-linearizable");
     let ruled_out = outcome.result.get("not").expect("models");
     assert_eq!(*ruled_out, Value::set([Value::keyword("strict-serializable")]));
-    // That read is fine where stale reads are, and then the history does not decide.
+    // Under a model that allows stale reads, this read is valid and the history is inconclusive.
     let models = vec![Model::named("serializable").expect("a model")];
     let (said, _) = judged(None, history(&stale), Reading { models, ..Reading::usual() });
     assert_eq!(said, "rw-register unknown");
@@ -168,7 +170,7 @@ fn what_a_key_holds_at_first_may_be_written_again() {
     assert_eq!(judge(&stale), Verdict::Broken);
 }
 
-/// The same history with three values, so that most are written more than once.
+/// Maps the history onto three values, so that most are written more than once.
 fn with_few_values(history: &History) -> History {
     let few = |value: &Value| value.as_int().map_or_else(|| value.clone(), |int| (int % 3).into());
     let step = |step: &Value| {

@@ -1,11 +1,12 @@
-//! Small histories of transactions, right and wrong ones, and the definitions they are judged by.
+//! Generators of small valid and invalid transaction histories, and reference definitions for
+//! checking them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
-/// What transactions do. A register is the last element of a list.
+/// The data model of a transaction. A register is modeled as the last element of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Family {
     ListAppend,
@@ -15,7 +16,7 @@ pub(crate) enum Family {
 impl Family {
     pub(crate) const BOTH: [Self; 2] = [Self::ListAppend, Self::RwRegister];
 
-    /// What a read of a list of this family returns.
+    /// Returns the result of reading `list` in this family.
     pub(crate) fn shown(self, list: &[Value]) -> Value {
         match (self, list.last()) {
             (_, None) => Value::Nil,
@@ -32,16 +33,18 @@ impl Family {
     }
 }
 
-/// One choice: which process goes on, and what it does if it begins a transaction.
+/// A random choice of the next process to run, and of the transaction that it may start.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
     process: usize,
-    /// Whether it writes, and to which key; whether it happens at the end.
+    /// For each micro-operation: whether it writes, its key, and whether it takes effect at
+    /// completion.
     pub mops: Vec<(bool, i64, bool)>,
-    /// 0: fail, 1 and 2: info, else ok.
+    /// Selects the outcome: `fail` (0), `info` (1 and 2) or `ok`.
     pub outcome: u8,
-    /// Of a wrong history: 0: happens all at once; 1: reads miss the last element; 2: effects of
-    /// what failed stay; else micro-operations happen at two moments.
+    /// Selects the bug in an invalid history. 0: none, the transaction is atomic; 1: reads miss the
+    /// last element; 2: a failed transaction's effects persist; otherwise the micro-operations take
+    /// effect at two different times.
     luck: u8,
 }
 
@@ -81,7 +84,8 @@ impl Store {
     }
 }
 
-/// What a store did with these steps; a right one, or one with the faults that the steps tell.
+/// Runs the steps on a store and returns the history. Unless `is_right` is set, the store has the
+/// bugs that the steps select.
 pub(crate) fn history(family: Family, steps: &[Step], txns_max: usize, is_right: bool) -> History {
     let mut history = History::default();
     let mut store = Store::default();
@@ -150,8 +154,8 @@ fn value_of(family: Family, txn: &Pending, with_results: bool) -> Value {
     mops.collect()
 }
 
-/// A store with snapshot isolation: a transaction reads what was there when it began, and fails if
-/// somebody wrote one of its keys meanwhile.
+/// Runs the steps under snapshot isolation: a transaction reads the state as of its start, and
+/// fails if another has since written one of its keys.
 pub(crate) fn snapshots(family: Family, steps: &[Step]) -> History {
     let mut history = History::default();
     let mut store = Store::default();
@@ -188,7 +192,7 @@ pub(crate) fn snapshots(family: Family, steps: &[Step]) -> History {
     history
 }
 
-/// The micro-operations of a transaction: whether it writes, the key, the value.
+/// Returns a transaction's micro-operations as `(is_write, key, value)`.
 pub(crate) fn mops<'h>(op: &Operation<'h>) -> Vec<(bool, &'h Value, &'h Value)> {
     let mops = op.value().as_list().expect("a transaction");
     let parts = mops.iter().map(|mop| mop.as_list().expect("a micro-operation"));
@@ -199,13 +203,13 @@ fn items(value: &Value) -> &[Value] {
     value.as_list().unwrap_or_default()
 }
 
-/// Whether some order of all successful transactions and some of the unknown ones explains every
-/// read and respects real time. Slow and obvious.
+/// Returns whether some order of all successful transactions and a subset of the unknown ones
+/// explains every read and respects real time. Slow, but obviously correct.
 pub(crate) fn is_strictly_serializable(family: Family, history: &History) -> bool {
     is_serializable(family, history, Clock::Realtime)
 }
 
-/// The same with another order that is respected.
+/// Like `is_strictly_serializable`, but respects the order given by `clock` instead of real time.
 pub(crate) fn is_serializable(family: Family, history: &History, clock: Clock) -> bool {
     let operations = history.operations().list;
     let possible: Vec<Operation<'_>> =
@@ -253,12 +257,12 @@ fn apply<'h>(family: Family, op: &Operation<'h>, state: &State<'h>) -> Option<St
     Some(state)
 }
 
-/// The result of a read; an empty list is nil.
+/// Normalizes the result of a read, mapping an empty list to nil.
 fn shown(family: Family, value: &Value) -> Value {
     if family == Family::ListAppend { family.shown(items(value)) } else { value.clone() }
 }
 
-/// Which order of transactions counts beside their dependencies.
+/// The order that transactions must respect in addition to their dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clock {
     None,
@@ -266,8 +270,8 @@ pub(crate) enum Clock {
     Realtime,
 }
 
-/// The classes of all cycles of a history in which reads of a key agree with each other: every
-/// pair of transactions and every simple cycle is looked at. Slow and obvious.
+/// Returns the classes of all cycles, by examining every pair of transactions and every simple
+/// cycle. The reads of each key must be consistent. Slow, but obviously correct.
 pub(crate) fn classes(history: &History, clock: Clock) -> BTreeSet<String> {
     let operations = history.operations().list;
     let ops: Vec<Operation<'_>> =
@@ -278,7 +282,8 @@ pub(crate) fn classes(history: &History, clock: Clock) -> BTreeSet<String> {
     classes_of(&edges)
 }
 
-/// The classes of all simple cycles: by pair, why the first must come before the second.
+/// Returns the classes of all simple cycles. `edges[a][b]` lists the reasons why `a` must precede
+/// `b`.
 pub(crate) fn classes_of(edges: &[Vec<Vec<char>>]) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for first in 0..edges.len() {
@@ -287,14 +292,15 @@ pub(crate) fn classes_of(edges: &[Vec<Vec<char>>]) -> BTreeSet<String> {
     found
 }
 
-/// The longest list that a successful transaction read of a key.
+/// Returns the longest list that a successful transaction read from `key`.
 fn order<'h>(ops: &[Operation<'h>], key: &Value) -> &'h [Value] {
     let reads = ops.iter().filter(|op| op.outcome() == Kind::Ok).flat_map(mops);
     let lists = reads.filter(|mop| !mop.0 && mop.1 == key).map(|mop| items(mop.2));
     lists.max_by_key(|list| list.len()).unwrap_or_default()
 }
 
-/// Why `a` must come before `b`: w for ww, r for wr, a for rw (an anti-dependency), p, t.
+/// Returns the kinds of edges from `a` to `b`: `w` (ww), `r` (wr), `a` (rw, an anti-dependency),
+/// `p` (process order) and `t` (real time).
 fn kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
     let mut kinds = Vec::new();
     let (first, second) = (&ops[a], &ops[b]);
@@ -331,7 +337,7 @@ fn kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
     kinds
 }
 
-/// p or t, if time puts `a` before `b`.
+/// Returns `p` (process order) or `t` (real time) if `clock` orders `a` before `b`.
 pub(crate) fn time(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Option<char> {
     let (first, second) = (&ops[a], &ops[b]);
     let is_ok = first.outcome() == Kind::Ok;
@@ -369,7 +375,7 @@ fn cycles(
     }
 }
 
-/// The class of a cycle; `None` if it has time only.
+/// Returns the class of a cycle, or `None` if it has no dependency edges.
 fn class(kinds: &[char]) -> Option<String> {
     let count = |kind: char| kinds.iter().filter(|other| **other == kind).count();
     let next = kinds.iter().cycle().skip(1);

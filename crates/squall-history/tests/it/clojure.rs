@@ -1,4 +1,4 @@
-//! EDN means what Clojure reads: what is equal there is equal here, and nothing else is.
+//! EDN values are equal exactly when they are equal in Clojure.
 
 use squall_history::formats::edn;
 use squall_history::{ProblemCode, Value};
@@ -7,7 +7,7 @@ fn value(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// Each row is one datum, spelled in several ways.
+/// Each row holds several spellings of the same value.
 const SAME: &[&[&str]] = &[
     &["2", "+2", "2N", "4/2", "0x2", "0X02", "02", "2r10", "36r2"],
     &["31", "0x1F", "037"],
@@ -99,7 +99,7 @@ fn what_clojure_refuses_is_refused_with_its_reason() {
         let error = Value::from_edn(text).expect_err(text);
         assert!(error.message.contains(reason), "{text}: {error}");
     }
-    // A large number in another base takes no time to speak of.
+    // A huge non-decimal number is rejected quickly.
     assert!(Value::from_edn(format!("0x{}", "f".repeat(100_000))).is_err());
 }
 

@@ -1,14 +1,14 @@
-//! Damaged files of every form: whatever the bytes are, a reader ends with a history or with a
-//! problem that has its place. A short, fixed budget; more with `SQUALL_FUZZ_TEXTS`.
+//! Fuzzes every format with corrupted files. A reader must return either a history or a problem
+//! with a location. The budget is small by default; set `SQUALL_FUZZ_TEXTS` to raise it.
 
 use squall_history::formats::{self, FORMATS, edn};
 use squall_history::{History, Problem, jsonl};
 
 use crate::detect::TEXTS;
 
-/// Damaged texts for each form.
+/// Default number of corrupted inputs per format.
 const TEXTS_USUAL: u64 = 20_000;
-/// What is put into texts: what parsers trip over.
+/// Fragments to insert, chosen because they tend to trip up parsers.
 const PIECES: &[&[u8]] = &[
     b"{",
     b"}",
@@ -48,7 +48,7 @@ impl Random {
     }
 }
 
-/// A text with up to six wounds.
+/// Returns a copy of `text` with up to six random corruptions.
 fn damaged(random: &mut Random, text: &[u8]) -> Vec<u8> {
     let mut text = text.to_vec();
     for _ in 0..1 + random.below(6) {
@@ -72,11 +72,11 @@ fn damaged(random: &mut Random, text: &[u8]) -> Vec<u8> {
     text
 }
 
-/// A way to write a history, and the way to read that.
+/// A function that serializes a history. `Read` is its inverse.
 type Write = fn(&History) -> String;
 type Read = fn(&[u8]) -> Result<jsonl::Read, Problem>;
 
-/// What was read can be written and read again, and is then written in the same way.
+/// Asserts that writing a history, reading it back and writing it again gives the same text.
 fn stays_itself(history: &History, write: Write, read: Read, shown: &dyn Fn() -> String) {
     let text = write(history);
     let again = read(text.as_bytes());
@@ -110,7 +110,7 @@ fn no_damage_is_more_than_a_problem_with_a_place() {
                     assert!(!problem.hint.is_empty(), "{problem:?}");
                 }
             }
-            // Nor does looking at it.
+            // Format detection must not panic either.
             assert!(formats::detect(&text).is_none_or(|form| !form.name.is_empty()));
         }
     }

@@ -1,9 +1,9 @@
-//! Which form a text has, what each reader makes of it, and where it says that something is wrong.
+//! Format detection, the output of each reader, and the locations of parse errors.
 
 use squall_history::formats::{self, FORMATS, edn};
 use squall_history::{Event, History, Kind, ProblemCode, Process, Value, jsonl, text};
 
-/// A text of each form.
+/// Sample inputs for each format.
 pub(crate) const TEXTS: &[(&str, &str)] = &[
     (
         "jsonl",
@@ -73,7 +73,7 @@ fn sessions_become_processes_and_their_transactions_operations() {
         (Kind::Ok, 1, "[[\"r\" 1 7] [\"r\" 3 nil]]"),
     ];
     let expected = expected.map(|(kind, process, value)| (kind, process, value.to_owned()));
-    // In Plume's text the lines of two transactions may take turns.
+    // In Plume's format, the lines of two transactions may be interleaved.
     assert_eq!(values("plume", "w(1,7,0,0)\nr(1,7,1,1)\nw(2,7,0,0)\n\nr(3,0,1,1)\n"), expected);
     assert_eq!(values("awdit", "w 1 7\nw 2 7\n====\nr 1 7\nr 3 0"), expected);
     let dbcop = r#"[[{"events":[{"Write":{"variable":1,"version":7}},
@@ -81,7 +81,7 @@ fn sessions_become_processes_and_their_transactions_operations() {
         [{"events":[{"Read":{"variable":1,"version":7}},{"Read":{"variable":3,"version":null}}],
         "committed":true}]]"#;
     assert_eq!(values("dbcop", dbcop), expected);
-    // What was aborted has failed, and the session went on.
+    // An aborted transaction is recorded as failed, and its session continues.
     let aborted = values("plume", "w(1,7,0,-1)\nw(1,8,0,0)\n");
     let kinds: Vec<Kind> = aborted.into_iter().map(|(kind, ..)| kind).collect();
     assert_eq!(kinds, [Kind::Invoke, Kind::Fail, Kind::Invoke, Kind::Ok]);
@@ -98,7 +98,7 @@ fn a_key_value_store_has_pairs() {
         (Kind::Ok, 3, "[\"a b\" \"x 1 y\"]".to_owned()),
     ];
     assert_eq!(values("porcupine-kv", log), expected);
-    // A key that is there twice is one key: the last.
+    // If a key is duplicated, the last occurrence wins.
     let twice = "{:process 3, :type :invoke, :f :get, :key \"b\", key \"a b\", :value nil}";
     assert_eq!(values("porcupine-kv", twice), expected[..1]);
     let history = edn::read(twice.as_bytes()).unwrap().history;
@@ -136,7 +136,7 @@ fn what_is_wrong_is_told_with_its_place() {
     }
 }
 
-/// What somebody else writes is JSON all the same, and what it lacks can be said.
+/// JSON with a different schema is still detected as JSON, and the error names the missing field.
 #[test]
 fn json_of_another_shape_is_told_what_it_lacks() {
     for text in [
@@ -166,11 +166,11 @@ fn an_event_that_is_not_closed_is_told_where_it_begins() {
     let read = format.read_without_bad_lines(text.as_bytes()).expect("the others");
     assert_eq!((read.history.events.len(), read.lines_skipped), (5, 1));
     assert_eq!(read.lines.of(3), Some((7, 1)));
-    // In a list, the brackets are on the lines of the first and the last event.
+    // In a list, the brackets share a line with the first and last events.
     let bad = "[{:type :ok, :process 0}\n {:type :o\n {:type :ok, :process 1}\n {:type}]";
     let read = format.read_without_bad_lines(bad.as_bytes()).expect("the others");
     assert_eq!(read.history.events.len(), 2);
-    // So are those of JSON.
+    // The brackets of a JSON array may also share a line with an event.
     let event = r#"{"type":"ok","process":0}"#;
     let bad = format!("[{event},\n{{\"type\":,\n{event}\n,{event}]");
     let format = formats::find("json").expect("a form");
@@ -207,7 +207,7 @@ fn what_is_written_for_people_can_be_read() {
     );
 }
 
-/// Each bad line once cost as much time as all lines before it.
+/// The cost of a bad line must not grow with the number of lines before it.
 #[test]
 fn a_large_file_with_many_bad_lines_is_read_soon() {
     const LINES: usize = 100_000;

@@ -1,4 +1,4 @@
-//! Each format: a text that people write, and the round trip of what squall writes.
+//! Tests each format with typical user input and with a round trip of squall's own output.
 
 use proptest::prelude::*;
 use squall_history::formats::{self, FORMATS, edn, etcd_log};
@@ -27,7 +27,8 @@ fn event() -> impl Strategy<Value = Event> {
     })
 }
 
-/// What EDN does not keep of an event: the node, and the difference between names and strings.
+/// Removes the information that EDN does not preserve: the node, and the distinction between names
+/// and strings.
 fn as_edn_keeps(mut event: Event) -> Event {
     event.node = None;
     event.error = event.error.as_ref().map(squall_history::named_error);
@@ -143,7 +144,7 @@ fn texts_for_people() {
     assert_eq!(long.text().chars().count(), 119);
 }
 
-/// Two events of each form that is made of lines, and of those that may be spread over them.
+/// Two sample events for each format that is line-based or may span lines.
 const LOGS: &[(&str, [&str; 2])] = &[
     (
         "jsonl",
@@ -177,7 +178,7 @@ fn read_as(name: &str, text: &[u8]) -> jsonl::Read {
     (format.read)(text).unwrap_or_else(|problem| panic!("{name}: {problem}"))
 }
 
-/// What Windows does to texts: a mark before the first line, and two bytes that end each.
+/// Windows files may start with a byte order mark and use CRLF line endings.
 #[test]
 fn marks_and_line_ends_say_nothing() {
     let json = "[{\"type\":\"invoke\",\"process\":0,\"f\":\"read\"}\n]".to_owned();
@@ -192,8 +193,8 @@ fn marks_and_line_ends_say_nothing() {
     }
 }
 
-/// However much of the last line is missing: what is left of it counts if it can be read, and that
-/// is told unless nothing can have stood behind it.
+/// Truncates the last line at every length. The remainder is used if it parses, and a problem is
+/// reported unless the line must be complete.
 #[test]
 fn a_last_line_without_its_end_counts_or_is_told() {
     for (name, [first, last]) in LOGS {
@@ -208,18 +209,18 @@ fn a_last_line_without_its_end_counts_or_is_told() {
                 assert_eq!(read.history, whole, "{name}");
                 assert_ne!(is_told, last.ends_with(['}', ')']), "{name}: {:?}", read.problems);
             } else if read.history == left {
-                // A log may have lines that are no events.
+                // A log may contain lines that are not events.
                 assert!(is_told || read.lines_skipped == 1, "{name}: {text:?}");
             } else {
                 assert!(is_told, "{name}: {text:?}");
             }
         }
     }
-    // Nothing goes on after these.
+    // These last lines cannot be truncated versions of longer ones.
     assert_eq!(read_as("awdit", b"w 1 7\nr 1 0").problems, []);
     assert_eq!(read_as("awdit", b"w 1 7\n===").problems, []);
     assert_eq!(read_as("history-txt", b"0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil").problems, []);
-    // What is closed and wrong is not cut off.
+    // A line that is closed but malformed is an error, not a truncation.
     for (name, last) in [("jsonl", "{\"type\":\"ok\",\"process\":]}"), ("edn", "{:type :ok]}")] {
         let (_, [first, _]) = LOGS.iter().find(|(known, _)| *known == name).expect("a form");
         let read = formats::find(name).expect("a form").read;
@@ -246,16 +247,16 @@ fn problems_of_events_tell_where_the_event_begins() {
     assert_eq!(located("history-txt", "\n\n0\t:ok\t:read\t1\n"), lonely(3, 1));
     let array = "[\n {\"type\":\"invoke\",\n  \"process\":0},\n {\"type\":\"ok\",\"process\":1}]";
     assert_eq!(located("json", array), lonely(4, 2));
-    // One log behind another: indices come twice.
+    // Concatenated logs have duplicate indices.
     let twice = r#"{"index":0,"type":"invoke","process":0}
 {"index":1,"type":"invoke","process":1}
 {"index":0,"type":"invoke","process":0}
 "#;
     assert_eq!(located("jsonl", twice), [(ProblemCode::E06, (3, 1)), (ProblemCode::E04, (3, 1))]);
-    // All on one line.
+    // All events are on one line.
     let one = "[{:type :invoke, :process 0} {:type :ok, :process 0} {:type :ok, :process 1}]";
     assert_eq!(located("edn", one), lonely(1, 54));
-    // Without a text there is only the event.
+    // Without source text, the location is the event's index.
     let mut event = Event::new(Kind::Ok, Process::Client(0), "read", Value::Nil);
     event.index = 5000;
     let history = History { events: vec![event], ..History::default() };
@@ -270,7 +271,7 @@ fn an_error_of_nil_is_none() {
     assert_eq!([events[0].error.is_some(), events[1].error.is_some()], [false, true]);
 }
 
-/// Only what did not succeed has an error in the place of its value.
+/// A keyword in the value column is an error only if the operation did not succeed.
 #[test]
 fn a_log_may_have_keywords_as_values() {
     let lines = ["2\t:ok\t:read\t:red", "2\t:info\t:write\t:timed-out"];
@@ -280,7 +281,7 @@ fn a_log_may_have_keywords_as_values() {
     assert_eq!((&events[1].value, events[1].error.is_some()), (&Value::Nil, true));
 }
 
-/// A value that begins with the key is a value all the same.
+/// A value that starts with the key is still treated as a plain value.
 #[test]
 fn a_key_in_a_field_of_its_own_is_never_guessed() {
     let json = br#"{"type":"invoke","process":0,"f":"cas","key":4,"value":[4,9]}
@@ -293,11 +294,11 @@ fn a_key_in_a_field_of_its_own_is_never_guessed() {
         let values: Vec<String> = history.events.iter().map(|event| event.value.to_edn()).collect();
         assert_eq!(values, ["[4 [4 9]]", "[4 nil]"], "{}", format.name);
         assert_eq!(history.header.check.get("independent"), Some(&true.into()));
-        // What is written down again is read as the same.
+        // The history survives a round trip.
         let again = jsonl::read(jsonl::write(&history).as_bytes()).expect("a history").history;
         assert_eq!(again, history);
     }
-    // Lists that begin with a word are steps of a transaction only if the word is one of theirs.
+    // A list that starts with a string is a micro-operation only if the string names one.
     for (f, value, is_paired) in [
         ("cas", r#"[["p",1],["q",2]]"#, true),
         ("cas", r#"["p",["r",1]]"#, true),
@@ -310,7 +311,7 @@ fn a_key_in_a_field_of_its_own_is_never_guessed() {
         let is_keyed = history.header.check.get("independent").is_some();
         assert_eq!(is_keyed, is_paired, "{line}");
     }
-    // Programs write null for a field that they do not use.
+    // Programs write null for unused fields.
     let text = br#"{"type":"invoke","process":0,"f":"cas","key":null,"value":[4,9]}"#;
     let history = jsonl::read(text).expect("a history").history;
     assert_eq!(history.events[0].value.to_edn(), "[4 9]");

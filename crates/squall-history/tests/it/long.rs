@@ -1,4 +1,4 @@
-//! Texts so long that they are parsed in parts, on all cores.
+//! Inputs large enough to be parsed in parallel chunks.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use squall_history::jsonl::{self, Line};
 use squall_history::{Event, JsonReader, Name, ProblemCode, Value};
 
-/// Lines of about a thousand bytes each, so that they make a dozen million.
+/// Number of lines. At about 1 kB each, they total 12 MB.
 const LINES: usize = 12_000;
 
 fn text() -> String {
@@ -47,14 +47,14 @@ fn a_bad_line_has_its_place_in_the_whole_text() {
     broken.insert_str(at, "{\"type\":]\n");
     let problem = jsonl::read(broken.as_bytes()).expect_err("a bad line");
     assert_eq!((problem.code, problem.line, problem.column), (ProblemCode::E01, bad, 9));
-    // Cut off at its end it is only the last one.
+    // Truncating the input affects only the last line.
     let read = jsonl::read(&text.as_bytes()[..text.len() - 9]).expect("a history");
     assert_eq!(read.history.events.len(), LINES - 1);
     let problems: Vec<_> = read.problems.iter().map(|p| (p.code, p.line)).collect();
     assert_eq!(problems, [(ProblemCode::E09, LINES + 1)]);
 }
 
-/// A list that comes again and again is in memory once, but for a few.
+/// Repeated lists share one allocation, with few exceptions.
 #[test]
 fn repeated_lists_are_shared() {
     const LISTS: usize = 20_000;
@@ -62,7 +62,7 @@ fn repeated_lists_are_shared() {
     let mut read = || -> Vec<Value> {
         (0..LISTS).map(|at| reader.read(format!("[{at},1]")).expect("a list")).collect()
     };
-    // Places are made while the first lines are read.
+    // The first pass warms up the reader's cache.
     read();
     let lists: Vec<Value> = (0..4).flat_map(|_| read()).collect();
     let places: BTreeSet<_> = lists.iter().map(|list| list.as_list().map(<[_]>::as_ptr)).collect();

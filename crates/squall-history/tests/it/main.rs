@@ -1,4 +1,4 @@
-//! Values, readers and writers: what is written is read again, and no bytes make a reader panic.
+//! Tests values, readers and writers: output must round-trip, and no input may cause a panic.
 
 mod clojure;
 mod damaged;

@@ -1,4 +1,4 @@
-//! Traces of members whose clocks differ.
+//! Merging the traces of members with skewed clocks.
 
 use std::io::{BufRead, Cursor};
 
@@ -9,7 +9,8 @@ const HEADER: &str = concat!(
     r#""clock":"wall","actors":[{"name":"n1","role":"node"},{"name":"n2","role":"node"}]}"#
 );
 
-/// The clock of n1 is ten seconds ahead. What n2 does after it has heard of n1 comes after that.
+/// The trace of n1, whose clock is ten seconds ahead. Events on n2 that follow a message from n1
+/// must still be ordered after its send.
 const AHEAD: &str = r#"
 {"e":0,"t":5,"k":"life","a":"n1","hlc":[20,0,0],"do":"start","incarnation":1}
 {"e":1,"t":9,"k":"send","a":"n1","hlc":[20,7,0],"c":0,"to":"n2","name":"append"}

@@ -1,4 +1,4 @@
-//! Pairing of events.
+//! Pairing invocations with their completions.
 
 use squall_history::{Called, Event, History, Kind, Operation, ProblemCode, Process, Value, jsonl};
 
@@ -55,7 +55,7 @@ fn malformed_orders() {
     assert!(!ProblemCode::E06.caps_verdict());
 }
 
-/// What is told of an event must lead to it in the order that was judged.
+/// A reported event number must identify the event in the order that was checked.
 #[test]
 fn events_are_numbered_in_the_order_that_counts() {
     let mut history = History::new((0..4).map(|value| event(Kind::Invoke, value, value)));
@@ -70,7 +70,7 @@ fn events_are_numbered_in_the_order_that_counts() {
     assert_eq!(history.index_by_place(), None);
 }
 
-/// Start, end, outcome and value of each operation.
+/// Returns the start, end, outcome and value of each operation.
 fn seen(history: &History) -> Vec<(usize, Option<usize>, Kind, i64)> {
     let row = |op: &Operation<'_>| {
         (op.start, op.end, op.outcome(), op.value().as_int().expect("an integer"))
@@ -88,11 +88,11 @@ fn an_operation_without_invocation_may_have_begun_long_before() {
         event(Kind::Fail, 3, 4),
         event(Kind::Invoke, 1, 5),
         event(Kind::Ok, 1, 5),
-        // Its process had ended something before.
+        // This process has already completed an earlier operation.
         event(Kind::Ok, 0, 6),
         event(Kind::Ok, 0, 7),
     ]);
-    // Two invocations are missing before the first event, and two later ones.
+    // Two missing invocations are placed before the first event, and two later in the history.
     let expected = [
         (0, Some(5), Kind::Ok, 2),
         (1, None, Kind::Info, 3),
@@ -112,17 +112,18 @@ fn an_answer_ends_what_it_fits() {
         seen(&History::new(events))
     };
     let (invoke, ok) = (Kind::Invoke, Kind::Ok);
-    // The first one is given up when the second begins, whichever is answered first.
+    // The first operation is abandoned when the second starts, whichever response arrives first.
     let expected = [(0, None, Kind::Info, 1), (1, Some(3), ok, 2)];
     assert_eq!(of(&[(invoke, 1), (invoke, 2), (ok, 1), (ok, 2)]), expected);
     let expected = [(0, None, Kind::Info, 1), (1, Some(2), ok, 2)];
     assert_eq!(of(&[(invoke, 1), (invoke, 2), (ok, 2), (ok, 1)]), expected);
-    // Both are the same, so nobody knows which of them ended.
+    // The two requests are identical, so the response could belong to either.
     let expected = [(0, None, Kind::Info, 1), (1, None, Kind::Info, 1)];
     assert_eq!(of(&[(invoke, 1), (invoke, 1), (ok, 1)]), expected);
-    // With one open, an answer that does not fit is a wrong answer.
+    // With one pending operation, a mismatched response completes it with a wrong result.
     assert_eq!(of(&[(invoke, 1), (ok, 2)]), [(0, Some(1), ok, 2)]);
-    // With two it belongs to something else, of which the process tells no order.
+    // With two pending operations, a mismatched response becomes a separate operation that the
+    // process does not order.
     let expected = [(0, None, Kind::Info, 3), (1, None, Kind::Info, 1), (2, None, Kind::Info, 2)];
     assert_eq!(of(&[(invoke, 1), (invoke, 2), (ok, 3)]), expected);
 }
@@ -169,7 +170,8 @@ fn calls_become_events_in_order_of_time() {
         from_ns,
         to_ns,
     };
-    // In any order; two at one moment are concurrent; who goes on after a time-out is another.
+    // Calls may be given in any order. Calls that share a timestamp are concurrent, and a client
+    // that continues after a timeout becomes a new process.
     let calls = vec![call(1, 10, 20, Some(2)), call(0, 0, 10, None), call(0, 10, 15, Some(1))];
     let history = History::of_calls(calls);
     let operations = history.operations();
@@ -181,13 +183,13 @@ fn calls_become_events_in_order_of_time() {
         panic!("{spans:?}")
     };
     assert!(second < first_end && first < second, "{spans:?}");
-    // Calls that take no time at all, one after the other.
+    // Consecutive calls with zero duration.
     let history = History::of_calls((0..3).map(|n| call(0, 7, 7, Some(n))));
     let values: Vec<_> = history.events.iter().map(|event| event.value.as_int()).collect();
     assert_eq!(values, [None, Some(0), None, Some(1), None, Some(2)]);
 }
 
-/// Packed or not, operations are the same, also where invocations are missing.
+/// Packing does not change the operations, even if some invocations are missing.
 #[test]
 fn operations_can_be_packed() {
     let history = History::new([

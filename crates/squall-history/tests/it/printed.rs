@@ -3,7 +3,7 @@
 use squall_history::formats;
 use squall_history::{History, Kind, Process, Value, text};
 
-/// What stands before an event, in logs of several versions and configurations.
+/// Line prefixes used by different versions and logging configurations of Jepsen.
 const PREFIXES: &[&str] = &[
     "INFO [2022-01-02 03:04:05,678] jepsen worker 3 - jepsen.util ",
     "2022-01-02 03:04:05,678{GMT}\tINFO\t[jepsen worker 3] jepsen.util: ",
@@ -49,7 +49,7 @@ fn an_event_that_cannot_be_read_is_told_with_its_column() {
     assert_eq!((problem.line, problem.column), (2, 43), "{problem}");
 }
 
-/// Errors are printed as they are: without quotes, and with all their lines.
+/// Errors are printed verbatim, without quotes, and may span several lines.
 #[test]
 fn history_txt_of_jepsen_has_errors_in_plain_text() {
     let printed = "0\t:invoke\t:write\t3\n\

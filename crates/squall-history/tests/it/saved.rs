@@ -1,4 +1,5 @@
-//! The same events, written in each form and saved as people, editors and Windows do.
+//! The same events in every format, saved with the encodings and line endings that users, editors
+//! and Windows produce.
 
 use std::io::Read as _;
 
@@ -7,7 +8,7 @@ use proptest::test_runner::RngSeed;
 use squall_history::formats::{self, edn};
 use squall_history::{Event, History, Kind, Process, Value, decoded, jsonl, text};
 
-/// A way to save a text.
+/// A function that encodes text as the bytes of a file.
 type Save = fn(&str) -> Vec<u8>;
 
 fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
@@ -29,7 +30,7 @@ const WAYS: &[(&str, Save)] = &[
     ("as UTF-16 BE without a mark", |text| utf16(text, u16::to_be_bytes)),
 ];
 
-/// A way to write a history down.
+/// A function that serializes a history.
 type Write = fn(&History) -> String;
 
 fn objects(history: &History) -> impl Iterator<Item = String> {
@@ -104,7 +105,7 @@ proptest! {
     }
 }
 
-/// Half of a character is no character, and its place is told.
+/// An unpaired surrogate is invalid, and the error gives its location.
 #[test]
 fn damaged_utf_16_is_found_where_it_is() {
     let text = "{\"type\":\"ok\",\"process\":0}\n";
@@ -116,7 +117,7 @@ fn damaged_utf_16_is_found_where_it_is() {
     assert_eq!((problem.line, problem.column), (2, 10), "{problem}");
 }
 
-/// A text in small pieces, as a pipe delivers it.
+/// The input arrives in small chunks, as it might from a pipe.
 #[test]
 fn a_slow_pipe_tells_the_same() {
     let text = "{\"type\":\"ok\",\"process\":0,\"f\":\"😀\"}\n".repeat(5_000);

@@ -1,5 +1,5 @@
-//! Histories that say something in an unusual way: what can only mean one thing is read, all else
-//! is refused in words that name the cause.
+//! Histories with unusual syntax. Unambiguous input is accepted, and anything else is rejected with
+//! an error that names the cause.
 
 use squall_history::formats::{self, edn};
 use squall_history::{Event, ProblemCode, Process, Value, jsonl};
@@ -14,24 +14,24 @@ fn events(text: &str) -> Vec<Event> {
 fn other_spellings_of_the_same_event_are_read() {
     let usual = events(r#"{"type":"ok","process":3,"f":"read","value":["x",1],"time":1500000000}"#);
     for text in [
-        // As Go writes a struct.
+        // A struct as serialized by Go.
         r#"{"Type":"ok","Process":3,"F":"read","Key":"x","Value":1,"Time":1500000000}"#,
-        // With some names as in Go, and who it was under another one.
+        // Some Go-style field names, and `client` instead of `process`.
         r#"{"type":"ok","client":3,"f":"read","Value":["x",1],"time":1500000000}"#,
-        // As tables of numbers write everything.
+        // Numeric tables write all numbers as floats.
         r#"{"type":"OK","process":3.0,"f":"read","value":["x",1],"time":1.5}"#,
-        // As enumerations of Java are printed.
+        // Java prints enum constants in upper case.
         r#"{"type":"OK","process":"3","f":"READ","value":["x",1],"time":"1970-01-01T00:00:01.5Z"}"#,
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],
             "time":"1970-01-01 01:00:01.5+01:00"}"#,
-        // As date and PostgreSQL print it.
+        // Timestamps as printed by `date` and PostgreSQL.
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],
             "time":"1970-01-01T01:00:01,500+0100"}"#,
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],
             "time":"1969-12-31 19:00:01.5-05"}"#,
-        // One element of an array on each line, without the brackets.
+        // One array element per line, without the brackets.
         r#"{"type":"ok","process":3,"f":"read","value":["x",1],"time":1.5},"#,
-        // As jq prints it.
+        // Pretty-printed by jq.
         "{\n  \"type\": \"ok\",\n  \"process\": 3,\n  \"f\": \"read\",\n  \"key\": \"x\",\n  \
          \"value\": 1, \"time\": 1500000000\n}\n",
         "{:type :OK, :process 3, :f :read, :value [\"x\" 1], :time 1.5}",
@@ -99,7 +99,7 @@ fn a_name_that_occurs_twice_is_told() {
     }
 }
 
-/// Two clients, each with a log of its own and one clock; one log stands behind the other.
+/// Two clients share a clock but write separate logs, which are then concatenated.
 #[test]
 fn logs_behind_each_other_are_told_by_their_times() {
     let operation = |process: i64, from: u64, to: u64| {
@@ -120,7 +120,7 @@ fn logs_behind_each_other_are_told_by_their_times() {
         assert_eq!(told, [(ProblemCode::E06, 8)]);
         assert!(problems[0].hint.contains("line 3"), "{}", problems[0]);
     }
-    // Lines that come a little late are none of that, nor are times that are missing.
+    // Slightly out-of-order lines and missing timestamps do not indicate concatenated logs.
     let late = [operation(0, 10, 20), operation(1, 15, 18), operation(0, 30, 25)].concat();
     for text in [late.clone(), late.replace("\"time\":18", "\"time\":0")] {
         assert_eq!(jsonl::read(text.as_bytes()).expect("a history").problems, []);
@@ -137,7 +137,7 @@ fn quotes_of_word_processors_are_no_names_in_edn() {
     assert_eq!(events(text)[0].value, Value::from("\u{201c}a b\u{201d}"));
 }
 
-/// Comments are no events, and are counted, so that one that was an event is not forgotten.
+/// Comment lines are skipped but counted, so that a commented-out event does not go unnoticed.
 #[test]
 fn comments_may_stand_in_forms_that_have_none() {
     for (name, text) in [
@@ -171,7 +171,7 @@ fn versions_of_dbcop_are_integers() {
     }
 }
 
-/// As Porcupine's operations are often written down, and records of calls.
+/// Porcupine operations and call records often use separate input and output fields.
 #[test]
 fn arguments_and_answers_may_have_fields_of_their_own() {
     let values = |lines: &[&str]| -> Vec<Value> {
@@ -185,15 +185,15 @@ fn arguments_and_answers_may_have_fields_of_their_own() {
         values(&[write, stored, read, found])[..],
         [3.into(), Value::Nil, Value::Nil, 3.into()]
     );
-    // An answer beside the argument, and one that says no.
+    // A result next to the argument, here indicating failure.
     let cas = r#"{"type":"invoke","process":0,"f":"cas","value":[1,2]}"#;
     let refused = r#"{"type":"ok","process":0,"f":"cas","value":[1,2],"result":false}"#;
     assert_eq!(values(&[cas, refused])[1], Value::Bool(false));
-    // With a key of its own.
+    // The key is in a separate field.
     let read = r#"{"type":"invoke","process":0,"f":"read","key":"x"}"#;
     let found = r#"{"type":"ok","process":0,"f":"read","key":"x","result":3}"#;
     assert_eq!(values(&[read, found])[1], Value::list(["x".into(), 3.into()]));
-    // What has a value keeps it.
+    // The `value` field takes precedence over `result`.
     let found = r#"{"type":"ok","process":0,"f":"read","value":5,"result":"fine"}"#;
     assert_eq!(values(&[read, found])[1], 5.into());
 }
@@ -212,7 +212,7 @@ fn keys_have_many_names() {
         };
         let said = values(&[line("x", 1), line("y", 2), line("x", 3)]);
         assert_eq!(said, [r#"["x" 1]"#, r#"["y" 2]"#, r#"["x" 3]"#]);
-        // What never comes again is the number of a request.
+        // A field whose values never repeat is a request ID, not a key.
         assert_eq!(values(&[line("x", 1), line("y", 2)]), ["1", "2"]);
     }
     let line = |key: &str| {
@@ -240,7 +240,7 @@ fn an_answer_stands_behind_its_argument_where_both_count() {
     let asked = r#"{"type":"invoke","process":0,"f":"contains","input":1}"#;
     let said = r#"{"type":"ok","process":0,"f":"contains","output":true}"#;
     assert_eq!(values(&[asked, said]), ["1", "[1 true]"]);
-    // As Porcupine's operations look.
+    // The layout of Porcupine's operations.
     let write = r#"{"type":"invoke","process":0,"f":"write","input":{"key":"a","value":1}}"#;
     let done = r#"{"type":"ok","process":0,"f":"write"}"#;
     let read = r#"{"type":"invoke","process":0,"f":"read","input":{"key":"a"}}"#;

@@ -1,4 +1,4 @@
-//! Round trips, order and equality of values, and the bounds of both readers.
+//! Round trips, ordering and equality of values, and the limits of the JSON and EDN readers.
 
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use proptest::prelude::*;
 use squall_history::{EdnReader, Value};
 
-/// Text of a number with any digits.
+/// Generates numbers of arbitrary size and precision.
 fn number() -> impl Strategy<Value = Value> {
     prop_oneof![
         any::<i64>().prop_map(Value::Int),
@@ -17,7 +17,7 @@ fn number() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// A value that JSON can hold.
+/// Generates values that JSON can represent.
 pub(crate) fn json_value() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Nil),
@@ -34,7 +34,7 @@ pub(crate) fn json_value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// A value that EDN can hold.
+/// Generates values that EDN can represent.
 fn edn_value() -> impl Strategy<Value = Value> {
     let name = "[a-z][a-z0-9.?*-]{0,4}(/[a-z]{1,3})?";
     let leaf = prop_oneof![
@@ -62,7 +62,7 @@ fn hash(value: &Value) -> u64 {
     hasher.finish()
 }
 
-/// The same value with every map and set turned round.
+/// Returns the value with the entries of every map and set reversed.
 fn turned(value: &Value) -> Value {
     match value {
         Value::List(items) => items.iter().map(turned).collect(),
@@ -148,7 +148,7 @@ fn edn_becomes_json() {
     let mut pairs = String::new();
     Value::from_edn("{7 1, [1] 2}").expect("EDN").write_json_pairs(&mut pairs);
     assert_eq!(pairs, "[[7,1],[[1],2]]");
-    // Two names that read alike are two members all the same.
+    // A keyword and a string with the same spelling remain distinct keys.
     let mut pairs = String::new();
     Value::from_edn("[{:a 1 \"a\" 2} {:a 1 \"b\" 2}]").expect("EDN").write_json_pairs(&mut pairs);
     assert_eq!(pairs, r#"[[["a",1],["a",2]],{"a":1,"b":2}]"#);
@@ -208,7 +208,8 @@ fn json_errors_have_a_place() {
     assert_eq!((error.line, error.column, error.message.contains("not UTF-8")), (2, 3, true));
 }
 
-/// A number that fits no machine's may stand anywhere, and everything around it stays what it is.
+/// A number too large for any machine type may appear anywhere without affecting the values around
+/// it.
 #[test]
 fn numbers_keep_their_text_wherever_they_are() {
     for (number, kept) in [

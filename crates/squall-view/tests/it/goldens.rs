@@ -1,5 +1,5 @@
-//! Every picture of a small run, and one of several, whole. `UPDATE_GOLDENFILES=1` writes them
-//! anew; look at them then.
+//! Golden files for every diagram of a small run, and for a comparison of several runs. Set
+//! `UPDATE_GOLDENFILES=1` to regenerate them, then inspect the results.
 
 use std::io::Write;
 
@@ -99,7 +99,7 @@ fn a_log_is_drawn_as_it_was_when_somebody_looked() {
     };
     let mut mint = Mint::new("tests/goldens");
     put(&mut mint, "log.svg", &log.svg().unwrap());
-    // The newest thousand offsets are drawn, and the others counted.
+    // Only the latest 1,000 offsets are drawn; the rest are counted.
     let long = Log { offsets: (0..1_200).collect(), ..log };
     let long = String::from_utf8(long.svg().unwrap()).unwrap();
     assert!(long.contains("not drawn: 200 offsets before these, 2 operations"), "{long}");

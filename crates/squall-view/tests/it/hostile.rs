@@ -1,4 +1,4 @@
-//! What nodes and clients say is shown, and does nothing.
+//! Untrusted text from nodes and clients is displayed but never interpreted.
 
 use base64::Engine;
 use roxmltree::{Document, ParsingOptions};
@@ -8,15 +8,16 @@ use squall_view::PICTURES;
 
 use crate::sample::{draw, history, trace};
 
-/// Ends an attribute, a tag, a comment and a script; moves a cursor; turns the line; is no XML.
+/// A string that closes an attribute, a tag, a comment and a script, sends a terminal escape,
+/// reverses the text direction and is invalid XML.
 const HOSTILE: &str = "\"'><script>alert(1)</script><img src=x onerror=alert(1)>]]>--&amp;\
                        \u{0}\u{1b}[2J\u{202e}\u{2066}\u{ffff}é🌩";
 
-/// What everybody must see of it.
+/// The hostile string as it must be displayed.
 const SEEN: &str = "\"'><script>alert(1)</script><img src=x onerror=alert(1)>]]>--&amp;\
                     \\u{0}\\u{1b}[2J\\u{202e}\\u{2066}\\u{ffff}é🌩";
 
-/// The elements that pictures are made of.
+/// The elements that a diagram may contain.
 const HARMLESS: &[&str] = &[
     "svg", "title", "style", "defs", "marker", "polygon", "rect", "text", "line", "path", "g",
     "html", "head", "meta", "body", "h1", "p", "header", "main", "strong",

@@ -1,4 +1,4 @@
-//! Runs with nothing in them, and with more than anybody can look at.
+//! Diagrams of empty runs and of runs too large to draw in full.
 
 use squall_history::Kind;
 use squall_view::{Compared, Comparison, PICTURES, Page, Run};

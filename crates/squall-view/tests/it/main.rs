@@ -1,4 +1,4 @@
-//! The pictures of small runs that are written here.
+//! Tests the diagrams on small sample runs.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

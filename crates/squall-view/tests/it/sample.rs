@@ -1,15 +1,16 @@
-//! Runs to draw.
+//! Sample runs for the diagram tests.
 
 use squall_history::{Event, History, Kind, Process, Value};
 use squall_view::{PICTURES, Run};
 
-/// A request and its answer, a message that is cut and one that is lost at once.
+/// A trace with a request and its response, a message dropped by a cut link, and a message lost on
+/// sending.
 pub(crate) const SMALL: &str = include_str!("small.jsonl");
 
-/// An operation: process, function, value, then begin and end in ms, and how it ended.
+/// An operation: its process, function, value, start and end times in ms, and outcome.
 pub(crate) type Asked<'a> = (i64, &'a str, &'a str, [u64; 2], Kind);
 
-/// A history in the order of its times.
+/// Builds a history with its events sorted by time.
 pub(crate) fn history(asked: &[Asked<'_>]) -> History {
     let mut events = Vec::new();
     for (process, f, value, [begin, end], outcome) in asked {
@@ -26,7 +27,7 @@ pub(crate) fn history(asked: &[Asked<'_>]) -> History {
     History::new(events)
 }
 
-/// A trace of these lines, which get their numbers here. Its header is that of the other.
+/// Builds a trace by numbering `lines` and prepending the header of `SMALL`.
 pub(crate) fn trace(lines: &[String]) -> String {
     let header = SMALL.lines().next().unwrap();
     let mut trace = format!("{header}\n");
@@ -36,7 +37,7 @@ pub(crate) fn trace(lines: &[String]) -> String {
     trace
 }
 
-/// The bytes of a picture.
+/// Renders the diagram named `file` and returns its bytes.
 pub(crate) fn draw(file: &str, history: &History, trace: &str) -> Vec<u8> {
     let run = Run::read(history, trace.as_bytes(), drop).unwrap();
     PICTURES.iter().find(|picture| picture.file == file).unwrap().draw(&run).unwrap()

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use squall_view::Scene;
 
-/// The rows of a run in which this happens.
+/// Returns the scene and rows for a trace with the given events.
 fn rows(lines: &[Value]) -> (Scene, Vec<Vec<Value>>) {
     let mut trace = json!({
         "v": 1, "type": "trace", "squall": "0", "workload": "", "seed": "", "plan": "",
@@ -20,13 +20,13 @@ fn rows(lines: &[Value]) -> (Scene, Vec<Vec<Value>>) {
     (scene, rows)
 }
 
-/// What is said about a request that was answered so.
+/// Returns the description of a request with the given outcome and response.
 fn said(f: &str, asked: &Value, done: &str, answer: &Value) -> String {
     let error = (done == "fail").then_some("no leader");
     said_with(f, asked, (done, json!(error)), answer)
 }
 
-/// The same with this error.
+/// Like `said`, but with an explicit error.
 fn said_with(f: &str, asked: &Value, (done, error): (&str, Value), answer: &Value) -> String {
     let op = |t: u64, done: &str, value: &Value| {
         json!({
@@ -136,7 +136,7 @@ fn runs_that_part_share_their_first_rows() {
     let said = |t: u64, text: &str| json!({"t": t, "k": "line", "a": "n1", "text": text});
     let (first, _) = rows(&[said(1_000, "a"), said(2_000, "b"), said(3_000, "c")]);
     let (second, _) = rows(&[said(1_000, "a"), said(2_000, "B")]);
-    // The node, and what it said first.
+    // The shared rows are the node and its first log line.
     assert_eq!(first.shared_with(&second), 2);
     assert_eq!(first.shared_with(&first), first.len());
 }
