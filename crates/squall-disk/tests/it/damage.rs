@@ -1,4 +1,5 @@
-//! Damage to what was durable is reported, never taken for the end of a log or an empty cell.
+//! Corruption of durable data is reported, and never mistaken for the end of a log or an empty
+//! cell.
 
 use squall_disk::{Device, MemoryDevice, Store};
 use squall_node::{Disk, DiskError};
@@ -16,7 +17,8 @@ fn damaged(store: &Store<MemoryDevice>, name: &str, offset: usize) -> Store<Memo
     store
 }
 
-/// Ten records, each synced before the next: 72 bytes of header, then 56 each.
+/// Returns a log of ten records, each synced before the next. The header takes 72 bytes, and each
+/// record 56.
 fn log_of_ten() -> Store<MemoryDevice> {
     let mut store = Store::new(MemoryDevice::new());
     for n in 0..10_u8 {
@@ -30,7 +32,7 @@ fn log_of_ten() -> Store<MemoryDevice> {
 fn a_damaged_middle_is_corrupt_and_says_which_record() {
     let store = log_of_ten();
     let record = |n: usize| 72 + (n - 1) * 56;
-    // The last record has nobody after it who knows that it was durable.
+    // Skip the last record, because no later record proves that it was durable.
     for n in 1..10 {
         for offset in [0, 4, 10, 41, 46, 55] {
             let error = damaged(&store, "log.00000001.log", record(n) + offset).bounds("log");
@@ -93,9 +95,9 @@ fn one_damaged_copy_of_a_cell_costs_nothing_two_are_corrupt() {
         let one = damaged(&store, "vote.12.cell", newest + 50);
         let error = damaged(&one, "vote.12.cell", newest + 4096 + 50).get("vote");
         match puts {
-            // The header of the first generation still stands, and it claims nothing.
+            // Only one generation was ever written, so there is no older value to fall back to.
             1 => assert!(matches!(error, Err(DiskError::Corrupt(_))), "{error:?}"),
-            // Nothing tells a torn put from damage to both copies of the newest.
+            // Damage to both copies of the newest value is indistinguishable from a torn write.
             _ => assert_eq!(error, Ok(Some(vec![puts - 1; 100]))),
         }
     }

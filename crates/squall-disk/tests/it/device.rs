@@ -1,4 +1,4 @@
-//! What a memory device keeps of what was not synced.
+//! How much unsynced data survives a power loss on a memory device.
 
 use squall_disk::{Device, MemoryDevice};
 use squall_node::DiskError;

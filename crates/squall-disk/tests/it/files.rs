@@ -1,11 +1,11 @@
-//! The same store on real files.
+//! Tests of the store on real files.
 
 use std::path::PathBuf;
 
 use squall_disk::{Device, FileDevice, Store};
 use squall_node::{Bounds, Disk};
 
-/// An empty directory that goes when the test has ended.
+/// An empty temporary directory that is removed on drop.
 pub(crate) struct Directory(pub(crate) PathBuf);
 
 impl Directory {
@@ -75,7 +75,7 @@ fn segments_come_and_go() {
     assert_eq!(device.names().unwrap().len(), 4);
     store.compact("log", 39).unwrap();
     sync(&mut store);
-    // Some go with each sync, and the rest with the store.
+    // Each sync deletes some of the compacted segments, and dropping the store deletes the rest.
     drop(store);
     assert_eq!(device.names().unwrap().len(), 1);
     assert_eq!(directory.store().bounds("log"), Ok(Bounds { first: 40, next: 41 }));

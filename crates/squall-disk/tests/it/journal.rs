@@ -1,4 +1,4 @@
-//! Many logs that are synced through one journal, and what a loss of power leaves of them.
+//! Multiple logs that are synced through one journal, and their contents after a power loss.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use crate::files::{Directory, sync};
 
 const LOGS: [&str; 4] = ["a", "b", "c", "d"];
 
-/// One more record of so many bytes in each log, and one sync.
+/// Appends a record of `bytes` bytes to each log, and syncs once.
 fn append(store: &mut Store<FileDevice>, mark: u8, bytes: usize) {
     for log in LOGS {
         store.append(log, 1, 0, &vec![mark; bytes]).unwrap();
@@ -18,20 +18,20 @@ fn append(store: &mut Store<FileDevice>, mark: u8, bytes: usize) {
     sync(store);
 }
 
-/// The files of the logs, with what they have now.
+/// Returns the log files with their current contents.
 fn logs(directory: &Directory) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = fs::read_dir(&directory.0).unwrap().map(|entry| entry.unwrap().path());
     let logs = paths.filter(|path| path.extension().is_some_and(|it| it == "log"));
     logs.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-/// A loss of power: the logs are as they were when they were last synced themselves.
+/// Simulates a power loss by reverting the log files to their last directly synced contents.
 fn put_back(logs: &[(PathBuf, Vec<u8>)]) {
     assert_eq!(logs.len(), LOGS.len());
     logs.iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
 }
 
-/// The marks that the next life finds, which must be the same in each log.
+/// Reopens the store and returns the marks of the records, which must be the same in every log.
 fn marks(directory: &Directory) -> Vec<u8> {
     let mut store = directory.store();
     let found = LOGS.map(|log| {
@@ -58,7 +58,7 @@ fn what_only_the_journal_has_comes_back_unless_its_record_is_torn() {
         put_back(&synced);
         let path = directory.0.join("JOURNAL");
         if is_torn {
-            // Its sync has not ended, so nothing says that it was durable.
+            // The sync of a torn record never completed, so nothing marks it as durable.
             fs::remove_file(directory.0.join("DURABLE")).ok();
             let mut journal = fs::read(&path).unwrap();
             let last = journal.windows(50).rposition(|it| it == [4; 50]).unwrap();
@@ -76,7 +76,7 @@ fn what_only_the_journal_has_comes_back_unless_its_record_is_torn() {
 fn a_full_journal_begins_again_after_the_logs_are_synced() {
     let directory = Directory::new("laps");
     let mut store = directory.store();
-    // The first sync makes the journal. Ten records fill it, so the next sync is a checkpoint.
+    // The first sync creates the journal. Ten records fill it, so the next sync is a checkpoint.
     (1..=12).for_each(|mark| append(&mut store, mark, 100_000));
     let synced = logs(&directory);
     (13..=14).for_each(|mark| append(&mut store, mark, 100_000));

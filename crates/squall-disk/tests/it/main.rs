@@ -1,4 +1,4 @@
-//! What the store promises, on memory that loses power and on real files.
+//! Tests of the store's guarantees, on an in-memory device with power loss and on real files.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,14 +1,14 @@
-//! What each kind of fault does to a log that knows nothing of faults, and to ours.
+//! Compares the effect of each kind of disk fault on a naive log and on ours.
 //!
-//! Both serve the same way: records come, the log says which ones it keeps, and every now and then
-//! that it is alive. `cargo test -p squall-disk matrix -- --nocapture` prints the table.
+//! Both logs run the same workload: records arrive, and the log acknowledges the durable ones and
+//! sends periodic heartbeats. `cargo test -p squall-disk matrix -- --nocapture` prints the table.
 
 use std::collections::BTreeMap;
 
 use squall_disk::{Device, FileId, Harm, MemoryDevice, Store, SyncMark};
 use squall_node::{Bounds, Disk, DiskError};
 
-/// Number, name, and what happens.
+/// The number, name and definition of each fault.
 const FAULTS: &[(u32, &str, Fault)] = &[
     (0, "none, a kill", Fault { end: End::Kill, ..QUIET }),
     (1, "disk-lost", Fault { size: 9_000, ..QUIET }),
@@ -27,21 +27,21 @@ const FAULTS: &[(u32, &str, Fault)] = &[
     (14, "disk-stale-file", Fault { compacts_at: 36, ..QUIET }),
 ];
 
-/// What happens to a log, and how it ends.
+/// A fault to inject into a log, and the way the run ends.
 #[derive(Clone, Copy)]
 struct Fault {
     harm: Option<Harm>,
     harm_at: u64,
-    /// How long a sync takes from then on.
+    /// The duration of a sync, in ticks, from `harm_at` on.
     sync_ticks: u64,
-    /// When it forgets its first records; 0: never.
+    /// The tick at which the log is compacted, or 0 for never.
     compacts_at: u64,
-    /// How large records are at most.
+    /// The maximum record size.
     size: usize,
     end: End,
-    /// Nobody can keep what such a disk loses. But what is there must be true.
+    /// Whether the fault makes data loss unavoidable. Records that survive must still be intact.
     may_lose: bool,
-    /// It may refuse to go on, and must say so.
+    /// Whether the log may fail to restart, provided that it returns an error.
     may_refuse: bool,
 }
 
@@ -68,25 +68,26 @@ const LYING: Fault =
 
 const TICKS: u64 = 40;
 const STALLED: u64 = u64::MAX;
-/// Whoever says nothing for longer is taken for dead.
+/// A server that is unresponsive for more ticks than this is presumed dead.
 const SILENCE_MAX: u64 = 5;
 
-/// A log that serves.
+/// A server that stores records in a log.
 trait Server {
-    /// A record comes.
+    /// Appends a record.
     fn append(&mut self, record: &[u8]);
-    /// A tick passes; a sync that begins now takes so many. Gives how many records it has said to
-    /// be kept, and whether it says anything at all: `None` if not.
+    /// Advances one tick; a sync that starts now takes `sync_ticks`. Returns the number of
+    /// acknowledged records, or `None` if the server is unresponsive.
     fn tick(&mut self, sync_ticks: u64) -> Option<usize>;
-    /// Forgets the first records.
+    /// Discards the first `count` records.
     fn compact(&mut self, count: usize);
-    /// Something goes wrong with its disk.
+    /// Injects a disk fault.
     fn harm(&mut self, harm: Harm, key: u64);
-    /// It dies and starts again; then this is what it has.
+    /// Crashes and restarts the server, and returns the recovered records.
     fn restart(&mut self, power: Option<u64>) -> Result<Vec<Vec<u8>>, DiskError>;
 }
 
-/// Our log, as a runtime serves it: what is written waits for the sync, the server does not.
+/// Our log, driven as a runtime would drive it: acknowledgments wait for the sync, but the server
+/// never blocks.
 struct Ours {
     store: Store<MemoryDevice>,
     now: u64,
@@ -120,7 +121,7 @@ impl Server for Ours {
             let due = self.now.saturating_add(sync_ticks);
             self.syncing = Some((self.store.begin_sync(), due, self.written));
         }
-        // A node that stops is replaced: that is no silence that others wait for.
+        // A node that stops gets replaced, so it does not count as unresponsive.
         Some(self.kept)
     }
 
@@ -146,9 +147,8 @@ impl Server for Ours {
     }
 }
 
-/// The tests' bad example: length and record, one behind the other. It waits for a sync, but not
-/// for long; hangs with a disk that does nothing; tries again what has failed; and trusts whatever
-/// it finds.
+/// A deliberately naive log of length-prefixed records. It waits for a sync only briefly, hangs if
+/// the disk stalls, retries failed syncs, and trusts whatever it reads.
 struct Naive {
     device: MemoryDevice,
     file: FileId,
@@ -170,7 +170,7 @@ impl Naive {
             let file = self.device.open(&name).unwrap();
             let length = usize::try_from(self.device.len(file).unwrap()).unwrap();
             let mut bytes = vec![0; length];
-            // What cannot be read is the end.
+            // Treat a read error as the end of the log.
             self.device.read_at(file, 0, &mut bytes).unwrap_or_default();
             let mut rest = &bytes[..];
             while let Some((head, tail)) = rest.split_first_chunk::<4>() {
@@ -247,14 +247,14 @@ impl Server for Naive {
     }
 }
 
-/// The record of this number; the number is in all of it.
+/// Returns record number `n`, every byte of which depends on `n`.
 fn record(n: usize, size: usize) -> Vec<u8> {
     let size = 20 + n * 3_700 % size;
     let byte = u8::try_from(n % 251 + 1).unwrap();
     [&n.to_le_bytes()[..], &vec![byte; size]].concat()
 }
 
-/// Lets a log serve under a fault; says which promise it has broken.
+/// Runs a log under a fault, and returns the guarantee that it violated, if any.
 fn serve(log: &mut impl Server, fault: Fault, key: u64) -> Result<(), &'static str> {
     let (mut count, mut kept, mut silence) = (0, 0, 0);
     for tick in 0..TICKS {
@@ -335,7 +335,7 @@ fn the_matrix_of_faults() {
                 wrong.push(format!("{name}, key {key}: ours {why}"));
             }
         }
-        // Of several ways in which it fails, the most frequent one.
+        // If the naive log fails in several ways, show the most frequent.
         let usual = naively.iter().max_by_key(|(_, count)| **count);
         let broken: u32 = naively.values().sum();
         let share = usual.map_or("holds".to_owned(), |(why, _)| format!("{why} ({broken})"));

@@ -1,5 +1,5 @@
-//! Any sequence of writes, syncs, kills and losses of power, against a model: what was synced is
-//! there, what was not is there or not, and nothing else ever is.
+//! Checks random sequences of writes, syncs, kills and power losses against a model. Synced data
+//! must survive, unsynced data may be lost, and nothing else may appear.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -38,7 +38,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// The states that one file has been in since the oldest one that it may fall back to.
+/// The states of one file, starting with the oldest one that a power loss could revert it to.
 #[derive(Clone, Debug)]
 struct History<T> {
     states: Vec<T>,
@@ -58,7 +58,8 @@ impl<T: Clone + PartialEq + std::fmt::Debug> History<T> {
         self.states.drain(..std::mem::take(&mut self.syncing));
     }
 
-    /// After a kill everything is as it was; after a loss of power it is some state since then.
+    /// Checks the recovered state. A kill must preserve the latest state, while a power loss may
+    /// revert to any state since the last sync.
     fn restarted(&mut self, found: &T, power: bool) {
         self.syncing = 0;
         if power {
@@ -110,7 +111,7 @@ impl Model {
         }
     }
 
-    /// Bytes that no other write has.
+    /// Returns a payload that is unique to this write.
     fn bytes(&mut self, size: usize) -> Vec<u8> {
         self.counter += 1;
         let mut bytes = vec![self.counter.to_le_bytes()[0] | 1; size];
@@ -196,7 +197,7 @@ proptest! {
         for op in &ops {
             model.apply(op);
         }
-        // What a run shows must also be what a restart shows.
+        // The final state must also be consistent with a restart.
         model.apply(&Op::Kill);
         model.apply(&Op::PowerLoss(7));
     }

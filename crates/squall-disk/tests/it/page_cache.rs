@@ -1,12 +1,13 @@
-//! A disk behind a page cache. After a failed sync the cache still shows what the disk lacks, to
-//! every later life, and later syncs succeed without writing it. Only a loss of power tells.
+//! A disk behind a page cache. After a failed sync, the cache still serves data that is missing
+//! from the disk, even across restarts, and later syncs succeed without writing it. Only a power
+//! loss reveals the missing data.
 
 use std::collections::BTreeMap;
 
 use squall_disk::{Harm, MemoryDevice, Store};
 use squall_node::{Bounds, Disk, Random, draw_key};
 
-/// What can be read of a store.
+/// The readable contents of a store.
 #[derive(Clone, Debug, PartialEq)]
 struct Contents {
     /// The first index and the payloads of each log.
@@ -31,7 +32,7 @@ fn contents(store: &mut Store<MemoryDevice>) -> Contents {
     Contents { logs, cells }
 }
 
-/// Writes something, anywhere.
+/// Performs a random write to a random log or cell.
 fn write(store: &mut Store<MemoryDevice>, random: &mut Random, number: u64) {
     let at = usize::try_from(random.below(2)).unwrap();
     let length = if random.below(20) == 0 { 9_000_000 } else { 10 << random.below(11) };
@@ -47,8 +48,8 @@ fn write(store: &mut Store<MemoryDevice>, random: &mut Random, number: u64) {
     }
 }
 
-/// Several lives, whose syncs may fail, and which may end before or after that. Whatever the last
-/// successful sync has covered is there when the power was lost.
+/// Runs several incarnations whose syncs may fail, and which may be killed before or after a sync.
+/// All data covered by the last successful sync must survive a power loss.
 #[test]
 fn what_a_failed_sync_has_lost_is_written_again_by_the_next_life() {
     let mut failures = 0;
@@ -58,7 +59,8 @@ fn what_a_failed_sync_has_lost_is_written_again_by_the_next_life() {
         device.cache_lost();
         let (mut store, mut number) = (Store::new(device), 0);
         for _ in 0..2 + random.below(4) {
-            // Some lives sync before they read anything, some are killed before their first sync.
+            // Some incarnations sync before they read anything, and some are killed before their
+            // first sync.
             if random.below(2) == 0 {
                 store.sync().unwrap();
             }
@@ -89,7 +91,7 @@ fn what_a_failed_sync_has_lost_is_written_again_by_the_next_life() {
     assert!(failures > 50, "{failures}");
 }
 
-/// What a clean end has left is known to be durable, and is not written again.
+/// After a clean shutdown the data is known to be durable, so it is not rewritten.
 #[test]
 fn a_start_after_a_clean_end_writes_next_to_nothing() {
     let mut device = MemoryDevice::new();

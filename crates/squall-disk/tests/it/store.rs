@@ -1,4 +1,4 @@
-//! The verbs of the disk at their bounds.
+//! Edge cases of the disk operations.
 
 use squall_disk::{CELL_BYTES_MAX, Device, MemoryDevice, SEGMENT_BYTES_MAX, Store};
 use squall_node::{Bounds, Disk, DiskError, READ_BYTES_MAX};
@@ -81,7 +81,7 @@ fn compaction_gives_space_back_once_it_is_durable() {
     store.power_loss(1);
     assert_eq!(store.bounds("log"), Ok(Bounds { first: 49, next: 51 }));
     assert_eq!(payloads(&mut store, "log"), [&record[..], &record[..]]);
-    // Beyond the end: a snapshot came from elsewhere.
+    // Compact beyond the end of the log, as after receiving a snapshot.
     store.compact("log", 99).unwrap();
     assert_eq!(store.append("log", 1, 0, b"x"), Ok(100));
 }
@@ -95,7 +95,7 @@ fn a_cell_takes_turns_between_two_generations() {
         sync(&mut store);
     }
     assert!(store.device().used_bytes() <= 4 * 4096);
-    // While a sync is under way, a third one serves.
+    // While a sync is in progress, writes go to a third generation.
     let mark = store.begin_sync();
     store.put("vote", b"a").unwrap();
     store.put("vote", b"b").unwrap();
@@ -115,7 +115,7 @@ fn the_bytes_of_a_tail_that_was_cut_are_never_records_again() {
         }
         store.power_loss(key);
         let kept = payloads(&mut store, "log");
-        // Records of the same size land where the old ones may lie.
+        // Records of the same size are written where remnants of the old ones may be.
         for _ in 0..3 {
             store.append("log", 2, 0, &[200; 300]).unwrap();
         }
@@ -150,7 +150,7 @@ fn a_segment_that_continues_a_lost_one_is_lost_with_it() {
 
 #[test]
 fn a_value_that_was_lost_does_not_come_back() {
-    // Values that differ in their first sector only: what is left of one fits the other.
+    // The values differ only in their first sector, so remnants of one could complete the other.
     let value = |n: u8| [&[n][..], &[7; 20_000]].concat();
     for key in 0..3000 {
         let mut store = Store::new(MemoryDevice::new());

@@ -1,4 +1,4 @@
-//! Binary bodies: what is written is read again, and any bytes give a value or an error.
+//! Binary bodies round-trip, and arbitrary bytes decode to a value or an error.
 
 use proptest::prelude::*;
 use squall_node::WireError;

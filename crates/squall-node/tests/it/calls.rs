@@ -1,4 +1,4 @@
-//! Calls to one peer: ids, retries, and the one end that every call has.
+//! Calls to a single peer: ids, retries, and completing exactly once.
 
 use squall_node::{CallError, Duration, Input, Policy, Rules};
 
@@ -7,7 +7,7 @@ use crate::rig::{CLIENT, N1, N2, Puppet, Rig, puppet, word};
 const ONCE: Policy = Policy::once(Duration::from_millis(10));
 
 fn caller(policy: fn() -> Policy) -> Rig<Puppet> {
-    // The policy is told by the number of the message, since a handler captures nothing.
+    // A handler cannot capture variables, so the message name selects the policy.
     let id = if policy() == patient() { "patient" } else { "go" };
     let mut rig = puppet(|ctx, input| match input {
         Input::Message { body, .. } => {
@@ -86,12 +86,12 @@ fn retries_pause_longer_and_longer_and_have_fresh_ids() {
     };
     pause(rig.timer(1), 2_000_000, 4_000_000);
     assert_eq!(rig.timer(2), ["@1 ask 0 id=2", "arm 3 10ms"]);
-    // Doubled, but not above the longest.
+    // The backoff doubles, but is capped at the maximum.
     pause(rig.timer(3), 3_000_000, 6_000_000);
     assert_eq!(rig.timer(4), ["@1 ask 0 id=3", "arm 5 10ms"]);
     let mut late = Rig::clone(&rig);
     assert_eq!(rig.timer(5), ["@3 timeout 0"]);
-    // An answer to any attempt is an answer.
+    // A response to any attempt completes the call.
     assert_eq!(late.answer(N1, 1, ("ok", 5)), ["@3 ok 5"]);
     assert_eq!(late.answer(N1, 3, ("ok", 5)), ["late @1 re=3"]);
 }
@@ -102,10 +102,10 @@ fn a_retry_waits_for_what_the_first_attempt_waited_for_and_no_longer() {
     rig.answer(N1, 1, ("ok", 0));
     assert_eq!(rig.hear(CLIENT, None, ("forever", 1)), ["arm 2 10ms"], "the request is held");
     rig.flush();
-    // It times out while it is held: the second copy is held as well.
+    // The request times out while it is held, so the retry is held too.
     assert_eq!(rig.timer(2), ["arm 3 10ms"]);
     assert_eq!(rig.synced(1), ["@1 ask 1 id=2 held 4ms", "@1 ask 1 id=3 held 5ms"]);
-    // A later write does not hold a retry of an older call.
+    // A later write does not delay the retry of an earlier call.
     assert_eq!(rig.hear(CLIENT, None, ("forever", 1)), ["arm 4 10ms"]);
     assert_eq!(rig.timer(3), ["@1 ask 1 id=5", "arm 5 10ms"]);
 }

@@ -1,4 +1,4 @@
-//! Golden values: a change here is a new version of the plan format.
+//! Golden values. Changing any of them requires a new version of the plan format.
 
 use squall_node::{Random, Rules, draw_key, hash_text, mix, word};
 
@@ -31,7 +31,7 @@ const GOLDEN: [u64; 7] = [
 
 #[test]
 fn the_first_words_agree_with_splitmix64() {
-    // The generator of Steele, Lea and Flood with seed 0: 0xe220a8397b1dcdaf comes first.
+    // The first output of SplitMix64 (Steele, Lea and Flood) with seed 0 is 0xe220a8397b1dcdaf.
     assert_eq!(mix(0x9E37_79B9_7F4A_7C15), 0xE220_A839_7B1D_CDAF);
 }
 
@@ -59,7 +59,7 @@ fn a_generator_stays_in_its_bounds() {
     assert_eq!(items, (0..50).collect::<Vec<_>>());
 }
 
-/// Which of 64 turns misbehave in this life.
+/// Returns the messages sent by those of 64 `buggify` calls that fire in this incarnation.
 fn misbehaved(seed: u64, incarnation: u32) -> Vec<String> {
     let node = Puppet::new(|ctx, _| {
         for n in 0..64 {

@@ -1,5 +1,5 @@
-//! Clocks beside the relation that they stand for: "happened before", by its definition (Lamport
-//! 1978), over random runs of four actors with wall clocks that are wrong.
+//! Checks logical clocks against the definition of happened-before (Lamport 1978), on random runs
+//! of four actors with skewed wall clocks.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -8,8 +8,8 @@ use squall_node::clock::{Hybrid, Lamport, Vector};
 
 const ACTORS: usize = 4;
 
-/// What happens next: at whom, on the news of which earlier event, and how far its wall clock
-/// moves.
+/// One step: the actor, the earlier event whose message it receives (if any), and the change in its
+/// wall clock.
 type Step = (usize, Option<prop::sample::Index>, i64);
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -17,13 +17,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     vec((0..ACTORS, news, -50_i64..100), 1..60)
 }
 
-/// An event, with everything that happened before it.
+/// An event, with the set of events that happened before it.
 struct Event {
     before: Vec<bool>,
     lamport: Lamport,
     vector: Vector,
     hybrid: Hybrid,
-    /// The wall clocks, one after the other, by which it was stamped.
+    /// The actor's wall clock reading at the time of the event.
     wall: u64,
 }
 
@@ -60,8 +60,8 @@ fn run(steps: &[Step]) -> Vec<Event> {
 }
 
 proptest! {
-    /// Lamport 1978, the clock condition; Fidge 1988 and Mattern 1989: for vectors both ways;
-    /// Kulkarni et al. 2014, requirement 1.
+    /// Checks the clock condition (Lamport 1978), its converse for vector clocks (Fidge 1988,
+    /// Mattern 1989), and requirement 1 of Kulkarni et al. 2014.
     #[test]
     fn clocks_follow_cause_and_effect(steps in steps()) {
         let events = run(&steps);
@@ -76,8 +76,8 @@ proptest! {
         }
     }
 
-    /// Kulkarni et al. 2014, requirement 3: the stamp is never behind the wall clock, nor ahead of
-    /// the fastest one that it can have heard of; and what counts within one time stays small.
+    /// Kulkarni et al. 2014, requirement 3: a timestamp is never behind the local wall clock or
+    /// ahead of the fastest clock in its causal past, and its logical counter stays small.
     #[test]
     fn hybrid_clocks_stay_close_to_wall_clocks(steps in steps()) {
         let events = run(&steps);

@@ -1,4 +1,4 @@
-//! The little JSON of the runtime, against a whole parser.
+//! Checks the runtime's minimal JSON handling against a full parser.
 
 use proptest::prelude::*;
 use serde_json::Value;
@@ -23,7 +23,8 @@ fn ids_come_first_and_nothing_else_moves() {
     assert_eq!(spliced("[]", Some(1), None), "[]");
 }
 
-/// What a parser finds: the last key of a name counts, what is not of its type does not.
+/// Reads an error body with a full parser: the last duplicate key wins, and values of the wrong
+/// type are ignored.
 fn scan_by_parser(body: &Value) -> Refusal {
     Refusal {
         code: body["code"].as_u64().unwrap_or(13),

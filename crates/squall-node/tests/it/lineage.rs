@@ -1,10 +1,10 @@
-//! Removing one cause leaves the draws of everything else alone.
+//! Removing one cause does not change any other random draws.
 
 use squall_node::{Ctx, Effect, Input, Lineage};
 
 use crate::rig::{CLIENT, N1, N2, Puppet, Rig, puppet, word};
 
-/// Passes a message on, twice to one and once to the other, with a draw of its own.
+/// Forwards a message twice to one peer, with a random draw each time, and once to the other.
 fn forwarder(ctx: &mut Ctx<'_, Puppet>, input: &Input<Puppet>) {
     let Input::Message { body, .. } = input else { return };
     let draw = ctx.random().below(1_000_000);
@@ -44,7 +44,7 @@ fn siblings_are_told_apart_by_receiver_name_and_ordinal() {
     distinct.sort_unstable();
     distinct.dedup();
     assert_eq!(distinct.len(), plain.len());
-    // Something said in between leaves the siblings as they were.
+    // Sending another message in between does not change the lineage of the siblings.
     let mut more = hear(&mut rig, "both", 100);
     more.remove(1);
     assert_eq!(more, plain);

@@ -1,4 +1,5 @@
-//! The contract, as a runtime sees it: inputs in, effects out, in the words of [`rig`].
+//! Tests of the node contract from a runtime's point of view: inputs in, effects out, in the
+//! notation of [`rig`].
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

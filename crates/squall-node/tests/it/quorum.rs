@@ -1,4 +1,4 @@
-//! Quorum calls, and the arithmetic behind them against its definition.
+//! Tests of quorum calls, and of the quorum arithmetic against its definition.
 
 use proptest::prelude::*;
 use squall_node::{
@@ -7,7 +7,8 @@ use squall_node::{
 
 use crate::rig::{CLIENT, ME, N1, N2, Puppet, Rig, puppet, word};
 
-/// Asks in the way that the name of the message says; its number 1 writes first.
+/// Starts the kind of quorum call that the message name selects. If the message's number is 1,
+/// writes to disk first.
 fn asker(ctx: &mut Ctx<'_, Puppet>, input: &Input<Puppet>) {
     match input {
         Input::Message { body, .. } => {
@@ -66,7 +67,8 @@ fn the_caller_counts_when_its_writes_are_durable() {
     let (mut rig, effects) = ask("majority", 1);
     assert_eq!(effects, ["arm 1 10ms"], "the requests are held");
     rig.flush();
-    // Nobody can answer what has not left, but a World may try.
+    // A peer cannot respond to a request that is still held, but a World may deliver such a
+    // response anyway.
     assert!(rig.answer(N2, 2, ("ok", 0)).is_empty());
     assert_eq!(rig.synced(1)[2..], ["@3 reached 10"]);
 
@@ -118,12 +120,12 @@ fn it_times_out_with_the_answers_so_far() {
     assert_eq!(rig.answer(N2, 2, ("ok", 0)), ["late @2 re=2"]);
 }
 
-/// Ids of a small cluster, in any order, perhaps twice.
+/// Generates member ids of a small cluster, in any order and possibly with duplicates.
 fn members() -> impl Strategy<Value = Vec<ActorId>> {
     prop::collection::vec((0..7_u32).prop_map(ActorId), 0..7)
 }
 
-/// Whether more than half of the distinct members are among `yes`.
+/// Returns whether `yes` contains more than half of the distinct members.
 fn is_majority(members: &[ActorId], yes: &[ActorId]) -> bool {
     let mut distinct = members.to_vec();
     distinct.sort_unstable();
@@ -132,8 +134,8 @@ fn is_majority(members: &[ActorId], yes: &[ActorId]) -> bool {
 }
 
 proptest! {
-    /// By definition: reached if those who said yes suffice; impossible if those who said yes
-    /// and all who have said nothing would not.
+    /// By definition, a quorum is reached if the yes votes suffice, and impossible if the yes votes
+    /// and all outstanding votes together would not.
     #[test]
     fn the_arithmetic_is_its_definition(
         kind in 0..3_u8,

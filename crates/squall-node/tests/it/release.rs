@@ -1,10 +1,10 @@
-//! The release rule: an answer leaves when everything that was written before it is durable.
+//! The release rule: a response is sent only once all earlier writes are durable.
 
 use squall_node::{Ctx, Disk, DriverInput, Input, Position, Rules, Stepped};
 
 use crate::rig::{CLIENT, N1, Puppet, Rig, puppet, word};
 
-/// Votes once, and says so again when asked again.
+/// Votes once, and responds to repeated requests without writing again.
 fn voter(ctx: &mut Ctx<'_, Puppet>, input: &Input<Puppet>) {
     let Input::Message { from, body } = input else { return };
     if ctx.disk().get("vote").unwrap().is_none() {
@@ -13,7 +13,7 @@ fn voter(ctx: &mut Ctx<'_, Puppet>, input: &Input<Puppet>) {
     ctx.reply(*from, &word("voted", body.1));
 }
 
-/// The answers that leave before the sync has ended, and those that leave then.
+/// Returns the responses sent before the sync completes, and those sent when it completes.
 fn asked_twice(rules: Rules) -> (Vec<String>, Vec<String>) {
     let mut rig = Rig::new(Puppet::new(voter), 0, rules);
     let mut early = rig.start();
@@ -90,9 +90,9 @@ fn what_is_sent_after_a_position_waits_for_that_position_only() {
     assert!(rig.hear(CLIENT, None, ("write", 0)).is_empty());
     rig.flush();
     assert!(rig.hear(CLIENT, None, ("write", 0)).is_empty());
-    // Position 0 is durable from the start: these two overtake everything.
+    // Position 0 is always durable, so these two messages overtake all held ones.
     assert_eq!(rig.hear(CLIENT, Some(1), ("read", 0)), ["@3 after 0 re=1", "@1 after 0"]);
-    // A position that was never written is as far as the node has written.
+    // A position beyond the last write is clamped to the current position.
     assert!(rig.hear(CLIENT, Some(2), ("read", 1)).is_empty());
     assert!(rig.hear(CLIENT, Some(3), ("read", 99)).is_empty());
     assert_eq!(rig.driver.held_count(), 2 + 1 + 3 + 3);
@@ -101,7 +101,7 @@ fn what_is_sent_after_a_position_waits_for_that_position_only() {
         ["@1 wrote 1 held 2ms", "@3 after 1 re=2 held 5ms", "@1 after 1 held 5ms"]
     );
     rig.flush();
-    // In the order in which they were said.
+    // Held messages are released in the order in which they were queued.
     assert_eq!(
         rig.synced(2),
         [
@@ -133,7 +133,7 @@ fn what_is_sent_early_waits_for_nothing_and_durability_is_told() {
     assert!(rig.hear(CLIENT, None, ("tell", 0)).is_empty());
     assert_eq!(rig.synced(1), ["@1 held 1 held 2ms", "@1 synced 1"]);
     assert_eq!(rig.heard().last().unwrap(), "Synced 1");
-    // Everything is durable: nothing more will be told.
+    // Everything is already durable, so there is no further notification.
     assert!(rig.hear(CLIENT, None, ("tell", 0)).is_empty());
     assert!(rig.flush().is_empty());
     assert!(rig.heard().iter().all(|it| !it.starts_with("Synced")));
@@ -149,7 +149,7 @@ fn a_life_that_inherits_unsynced_writes_answers_after_a_sync() {
     }
     let mut disk = crate::rig::Maps::default();
     disk.put("vote", &[5]).unwrap();
-    // Killed and restarted, again and again, before any sync ends.
+    // The node is killed and restarted repeatedly before any sync completes.
     for life in 1..4 {
         let mut rig = Rig::new(Puppet::new(echo), life, Rules::default());
         rig.disk = disk.clone();
@@ -237,7 +237,7 @@ fn a_write_that_the_device_fails_halts_the_node_although_it_does_not_care() {
         }
     });
     rig.start();
-    // The disk is only full, or knows no such record: the node may go on.
+    // An error such as a full disk or an unknown record is not fatal, so the node continues.
     assert_eq!(rig.hear(CLIENT, Some(1), ("go", 0)), ["@3 done 1 re=1"]);
     rig.disk.is_failing = true;
     assert_eq!(

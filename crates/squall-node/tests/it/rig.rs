@@ -1,4 +1,5 @@
-//! A driver with a node whose handler is the test, a disk of two maps, and effects as text.
+//! Test rig: a driver, a node whose handler the test supplies, an in-memory disk, and effects
+//! formatted as text.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,13 +11,13 @@ use squall_node::{
     Stepped, Token, Wire, WireError,
 };
 
-/// This node among `n0`, `n1`, `n2`; the client is @3.
+/// The node under test, one of `n0`, `n1` and `n2`. The client is @3.
 pub(crate) const ME: ActorId = ActorId(0);
 pub(crate) const N1: ActorId = ActorId(1);
 pub(crate) const N2: ActorId = ActorId(2);
 pub(crate) const CLIENT: ActorId = ActorId(3);
 
-/// A word with a number.
+/// A message that consists of a name and a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Word(pub(crate) Cow<'static, str>, pub(crate) u64);
 
@@ -44,7 +45,7 @@ impl Wire for Word {
     }
 }
 
-/// A node that does what the test says, and remembers what it heard.
+/// A node that runs the test's handler and records its inputs.
 #[derive(Clone)]
 pub(crate) struct Puppet {
     act: fn(&mut Ctx<'_, Self>, &Input<Self>),
@@ -68,13 +69,13 @@ impl Node for Puppet {
     }
 }
 
-/// A disk that remembers, for nodes that do not restart from it.
+/// An in-memory disk, for tests that do not recover from it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Maps {
     pub(crate) cells: BTreeMap<String, Vec<u8>>,
     logs: BTreeMap<String, Vec<Vec<u8>>>,
     pub(crate) is_dirty: bool,
-    /// Whether its device answers no more.
+    /// Whether the simulated device has failed.
     pub(crate) is_failing: bool,
 }
 
@@ -130,7 +131,7 @@ impl Disk for Maps {
     }
 }
 
-/// A node in its driver. Every verb gives the effects of the step as lines of text.
+/// A node and its driver. Each method that takes a step returns the effects as lines of text.
 pub(crate) struct Rig<N: Node> {
     pub(crate) driver: Driver<N>,
     pub(crate) disk: Maps,
@@ -188,7 +189,7 @@ impl<N: Node> Rig<N> {
         self.step(DriverInput::Start)
     }
 
-    /// `name` and `n` from `from`, as a request if it has an id.
+    /// Delivers the message `name` with number `n` from `from`. It is a request if `msg_id` is set.
     pub(crate) fn hear(
         &mut self,
         from: ActorId,
@@ -206,7 +207,7 @@ impl<N: Node> Rig<N> {
         })
     }
 
-    /// An answer to `in_reply_to`.
+    /// Delivers a response to the request `in_reply_to`.
     pub(crate) fn answer(
         &mut self,
         from: ActorId,
@@ -260,7 +261,7 @@ impl Clone for Rig<Puppet> {
 }
 
 impl Rig<Puppet> {
-    /// What the node has heard since the last question.
+    /// Returns the inputs that the node has received since the last call.
     pub(crate) fn heard(&mut self) -> Vec<String> {
         let heard = &self.driver.node().heard;
         let fresh = heard[self.asked..].to_vec();

@@ -1,11 +1,11 @@
-//! What a node shows of its state is told as it changes.
+//! Changes to a node's view are reported as they happen.
 
 use squall_node::{Ctx, Driver, DriverInput, Effect, Effects, EventNo, Field, Input};
 use squall_node::{Instant, Lineage, Moment, Never, Node, Rules, View};
 
 use crate::rig::{Maps, Word, identity};
 
-/// Shows a leader and a digest, until it is told to stop.
+/// A node whose view contains a leader and a digest only after its first input.
 #[derive(Default)]
 struct Showing {
     inputs: u64,

@@ -1,4 +1,5 @@
-//! The `async` style says what handler style says, and never waits for anything but its node.
+//! An `async` node produces the same effects as a handler-style node, and waits only for its own
+//! inputs.
 
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -19,7 +20,7 @@ fn rig<A: AsyncNode>(state: A) -> Rig<Async<A>> {
     rig
 }
 
-/// A write: keep it, have a majority keep it, answer.
+/// Handles a write by storing it, replicating it to a majority, and responding.
 struct Writer;
 
 impl AsyncNode for Writer {
@@ -39,7 +40,7 @@ impl AsyncNode for Writer {
     }
 }
 
-/// The same in handler style.
+/// The handler-style equivalent of `Writer`.
 struct Twin;
 
 impl Node for Twin {
@@ -68,7 +69,8 @@ impl Node for Twin {
     }
 }
 
-/// Two writes, answers, a failure, a retry, a time-out: everything that was said.
+/// Runs a scenario with writes, responses, an error, a retry and a timeout, and returns all
+/// effects.
 fn journal<N: Node>(node: N) -> Vec<Vec<String>> {
     let mut rig = Rig::new(node, 3, Rules::default());
     let id = |n: u64| (3 << 32) + n;
@@ -99,7 +101,7 @@ fn both_styles_say_the_same() {
     assert!(all.iter().any(|it| it.contains("error 11")), "{all:#?}");
 }
 
-/// One task for each name of a message.
+/// A node that runs a different task for each message name.
 #[derive(Default)]
 struct Tasks {
     events: Vec<String>,
@@ -129,7 +131,7 @@ impl AsyncNode for Tasks {
                 cx.reply(from, word("disk", index + bytes as u64));
             }
             "later" => {
-                // Asked in one step, looked at in another.
+                // The call is made in one step and awaited in another.
                 let call = cx.call(N1, word("ask", 1), POLICY);
                 cx.sleep(Duration::from_millis(1)).await;
                 let (_, answer) = call.await.unwrap();
@@ -170,7 +172,7 @@ impl AsyncNode for Tasks {
     }
 }
 
-/// Waits for both.
+/// Waits for both futures to complete.
 async fn join<A: Future, B: Future>(a: A, b: B) -> (A::Output, B::Output) {
     let (mut a, mut b) = (pin!(a), pin!(b));
     let (mut first, mut second) = (None, None);

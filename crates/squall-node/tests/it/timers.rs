@@ -1,4 +1,4 @@
-//! Timers: the value is the key, the token is the generation.
+//! A timer is keyed by its value, and its token identifies the generation.
 
 use squall_node::{Duration, Input, Stepped};
 

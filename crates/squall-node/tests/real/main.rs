@@ -1,5 +1,5 @@
-//! What needs another process: the compiler, asked to build this crate for a machine that has
-//! neither clock, files nor threads.
+//! Runs the compiler to check that this crate builds for a target without a clock, files or
+//! threads.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

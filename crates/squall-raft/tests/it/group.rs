@@ -1,4 +1,4 @@
-//! A group whose messages, timers and disks wait for a script.
+//! A Raft group whose messages, timers and disks are controlled by a script.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -15,28 +15,29 @@ use squall_raft::{Append, Body, Config, EntryId, Index, Members, Message, Term};
 use crate::seat::Seat;
 use crate::told::{self, name};
 
-/// So many messages are delivered in a row at most: more is a storm.
+/// The maximum number of consecutive deliveries. Exceeding it indicates a message loop and fails
+/// the test.
 const DELIVERIES_MAX: usize = 10_000;
 const NODES_MAX: u32 = 9;
 
-/// Members, and what is between them.
+/// The members of a group and the network between them.
 pub(crate) struct Group {
     pub(crate) config: Config,
-    /// Who takes part from the beginning.
+    /// The initial membership.
     pub(crate) members: Members,
     seats: BTreeMap<ActorId, Place>,
     pub(crate) flying: Vec<Flying>,
     /// Messages that the script has set aside.
     pub(crate) late: Vec<Flying>,
     pub(crate) cuts: BTreeSet<(ActorId, ActorId)>,
-    /// What members have claimed, and all must.
+    /// Values that members have claimed, and on which all must agree.
     agreed: BTreeMap<(&'static str, u64), u64>,
     now: u64,
     steps: u64,
     out: String,
 }
 
-/// Where a member lives.
+/// The driver, disk and timers of one member.
 struct Place {
     driver: Option<Driver<Seat>>,
     disk: Store<MemoryDevice>,
@@ -47,7 +48,7 @@ struct Place {
     role: &'static str,
 }
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Flying {
     pub(crate) from: ActorId,
@@ -71,7 +72,7 @@ impl Group {
         }
     }
 
-    /// What has been told since the last time.
+    /// Returns the transcript since the last call.
     pub(crate) fn told(&mut self) -> String {
         std::mem::take(&mut self.out)
     }
@@ -80,14 +81,14 @@ impl Group {
         self.seats.get_mut(&id).expect("a member that has been started")
     }
 
-    /// A member dies, its disk is lost, and it comes back with another one.
+    /// Kills a member and restarts it with an empty disk.
     pub(crate) fn replace(&mut self, id: ActorId) {
         self.kill(id, None);
         self.place(id).disk = Store::new(MemoryDevice::new());
         self.start_as(id, true);
     }
 
-    /// A life begins, on an empty disk or on that of the former one.
+    /// Starts a member, with its previous disk if it has one, or else with an empty disk.
     pub(crate) fn start(&mut self, id: ActorId) {
         self.start_as(id, false);
     }
@@ -123,7 +124,7 @@ impl Group {
         self.step(id, DriverInput::Start);
     }
 
-    /// A member dies; with a key, what its disk was not sure of goes, too.
+    /// Kills a member. If a `power` key is given, unsynced data may be lost too.
     pub(crate) fn kill(&mut self, id: ActorId, power: Option<u64>) {
         let place = self.place(id);
         (place.driver, place.syncing) = (None, None);
@@ -133,12 +134,12 @@ impl Group {
         }
     }
 
-    /// Time passes, and nobody's timer.
+    /// Advances the clock without firing any timers.
     pub(crate) fn wait(&mut self, ms: u64) {
         self.now += ms * 1_000_000;
     }
 
-    /// The script asks something of a member.
+    /// Sends a script command to a member.
     pub(crate) fn ask(&mut self, id: ActorId, text: &str) {
         let arrival = Arrival {
             from: ActorId(NODES_MAX),
@@ -151,7 +152,7 @@ impl Group {
         self.step(id, DriverInput::Message(arrival));
     }
 
-    /// A timer of a member is due.
+    /// Fires a member's timer of the given kind.
     pub(crate) fn ring(&mut self, id: ActorId, kind: &str) {
         let place = self.place(id);
         let timer = place.timers.iter().rposition(|(name, ..)| name.starts_with(kind));
@@ -161,8 +162,8 @@ impl Group {
         self.step(id, DriverInput::Timer(token));
     }
 
-    /// A timer of a member is due, and once more if it had nothing to say then: an election timer
-    /// may be too early, and entries that were sent since stand for a beat.
+    /// Fires a member's timer, and fires it again if that had no visible effect. An election timer
+    /// may fire early, and recently sent entries take the place of a heartbeat.
     pub(crate) fn insist(&mut self, id: ActorId, kind: &str) {
         let before = self.out.len();
         self.ring(id, kind);
@@ -171,19 +172,19 @@ impl Group {
         }
     }
 
-    /// The next election timer rings, and with it all that are due at the same moment.
+    /// Fires the next election timer, and any others that are due at the same time.
     pub(crate) fn tick(&mut self) {
         self.now = self.election_timers().map(|(_, due)| due).min().expect("somebody waits");
         self.due();
     }
 
-    /// The election timers ring that are due by now, before anybody hears of it.
+    /// Fires all election timers that are due, without delivering any messages in between.
     pub(crate) fn due(&mut self) {
         let due: Vec<_> = self.election_timers().filter(|(_, due)| *due <= self.now).collect();
         due.into_iter().for_each(|(id, _)| self.ring(id, "Election"));
     }
 
-    /// Who may stand, and when.
+    /// Returns the members that may start an election, with their election deadlines.
     fn election_timers(&self) -> impl Iterator<Item = (ActorId, u64)> {
         let waits = |place: &Place| place.driver.is_some() && place.role != "leader";
         let timer = |place: &Place| {
@@ -194,8 +195,8 @@ impl Group {
         waiting.filter_map(move |(&id, place)| timer(place).map(|due| (id, due)))
     }
 
-    /// A leader of another program sends a message without entries: ours sends none that says more
-    /// than the receiver has.
+    /// Delivers an append without entries, as another Raft implementation might send. Our leader
+    /// never sends one that refers to entries that the receiver lacks.
     pub(crate) fn say_empty(
         &mut self,
         (from, to): (ActorId, ActorId),
@@ -220,12 +221,12 @@ impl Group {
         self.step(to, DriverInput::Message(arrival));
     }
 
-    /// A member hears that its connection to another one has broken.
+    /// Notifies a member that its connection to `peer` has broken.
     pub(crate) fn gone(&mut self, id: ActorId, peer: ActorId) {
         self.step(id, DriverInput::PeerGone { peer, hint: PeerHint::Disconnected });
     }
 
-    /// The disk of a member is full but for so many bytes, or well again.
+    /// Limits a member's disk to `left` free bytes, or restores it if `left` is `None`.
     pub(crate) fn fill(&mut self, id: ActorId, left: Option<u64>) {
         let disk = &mut self.place(id).disk;
         disk.heal();
@@ -234,12 +235,13 @@ impl Group {
         }
     }
 
-    /// The disk of a member forgets with the power what it has synced.
+    /// Makes a member's disk lose even synced data on power loss.
     pub(crate) fn lie(&mut self, id: ActorId) {
         self.place(id).disk.harm(Harm::LyingSyncs, 0);
     }
 
-    /// A disk that is slow ends its syncs when it is told to.
+    /// Sets whether a member's disk is slow. A slow disk completes a sync only when the script
+    /// requests it.
     pub(crate) fn slow(&mut self, id: ActorId, is_slow: bool) {
         self.place(id).is_slow = is_slow;
         if !is_slow {
@@ -247,7 +249,7 @@ impl Group {
         }
     }
 
-    /// The sync that is under way ends.
+    /// Completes the sync that is in progress.
     pub(crate) fn sync(&mut self, id: ActorId) {
         let place = self.place(id);
         if let Some((mark, upto)) = place.syncing.take() {
@@ -256,7 +258,8 @@ impl Group {
         }
     }
 
-    /// Delivers messages, and those that they lead to, until there are none left of the kind.
+    /// Delivers up to `most` matching messages, including those sent in response, until none are
+    /// left.
     pub(crate) fn deliver(&mut self, most: usize, is_meant: impl Fn(&Flying) -> bool) {
         for delivered in 0..most {
             assert!(delivered < DELIVERIES_MAX, "a storm of messages");
@@ -266,7 +269,7 @@ impl Group {
         }
     }
 
-    /// What was set aside comes after all.
+    /// Delivers the matching messages that were set aside.
     pub(crate) fn deliver_late(&mut self, is_meant: impl Fn(&Flying) -> bool) {
         let (meant, rest) = std::mem::take(&mut self.late).into_iter().partition(is_meant);
         self.late = rest;
@@ -316,7 +319,7 @@ impl Group {
         for effect in fx.list {
             self.effect(id, term, effect);
         }
-        // A quick disk is done before anything else happens.
+        // A fast disk completes its sync before anything else happens.
         if !self.place(id).is_slow {
             self.sync(id);
         }
@@ -365,7 +368,7 @@ impl Group {
         writeln!(self.out, "{line}").expect("a string takes all");
     }
 
-    /// What a member knows.
+    /// Appends a member's status and log to the transcript.
     pub(crate) fn status(&mut self, id: ActorId) {
         let place = self.seats.get_mut(&id).expect("a member that has been started");
         let mut log = Vec::new();

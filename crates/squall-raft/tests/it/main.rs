@@ -1,4 +1,4 @@
-//! What a group of members does, told by scripts.
+//! Scripted tests of a Raft group.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

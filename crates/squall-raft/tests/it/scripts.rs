@@ -1,28 +1,28 @@
-//! Runs `testscripts/raft/*`. The first line of each names the rule that it shows; the transcript
-//! is another one if that rule is left out.
+//! Runs `testscripts/raft/*`. The first line of each script names the rule that it demonstrates;
+//! disabling that rule must change the transcript.
 //!
 //! ```text
-//! group 3 [keep=2] [bytes=1]        members n1 to n3, entries behind a snapshot, bytes a message
-//! join n4                           a node that nobody knows yet
-//! stand n1 · beat n1 · count n1 · expire n1       one of its timers is due
-//! tick                              the next election timer rings, and all that are due then
-//! due                               the election timers ring that are due by now
-//! empty n1 n2 after=2 of=1 commit=4   n1, a leader of another program, sends no entries after 2@1
-//! gone n1 n2                        n1 hears that its connection to n2 has broken
-//! flood n1 70                       proposes so many commands of 1 MiB
+//! group 3 [keep=2] [bytes=1]        start n1 to n3; entries kept after compaction, message size
+//! join n4                           start a node that is not a member yet
+//! stand n1 · beat n1 · count n1 · expire n1       fire one of its timers
+//! tick                              fire the next election timer, and any others due then
+//! due                               fire the election timers that are already due
+//! empty n1 n2 after=2 of=1 commit=4   n1 sends an empty append after 2@1, as other Rafts may
+//! gone n1 n2                        notify n1 that its connection to n2 has broken
+//! flood n1 70                       propose 70 commands of 1 MiB each
 //! propose n1 x y · read n1 7 · transfer n1 [n2] · snapshot n1 [half]
-//! change n1 n1/n2/n4 [n5]           voters, and who learns
-//! deliver [from=n1] [to=n2] [what=append] [count=1]    all messages, and those that they lead to
-//! lose, keep, copy                  likewise: loses them, sets them or copies of them aside
-//! late [from=] [to=] [what=]        what was set aside comes
-//! cut n1 [n2/n3] · heal             one way or the other nothing comes through
-//! slow n1 · quick n1 · sync n1      its syncs end when they are told to
-//! full n1 left=100                  its disk can grow by so much; without a number it is well
-//! replace n1                        it comes back with an empty disk, which it knows
+//! change n1 n1/n2/n4 [n5]           set the voters and learners
+//! deliver [from=n1] [to=n2] [what=append] [count=1]    deliver messages and those they cause
+//! lose, keep, copy                  same filters: drop, set aside, or set aside copies
+//! late [from=] [to=] [what=]        deliver the messages that were set aside
+//! cut n1 [n2/n3] · heal             block messages in both directions, or unblock all
+//! slow n1 · quick n1 · sync n1      a slow disk completes a sync only on `sync`
+//! full n1 left=100                  limit its free disk space; omit `left` to lift the limit
+//! replace n1                        restart it with an empty disk, in recovery mode
 //! kill n1 [power=KEY] · start n1 · wait MS · status [n1]
 //! ```
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall-raft --test it` writes the outputs anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall-raft --test it` regenerates the expected output.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -42,7 +42,7 @@ fn scripts() -> BTreeMap<String, PathBuf> {
     files.map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), path)).collect()
 }
 
-/// The rule that a script shows: `# vote-once (R §5.2): …`.
+/// Returns the rule named in the first line of a script, such as `# vote-once (R §5.2): …`.
 fn rule_of(name: &str, text: &str) -> Rule {
     let first = text.lines().next().unwrap_or_default();
     let known = RULES
@@ -66,13 +66,13 @@ fn each_script_is_another_one_without_its_rule() {
         let text = fs::read_to_string(path).unwrap();
         let rule = rule_of(&name, &text);
         *shown.entry(rule).or_default() += 1;
-        // One that breaks down is another one, too.
+        // A script that fails also counts as changed.
         if without(rule, &text).as_deref() == Some(&*text) {
             equal.push(name);
         }
     }
     assert!(equal.is_empty(), "these are the same without their rules: {equal:#?}");
-    // Sessions belong to the host.
+    // Sessions are implemented by the host.
     let of_host = [Rule::Sessions, Rule::SnapshotSessions];
     let unseen: Vec<_> = RULES
         .iter()
@@ -82,13 +82,13 @@ fn each_script_is_another_one_without_its_rule() {
     assert!(unseen.is_empty(), "no script shows {unseen:?}");
 }
 
-/// What a script says if a rule is left out; nothing, if it breaks down then.
+/// Returns the output of a script with `rule` disabled, or `None` if the script fails.
 fn without(rule: Rule, text: &str) -> Option<String> {
     let run = || goldenscript::generate(&mut Runner::new(Some(rule)), text).ok();
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).ok().flatten()
 }
 
-/// Whatever members promise to keep can be seen broken, if a rule is left out.
+/// Every invariant that members check is violated by some script when its rule is disabled.
 #[test]
 fn every_invariant_can_fail() {
     let mut broken = String::new();
@@ -114,7 +114,7 @@ fn source() -> String {
     files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect()
 }
 
-/// Every place that a member marks is passed by a script.
+/// Every coverage mark in the source is reached by some script.
 #[test]
 fn every_mark_occurs() {
     let source = source();
@@ -264,8 +264,8 @@ fn number(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<dyn Error>>
     Ok(args.take_key(key).map(str::parse).transpose()?)
 }
 
-/// What etcd-io/raft keeps in its `testdata`, by the names of its files. Each of them is re-told
-/// here in what members do; a script says which ones it stands for.
+/// The file names in the `testdata` directory of etcd-io/raft. Each scenario is covered by a script
+/// here, and each script lists the scenarios that it covers.
 const OF_ETCD: &[&str] = &[
     "async_storage_writes",
     "async_storage_writes_append_aba_race",

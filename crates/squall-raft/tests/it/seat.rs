@@ -1,11 +1,11 @@
-//! A node that does nothing but take part: it applies commands by remembering them.
+//! A minimal Raft host, whose state machine only records the applied commands.
 
 use std::borrow::Cow;
 
 use squall_node::{ActorId, Ctx, Form, Input, Never, Node, Wire, WireError};
 use squall_raft::{Config, EntryId, Index, Kind, Members, Message, Raft, Timer};
 
-/// What a seat hears: other members, or the script.
+/// A message to a `Seat`, from another member or from the script.
 #[derive(Clone, Debug)]
 pub(crate) enum Word {
     Member(Message),
@@ -47,16 +47,16 @@ impl Wire for Word {
     }
 }
 
-/// A member and what it has applied.
+/// A Raft member and its applied state.
 pub(crate) struct Seat {
     config: Config,
     members: Members,
-    /// Its disk was lost.
+    /// Whether the member is recovering from a lost disk.
     pub(crate) recovers: bool,
     pub(crate) raft: Option<Raft>,
     pub(crate) applied: Index,
     pub(crate) state: Vec<String>,
-    /// Reads that may be answered once this entry is applied.
+    /// Confirmed reads, each with the index that must be applied before it is served.
     reads: Vec<(u64, Index)>,
 }
 
@@ -80,7 +80,7 @@ impl Seat {
         self.restore(ctx);
     }
 
-    /// The state is that of the snapshot, if there is one.
+    /// Restores the state from the snapshot, if there is one.
     fn restore(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(raft) = &self.raft else { return };
         if raft.snapshot().last == EntryId::default() {
@@ -169,7 +169,7 @@ impl Seat {
     }
 }
 
-/// `n1` is the first actor.
+/// Returns the actor id for a node name; `n1` is the first actor.
 pub(crate) fn id(name: &str) -> ActorId {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     ActorId(number.and_then(|number| number.checked_sub(1)).expect("a node is n1, n2 and so on"))

@@ -1,4 +1,4 @@
-//! Messages and members in the notation of the transcripts: `n1@2 → n3 append 3@2 x after 2@1`.
+//! Formats messages and members for transcripts, as in `n1@2 → n3 append 3@2 x after 2@1`.
 
 use squall_node::{ActorId, Form, Record, Wire};
 use squall_raft::{Append, Appended, Body, Entry, EntryId, Kind, Members, Message, Part, Term};
@@ -35,7 +35,7 @@ fn entry(entry: &Entry) -> String {
     format!("{} {what}", id(entry.id))
 }
 
-/// An entry as it is on the disk: see `docs/formats.md`.
+/// Formats an on-disk log entry; see `docs/formats.md`.
 pub(crate) fn record(record: Record<'_>) -> String {
     let what = match record.kind {
         0 => "noop".to_owned(),
@@ -52,7 +52,7 @@ fn command(bytes: &[u8]) -> String {
     }
 }
 
-/// A message as it is on its way.
+/// Decodes and formats a message in flight.
 pub(crate) fn message(name: &str, body: &[u8], sender: Term) -> String {
     let Ok(Message { term, body }) = Message::decode(name, Form::Binary, body) else {
         return format!("{name}, which cannot be read");

@@ -1,4 +1,4 @@
-//! A small queue: jobs are put, taken for a while, and done. Who is done is told in order.
+//! A small job queue: jobs are put, leased and completed. Completions are published in order.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,17 +7,17 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{Form, Refusal, Wire, WireError, code, mix};
 use squall_replica::{Applied, Ask, Owner, Service, Source, State, not_yet};
 
-/// A job was put or given back.
+/// The topic for jobs that were added or released.
 const JOBS: u64 = 1;
-/// A job is done.
+/// The topic for completed jobs.
 const DONE: u64 = 2;
 
-/// A word with numbers:
+/// A message that consists of a name and a list of numbers:
 ///
 /// - `put JOB`, `done JOB`;
-/// - `take WAIT_MS LEASE_MS TICKET`, answered with `taken JOB`: a ticket is good for one;
-/// - `used`, answered with the tickets that were;
-/// - `news WAIT_MS FROM`, answered with `news JOB…`: those that are done, from this place on.
+/// - `take WAIT_MS LEASE_MS TICKET`, which returns `taken JOB`; each ticket can be used once;
+/// - `used`, which returns the tickets that have been used;
+/// - `news WAIT_MS FROM`, which returns `news JOB…`: the completed jobs from position `FROM` on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Word(pub(crate) Cow<'static, str>, pub(crate) Vec<u64>);
 
@@ -43,7 +43,7 @@ impl Wire for Word {
     }
 }
 
-/// The state: jobs that wait, jobs that somebody has until a time, and what is done.
+/// The state machine: ready jobs, leased jobs with their owners and deadlines, and completed jobs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Board {
     ready: BTreeSet<u64>,
@@ -54,7 +54,7 @@ pub(crate) struct Board {
     touched: Vec<u64>,
 }
 
-/// What is asked without a change.
+/// A read-only query.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Question {
     News(usize),

@@ -1,4 +1,4 @@
-//! The clients: people who ask one thing after the other.
+//! Simulated clients, each of which sends one request at a time.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -10,35 +10,36 @@ use squall_world::{Host, HostInput, Life, Notice, Output, Outputs, Phase, Progre
 
 use crate::board::Word;
 
-/// Whoever hears nothing for so long hangs up, and asks another node.
+/// The default timeout, after which a client disconnects and tries another node.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// What somebody hears whose node was killed.
+/// The error code that a client gets when its node is killed or its request times out.
 pub(crate) const CUT: u64 = 1_000;
 
-/// A request and what became of it.
+/// A request and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Told {
-    /// `None`: a node has died, and with it all connections to it.
+    /// The client, or `None` if this entry records that a node died and dropped all its
+    /// connections.
     pub(crate) who: Option<usize>,
     pub(crate) node: usize,
     pub(crate) asked: Word,
     pub(crate) asked_ms: u64,
     pub(crate) told_ms: u64,
-    /// Or the code of an error.
+    /// The response, or an error code.
     pub(crate) answer: Result<Word, u64>,
 }
 
-/// What somebody asks next, after a pause in ms, once this was told.
+/// Computes a client's pause in ms and its next request from the outcome of the previous one.
 type Next = Box<dyn FnMut(Option<&Told>) -> Option<(u64, Word)>>;
 
-/// Somebody at a node.
+/// A client connected to a node.
 pub(crate) struct Person {
     pub(crate) node: usize,
     next: Next,
-    /// What is asked next, or was, and when.
+    /// The next or outstanding request. `asked_ms` is the time at which it was sent.
     asks: Option<Word>,
     asked_ms: u64,
-    /// Whether an answer is due.
+    /// Whether a request is outstanding.
     is_open: bool,
     number: u64,
     patience: Duration,
@@ -53,12 +54,13 @@ impl Person {
         Self { node, next, asks: None, asked_ms: 0, is_open: false, number: 0, patience: PATIENCE }
     }
 
-    /// Somebody who hangs up after so many ms.
+    /// Sets the client's timeout, in ms.
     pub(crate) fn with_patience(self, ms: u64) -> Self {
         Self { patience: Duration::from_millis(ms), ..self }
     }
 
-    /// Somebody who says these words at these times, ms, whatever the answers are.
+    /// Returns a client that sends the given requests at the given times in ms, regardless of the
+    /// responses.
     pub(crate) fn with_script(node: usize, lines: &[(u64, &'static str, &[u64])]) -> Self {
         let lines: Vec<_> =
             lines.iter().map(|&(at, name, numbers)| (at, word(name, numbers))).collect();
@@ -74,21 +76,22 @@ pub(crate) fn word(name: &'static str, numbers: &[u64]) -> Word {
     Word(name.into(), numbers.to_vec())
 }
 
-/// The host of all of them.
+/// The host of all clients.
 pub(crate) struct Crowd {
     first: ActorId,
     nodes: usize,
     people: Vec<Person>,
     main: Duration,
     calm: Duration,
-    /// Nodes that nobody can connect to.
+    /// Nodes that are down and refuse connections.
     down: BTreeSet<usize>,
     told: Arc<Mutex<Vec<Told>>>,
 }
 
 const HEAL: Token = Token(u64::MAX);
 const END: Token = Token(u64::MAX - 1);
-/// A token has the number of a request, and whose it is.
+/// The limit on the number of clients. A timer token encodes both a request number and a client
+/// index.
 const PEOPLE_MAX: u64 = 1_000;
 
 impl Crowd {
@@ -138,7 +141,7 @@ impl Crowd {
         let (is_last, patience) = (word.0 == "bye", person.patience);
         out.list.push(Self::say(at, from, person, &word));
         if is_last {
-            // Nobody answers that.
+            // `bye` gets no response.
             return self.hear(at, who, Err(0), out);
         }
         self.arm(out, who, self.token(who), patience);
@@ -219,7 +222,7 @@ impl Host for Crowd {
             HostInput::Notice { node, notice: Notice::Started } => {
                 self.down.remove(&node.index());
             }
-            // Connections to that node break.
+            // All connections to the node break.
             HostInput::Notice { node, notice: Notice::Killed | Notice::Exited } => {
                 self.down.insert(node.index());
                 let (now_ms, node) = (at.now.0 / 1_000_000, node.index());

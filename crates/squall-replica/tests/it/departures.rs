@@ -1,4 +1,4 @@
-//! Whoever leaves gives back what it has.
+//! A client's leases are released when it disconnects.
 
 use serde_json::json;
 
@@ -51,7 +51,8 @@ fn who_has_spoken_to_a_dead_member_gives_back_what_it_has() {
         let (told, _) = stage(vec![kill]).run(vec![Person::with_script(node, lines), second]);
         let (told_ms, got) = heard(&told, 1)[0];
         assert_eq!(got, Ok(5), "node {node}: {told:?}");
-        // When it comes back, or after ten seconds of silence.
+        // The job is released when the member restarts, or after it has been unreachable for ten
+        // seconds.
         let back_ms = 4_000 + for_ms.min(10_000);
         assert!((back_ms..back_ms + 2_500).contains(&told_ms), "node {node}: {told:?}");
     }

@@ -1,4 +1,5 @@
-//! What clients see of a replicated state that lets them wait, in a World with faults.
+//! Tests of blocking requests to a replicated state machine, as seen by clients in a World with
+//! faults.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

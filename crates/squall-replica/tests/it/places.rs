@@ -1,11 +1,11 @@
-//! Who keeps which group, when members come and go.
+//! Placement of groups on members as members join and leave.
 
 use squall_node::ActorId;
 use squall_raft::{Index, Members};
 use squall_replica::groups::{Layout, Move, Places};
 
-/// Does one move after the other, as the leaders of the groups would, until there is none. Gives
-/// how many copies were made. `at`: the last entry.
+/// Performs moves one at a time, as the group leaders would, until none is left. Returns the number
+/// of replicas created. `at` is the index of the last log entry.
 fn even_out(places: &mut Places, copies: usize, at: &mut Index) -> usize {
     let mut made = 0;
     loop {
@@ -30,7 +30,7 @@ fn even_out(places: &mut Places, copies: usize, at: &mut Index) -> usize {
     }
 }
 
-/// How many groups each member keeps.
+/// Returns the number of groups on each member.
 fn loads(places: &Places, members: u32) -> Vec<usize> {
     (0..members).map(|member| places.kept_by(ActorId(member)).len()).collect()
 }
@@ -43,14 +43,14 @@ fn little_moves_when_members_come_and_go() {
     let mut at = Index(0);
     assert_eq!(even_out(&mut places, 3, &mut at), 0);
     assert_eq!(loads(&places, 3), [12, 12, 12]);
-    // Of 36 copies, only those that the newcomer has to keep.
+    // Of the 36 replicas, only those assigned to the new member are moved.
     for (newcomer, made) in [(3, 9), (4, 7), (5, 6), (6, 5), (7, 4), (8, 4)] {
         assert!(places.seat(ActorId(newcomer), true));
         assert_eq!(even_out(&mut places, 3, &mut at), made);
         let loads = loads(&places, newcomer + 1);
         assert!(loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1, "{loads:?}");
     }
-    // Whoever leaves has nothing to keep, and the others have all of it.
+    // A member that leaves ends up with no replicas, and the others take them all over.
     assert!(places.seat(ActorId(1), false) && !places.seat(ActorId(1), false));
     assert_eq!(even_out(&mut places, 3, &mut at), 4);
     let loads = loads(&places, 9);
@@ -69,10 +69,10 @@ fn nobody_is_given_a_group_who_is_not_there() {
     assert_eq!(places.next_move(3, |_| true, is_there), None);
     let begun = Members { learners: vec![ActorId(3)], ..Members::voting(&[0, 1, 2].map(ActorId)) };
     places.hear(5, Index(1), &begun);
-    // It has gone before it had learnt anything.
+    // The learner became unreachable before it caught up.
     let given_up = Move { group: 5, from: None, to: None };
     assert_eq!(places.next_move(3, |_| true, is_there), Some(given_up));
-    // Other groups wait for that, unless nobody leads this one.
+    // Other groups wait for this move, unless its group has no leader.
     let next = places.next_move(3, |group| group != 5, |_| true).unwrap();
     assert_eq!((next.group, next.to), (0, Some(ActorId(3))));
 }

@@ -1,4 +1,4 @@
-//! A cluster that keeps a board, in a World.
+//! A cluster that replicates a `Board` in a World.
 
 use std::sync::{Arc, Mutex};
 
@@ -14,7 +14,7 @@ use squall_world::{
 use crate::board::Board;
 use crate::crowd::{Crowd, Person, Told};
 
-/// The node, behind a runtime that tells it when a client closes its connection: by `bye`.
+/// Wraps the node in a runtime that treats a `bye` message as the client closing its connection.
 struct Connected(InProcess<Replicated<Board>>);
 
 impl Host for Connected {
@@ -61,16 +61,16 @@ impl Host for Connected {
     }
 }
 
-/// A run: what happens to the cluster, and for how long.
+/// The configuration of a run: cluster size, faults and duration.
 #[derive(Clone, Debug)]
 pub(crate) struct Stage {
     pub(crate) seed: u64,
     pub(crate) nodes: usize,
     pub(crate) events: Vec<Value>,
-    /// Until then there are faults, and then there are none for as long as `calm_ms`.
+    /// The length of the phase with faults, which is followed by `calm_ms` without faults.
     pub(crate) main_ms: u64,
     pub(crate) calm_ms: u64,
-    /// Whether the network never repeats a message.
+    /// Whether the network never duplicates a message.
     pub(crate) is_once: bool,
 }
 
@@ -79,7 +79,7 @@ impl Stage {
         (0..self.nodes).map(|at| format!("n{at}")).collect()
     }
 
-    /// Runs these people against the cluster.
+    /// Runs the given clients against the cluster.
     pub(crate) fn run(&self, people: Vec<Person>) -> (Vec<Told>, Report) {
         let mut events = self.events.clone();
         for (at, event) in events.iter_mut().enumerate() {

@@ -1,4 +1,4 @@
-//! Workers, leases and news under every fault, over many seeds.
+//! Tests workers, leases and completion feeds under every kind of fault, over many seeds.
 
 use serde_json::{Value, json};
 use squall_node::{Random, code, draw_key};
@@ -24,7 +24,7 @@ const KINDS: [&str; 9] = [
     "disk",
 ];
 
-/// Some faults, one after the other, each for up to a second.
+/// Returns a sequence of non-overlapping faults, each lasting up to 1.2 s.
 fn faults(seed: u64, nodes: &[String]) -> Vec<Value> {
     let mut random = Random::new(draw_key(seed, 1, 2, 3));
     let mut at_ms = 800;
@@ -42,7 +42,7 @@ fn faults(seed: u64, nodes: &[String]) -> Vec<Value> {
     events
 }
 
-/// Puts jobs, each until that is certain.
+/// Returns a client that puts jobs, retrying each until it is acknowledged.
 fn producer(node: usize) -> Person {
     let mut job = 0;
     Person::new(node, move |told| {
@@ -52,11 +52,12 @@ fn producer(node: usize) -> Person {
     })
 }
 
-/// Takes jobs and does them. One in three it forgets, and now and then it leaves.
+/// Returns a client that takes jobs and completes them. It abandons one job in three, and
+/// occasionally disconnects.
 fn worker(who: usize, seed: u64) -> Person {
     let mut random = Random::new(draw_key(seed, 4, who as u64, 5));
     let mut ticket = who as u64 * 1_000_000;
-    // Some wait for long, others ask again and again.
+    // Some workers block for a long time, while others poll.
     let wait_ms = if who.is_multiple_of(2) { 30_000 } else { 150 };
     Person::new(who % 3, move |told| {
         ticket += 1;
@@ -66,7 +67,7 @@ fn worker(who: usize, seed: u64) -> Person {
             ("take", Ok(Word(_, jobs))) if *told_ms > MAIN_MS || random.below(3) > 0 => {
                 Some((random.range(1..100), word("done", &jobs[..])))
             }
-            // It may have been done: only the state knows.
+            // The request may or may not have taken effect, so retry it.
             ("done", Err(0 | 11 | 14)) => Some((20, asked.clone())),
             ("take", Ok(_)) if random.below(4) == 0 => Some((5, word("bye", &[]))),
             _ => Some((20, take)),
@@ -89,7 +90,7 @@ fn run(seed: u64) -> (Vec<Told>, u64) {
     let mut stage = Stage { seed, nodes: 3, events: Vec::new(), main_ms, calm_ms, is_once };
     stage.events = faults(seed, &stage.names());
     let workers = (0..4).map(|who| worker(who, seed));
-    // One loses patience soon.
+    // One worker has a short timeout.
     let workers = workers.zip([60_000, 250, 60_000, 60_000]).map(|(it, ms)| it.with_patience(ms));
     let last = Person::with_script(0, &[(MAIN_MS + calm_ms - 100, "used", &[])]);
     let people = workers.chain([producer(1), reader(0), reader(2), last]).collect();
@@ -114,13 +115,13 @@ fn every_job_is_done_once_and_nobody_gets_one_too_early() {
     }
 }
 
-/// A job comes again when its lease is over or whoever had it has left, and not before. Clocks
-/// may be a tenth too fast.
+/// Checks that a job is redelivered only after its lease has expired or its holder has
+/// disconnected. Clocks may run up to 10% fast.
 fn check_leases(seed: u64, told: &[Told]) {
     let is_taken = |told: &&Told| told.answer.as_ref().is_ok_and(|it| it.0 == "taken");
     let taken: Vec<&Told> = told.iter().filter(is_taken).collect();
     for (at, later) in taken.iter().enumerate() {
-        // Who asked before that may have had it before, and heard of it late.
+        // If the requests overlap, the later response may belong to the earlier lease.
         let same = |it: &&&Told| it.answer == later.answer && it.told_ms <= later.asked_ms;
         let Some(earlier) = taken[..at].iter().rfind(same) else { continue };
         let ends = |it: &Told| match it.who {
@@ -135,7 +136,7 @@ fn check_leases(seed: u64, told: &[Told]) {
     }
 }
 
-/// Whoever was told that there is nothing yet has got nothing, and gets nothing later.
+/// Checks that a `take` rejected with `NOT_YET` never takes a job, even later.
 fn check_refusals(seed: u64, told: &[Told]) {
     let used = told.iter().find(|told| told.asked.0 == "used").unwrap();
     let Ok(Word(_, used)) = &used.answer else { panic!("seed {seed}: {}", show(told)) };
@@ -152,7 +153,7 @@ fn the_same_seed_gives_the_same_run() {
     }
 }
 
-/// What everybody was told, in lines.
+/// Formats all requests and their outcomes, one per line.
 fn show(told: &[Told]) -> String {
     let line = |it: &Told| {
         let answer = match &it.answer {

@@ -1,11 +1,11 @@
-//! Tables beside the maps of the standard library.
+//! Checks `Table` against the standard library's `BTreeMap`.
 
 use std::collections::BTreeMap;
 
 use squall_node::mix;
 use squall_replica::{Hashed, Table};
 
-/// A table, and the map that it should be, after so many changes.
+/// Applies `changes` pseudorandom changes to a table and to a reference map, and returns both.
 fn grown(changes: u64, keys: u64) -> (Table<u64, u64>, BTreeMap<u64, u64>) {
     let (mut table, mut map) = (Table::default(), BTreeMap::new());
     for n in 0..changes {
@@ -47,7 +47,7 @@ fn a_view_stays_as_it_was_and_is_read_piece_by_piece() {
     assert_eq!(read, map.into_iter().collect::<Vec<_>>());
 }
 
-/// A hash, and what tells keys with the same hash apart.
+/// A key that consists of a hash and a value that distinguishes colliding keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key(u64, u64);
 

@@ -1,4 +1,4 @@
-//! Single scenes: who waits gets what is there, in order, and not before.
+//! Scenarios for blocking requests: waiting clients are served in order, and never too early.
 
 use serde_json::{Value, json};
 use squall_node::code;
@@ -6,7 +6,7 @@ use squall_node::code;
 use crate::crowd::{Person, Told, word};
 use crate::stage::Stage;
 
-/// A cluster of three that has a leader long before the first second is over.
+/// Returns a three-node cluster, which elects a leader well within the first second.
 pub(crate) fn stage(events: Vec<Value>) -> Stage {
     Stage { seed: 1, nodes: 3, events, main_ms: 20_000, calm_ms: 2_000, is_once: true }
 }
@@ -16,7 +16,7 @@ fn kill(node: &str, at_ms: u64) -> Value {
             "nodes": [node], "power": true })
 }
 
-/// What somebody was told, in order: when, and which job or which error.
+/// Returns the responses that a client received, in order: the time, and the job or error code.
 pub(crate) fn heard(told: &[Told], who: usize) -> Vec<(u64, Result<u64, u64>)> {
     let mine = told.iter().filter(|told| told.who == Some(who));
     let job = |answer: &Result<crate::board::Word, u64>| answer.clone().map(|word| word.1[0]);
@@ -25,7 +25,7 @@ pub(crate) fn heard(told: &[Told], who: usize) -> Vec<(u64, Result<u64, u64>)> {
 
 #[test]
 fn who_waits_is_served_in_the_order_of_arrival() {
-    // At a follower and at a leader: one of the nodes leads.
+    // Trying every node covers both the leader and the followers.
     for node in 0..3 {
         let waiter =
             |at: u64| Person::with_script(node, &[(2_000 + at, "take", &[10_000, 60_000])]);
@@ -74,8 +74,8 @@ fn what_nobody_has_finished_comes_back_when_its_lease_is_over() {
 #[test]
 fn a_new_leader_ends_no_lease_too_early() {
     for seed in 0..12 {
-        // While n2 is alone, the others begin new lives, and nobody leads for a while. Then one of
-        // them leads until it is killed, and n2 may be the next one.
+        // While n2 is isolated the other nodes restart, and there is no leader for a while. One of
+        // them then leads until it is killed, and n2 may succeed it.
         let alone = json!({ "at_us": 4_000_000, "do": "partition", "for_us": 4_000_000,
                             "kind": "groups", "groups": [["n2"], ["n0", "n1"]] });
         let restart = json!({ "at_us": 4_000_000, "do": "kill", "for_us": 2_500_000,
@@ -97,7 +97,7 @@ fn a_new_leader_ends_no_lease_too_early() {
 
 #[test]
 fn a_new_leader_changes_nothing_for_who_waits() {
-    // Each node is killed once: one of them leads.
+    // Kill each node in turn, so that one of the runs kills the leader.
     for dead in ["n0", "n1", "n2"] {
         let mut people = Vec::new();
         for node in 0..3 {
@@ -110,7 +110,7 @@ fn a_new_leader_changes_nothing_for_who_waits() {
         let (told, _) = stage(vec![kill(dead, 4_000)]).run(people);
         let served: Vec<_> = told.iter().filter(|told| told.asked.0 == "take").collect();
         let jobs = served.iter().filter(|told| told.answer.is_ok()).count();
-        // Who was connected to the dead node knows it.
+        // The client that was connected to the killed node gets an error.
         assert_eq!((served.len(), jobs), (3, 2), "{dead}: {told:?}");
         let is_quick = |told: &&&Told| told.answer.is_err() || told.told_ms < 9_050;
         assert_eq!(served.iter().filter(is_quick).count(), 3, "{dead}: {told:?}");
@@ -127,7 +127,7 @@ fn nobody_is_told_not_yet_who_cannot_know() {
         ]);
         let cut = json!({ "at_us": 3_000_000, "do": "partition", "for_us": 6_000_000,
                           "kind": "groups", "groups": groups });
-        // A job is done and another one is put where this node cannot hear of it.
+        // One job is completed and another is added while this node is partitioned.
         let lines: &[(u64, &str, &[u64])] = &[
             (2_500, "put", &[1]),
             (2_600, "take", &[0, 60_000]),
@@ -156,7 +156,7 @@ fn who_waits_at_a_member_that_gets_a_snapshot_is_not_forgotten() {
         let cut = json!({ "at_us": 3_000_000, "do": "partition", "for_us": 5_000_000,
                           "kind": "groups", "groups": [[format!("n{node}")], names] });
         let waiter = Person::with_script(node, &[(2_000, "take", &[15_000, 1_000])]);
-        // One job, and more entries behind it than any log keeps.
+        // One job, followed by enough entries to force log compaction.
         let mut count = 0;
         let producer = Person::new(others[0], move |told| {
             count += 1;

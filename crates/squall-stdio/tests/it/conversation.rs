@@ -1,4 +1,4 @@
-//! What is said to what is heard, line by line.
+//! Checks the output of a process for given input, line by line.
 
 use squall_stdio::Options;
 
@@ -7,17 +7,17 @@ use crate::outside::{INIT, Turn, lines, options, run, run_with_told_time};
 const INIT_OK: &str = r#"{"src":"n2","dest":"c0","body":{"in_reply_to":1,"type":"init_ok"}}"#;
 const BYE: &str = r#"{"src":"n2","dest":"n1","body":{"text":"","type":"bye"}}"#;
 
-/// A line to the process.
+/// Returns an input line for the process.
 fn from(src: &str, body: &str) -> String {
     format!(r#"{{"src":"{src}","dest":"n2","body":{body}}}"#)
 }
 
-/// A line of the process.
+/// Returns an expected output line of the process.
 fn to(dest: &str, body: &str) -> String {
     format!(r#"{{"src":"n2","dest":"{dest}","body":{body}}}"#)
 }
 
-/// What a process says to each of these lines, `init` and the goodbye left out.
+/// Returns the output of a process for each input line, omitting the `init_ok` and `bye` messages.
 fn talk(script: &[&str]) -> Vec<String> {
     let said = run(&options(), lines(&[&[INIT], script].concat())).said;
     assert_eq!(said[0].trim_end(), INIT_OK);
@@ -134,7 +134,7 @@ fn all_waiting_lines_are_answered_in_one_write() {
         format!(r#"{{"src":"c1","dest":"n2","body":{{"type":"keep","msg_id":{n},"text":"x"}}}}"#)
     };
     let many: String = (1..=5).map(|n| keep(n) + "\n").collect();
-    // A line may come in pieces.
+    // A line may arrive in fragments.
     let (head, tail) = many.split_at(many.len() - 10);
     let script = run(
         &options(),
@@ -219,7 +219,7 @@ fn a_harness_that_tells_the_time_is_asked_to_wake_us() {
         |ms: u64, id: u64| to("timer", &format!(r#"{{"type":"sleep","ms":{ms},"msg_id":{id}}}"#));
     assert_eq!(said[0], to("timer", r#"{"type":"hello","v":1,"msg_id":0}"#));
     assert_eq!(said[1], INIT_OK);
-    // An earlier timer replaces the later one, which is asked for again.
+    // The earlier timer replaces the later one, which is requested again afterwards.
     let rang = to("n1", r#"{"text":"30","type":"rang"}"#);
     assert_eq!(said[2..6], [sleep(90, 1), sleep(30, 2), rang, sleep(60, 3)]);
     assert!(script.waits.iter().all(Option::is_none), "no other clock: {:?}", script.waits);

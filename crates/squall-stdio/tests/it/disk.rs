@@ -1,4 +1,4 @@
-//! What one life of a process keeps for the next.
+//! Data that persists across restarts of a process.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Conversations with a process, through pipes of memory and a clock that the test moves.
+//! Tests of the stdio runtime, with in-memory pipes and a clock that the test controls.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

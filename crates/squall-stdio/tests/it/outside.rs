@@ -1,4 +1,4 @@
-//! A world outside in which everything is written down beforehand.
+//! A fully scripted environment for a node process.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -11,21 +11,21 @@ use squall_node::{
 };
 use squall_stdio::{Options, Outside, ToldTime, serve_in};
 
-/// One turn: what comes in, and how many milliseconds have passed.
+/// One step of a script: either input bytes, or a number of milliseconds that pass.
 pub(crate) enum Turn {
     Bytes(String),
     Pass(u64),
 }
 
-/// A scripted outside. It ends when the script does.
+/// A scripted `Outside`, whose input ends when the script does.
 #[derive(Default)]
 pub(crate) struct Script {
     turns: VecDeque<Turn>,
     now: Cell<u64>,
-    /// What was said, one entry a turn.
+    /// The output of the process, with one entry per turn.
     pub(crate) said: Vec<String>,
     pub(crate) remarks: Vec<String>,
-    /// When the process wanted to be woken.
+    /// The deadline of each wait, in ms.
     pub(crate) waits: Vec<Option<u64>>,
 }
 
@@ -67,14 +67,14 @@ pub(crate) fn options() -> Options {
     Options { data: None, seed: 1, notes: true, timer: false }
 }
 
-/// What a process says to these turns, after `init`.
+/// Runs a process through `turns`, and returns the script with the recorded output.
 pub(crate) fn run(options: &Options, turns: Vec<Turn>) -> Script {
     let mut script = Script { turns: turns.into(), ..Script::default() };
     serve_in(&mut script, || Parrot, options).unwrap();
     script
 }
 
-/// The same, where the harness tells the time.
+/// Like `run`, but with the time supplied by the harness.
 pub(crate) fn run_with_told_time(turns: Vec<Turn>) -> Script {
     let mut script = Script { turns: turns.into(), ..Script::default() };
     serve_in(&mut ToldTime::new(&mut script), || Parrot, &options()).unwrap();
@@ -103,7 +103,7 @@ impl Outside for &mut Script {
     }
 }
 
-/// One turn for each line.
+/// Returns one turn for each line.
 pub(crate) fn lines(lines: &[&str]) -> Vec<Turn> {
     lines.iter().map(|line| Turn::Bytes(format!("{line}\n"))).collect()
 }
@@ -112,7 +112,7 @@ pub(crate) fn in_directory(directory: &std::path::Path) -> Options {
     Options { data: Some(PathBuf::from(directory)), ..options() }
 }
 
-/// A word, as text or as bytes.
+/// A message with a text payload, encoded as JSON or as raw bytes.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     name: String,
@@ -161,7 +161,7 @@ impl Wire for Word {
     }
 }
 
-/// A node with one trick for each name.
+/// A node that performs a different action for each message name.
 pub(crate) struct Parrot;
 
 impl Node for Parrot {

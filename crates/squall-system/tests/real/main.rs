@@ -1,4 +1,4 @@
-//! A member of a small system, as clients of its routes meet it.
+//! Tests a member of a small system through its HTTP routes.
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 
@@ -15,7 +15,7 @@ use squall_system::{Applied, Error, Group, Refusal, System, refuse, serve};
 use squall_tcp::{Options, Peer};
 use squall_web::Entry;
 
-/// An account from which nobody can take more than there is.
+/// An account that cannot be overdrawn.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Account {
     cents: i64,
@@ -45,7 +45,7 @@ fn free_address() -> SocketAddr {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
 
-/// Runs a group of one member while `client` speaks with it.
+/// Runs a single-member group for the duration of the `client` callback.
 fn with_member(data: &Path, client: impl FnOnce(&str)) {
     let clients = free_address();
     let members = vec![Peer { name: "n1".to_owned(), address: free_address().to_string() }];
@@ -68,7 +68,7 @@ fn with_member(data: &Path, client: impl FnOnce(&str)) {
     });
 }
 
-/// Asks until the member has begun and leads.
+/// Sends a request, retrying until the member has started and become the leader.
 fn ask(address: &str, change: Option<i64>) -> (u16, String) {
     let config = ureq::Agent::config_builder().http_status_as_error(false);
     let agent: ureq::Agent = config.timeout_global(Some(Duration::from_secs(5))).build().into();

@@ -1,4 +1,4 @@
-//! A web server in the process of a member, and clients that keep to no rules.
+//! Tests of a member's web server, including with misbehaving clients.
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
@@ -43,7 +43,7 @@ async fn write(
     Ok(())
 }
 
-/// A group of one member, with a web server.
+/// A single-member group with a web server.
 struct Service {
     folder: PathBuf,
     stop: Arc<AtomicBool>,
@@ -91,10 +91,10 @@ impl Service {
         stream
     }
 
-    /// Sends these bytes, and reads until the server closes.
+    /// Sends `bytes`, and reads until the server closes the connection.
     fn say(&self, bytes: &[u8]) -> String {
         let mut stream = self.connect();
-        // Who is refused early may find the connection closed.
+        // The write may fail if the server rejects the request early and closes the connection.
         stream.write_all(bytes).ok();
         let mut answer = Vec::new();
         match stream.read_to_end(&mut answer) {
@@ -105,7 +105,7 @@ impl Service {
         String::from_utf8(answer).unwrap()
     }
 
-    /// The status and the body of the answer.
+    /// Sends a request, and returns the status and body of the response.
     fn ask(&self, what: &str, headers: &str, body: &str) -> (u16, String) {
         let address = self.web.as_ref().unwrap().address();
         let host =
@@ -194,8 +194,8 @@ fn a_request_that_breaks_off_writes_nothing() {
     assert_eq!(service.ask("GET /key/half", "", "").0, 404);
 }
 
-/// As by a connection that closes while its request waits. The names of such clients are given to
-/// others, and no answer goes to the wrong one.
+/// Simulates connections that close while their requests are pending. Their client names are
+/// reused, and no response may reach the wrong client.
 #[test]
 fn many_ask_at_once_and_some_leave_before_the_answer() {
     let service = Service::start();

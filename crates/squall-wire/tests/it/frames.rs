@@ -1,4 +1,4 @@
-//! Frames and binary bodies at their bounds.
+//! Edge cases of frames and binary bodies.
 
 use squall_wire::{
     FRAME_BYTES_MAX, Frame, decode_binary, parse_line, read_frame, write_binary, write_frame,

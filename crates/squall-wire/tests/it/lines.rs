@@ -1,4 +1,4 @@
-//! Every row of the envelope's rules, as a line and what becomes of it.
+//! Checks each rule of the envelope format with an input line and its expected result.
 
 use squall_wire::{Id, LineFault, parse_line, write_line, write_node_line};
 
@@ -59,7 +59,7 @@ fn names_and_types_may_have_escapes() {
     assert_eq!(line.head.name.as_deref(), Some("echo"));
 }
 
-/// A line, the code of what is wrong with it, its column, the message, and the hint.
+/// Invalid lines, each with its expected error code, column, message and hint.
 const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
     ("", "SQ01", 1, "the line is empty", "stdout is the wire"),
     (" \t\r\n", "SQ01", 1, "the line is empty", "stdout is the wire"),
@@ -168,7 +168,7 @@ fn depth_is_bounded_and_located_wherever_it_is() {
         assert_eq!((&error.fault, error.column), (&LineFault::TooDeep, 32 + 127));
         assert_eq!(error.to_string(), "the body is nested deeper than 127 levels");
     }
-    // Brackets inside strings are no levels.
+    // Brackets inside strings do not count as nesting.
     let strings = line(&format!(r#"["\"{}","\\{}"]"#, "[".repeat(500), "{".repeat(500)));
     assert!(parse_line(strings.as_bytes()).is_ok());
     for hostile in [

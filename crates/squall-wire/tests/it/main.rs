@@ -1,4 +1,5 @@
-//! Lines and frames: what is read, what is refused, and that nothing makes the reader fall over.
+//! Tests of lines and frames: valid input is parsed, invalid input is rejected, and no input causes
+//! a panic.
 
 mod frames;
 mod lines;

@@ -1,11 +1,11 @@
-//! Any bytes give a value or an error, and what is written is read again.
+//! Arbitrary bytes decode to a value or an error, and encoded values round-trip.
 
 use proptest::prelude::*;
 use squall_wire::{
     Id, decode_binary, parse_line, read_frame, write_binary, write_frame, write_line,
 };
 
-/// Bytes that look enough like a line to get past the first checks.
+/// Generates bytes that resemble a line closely enough to pass the first checks.
 fn nearly_a_line() -> impl Strategy<Value = Vec<u8>> {
     const PARTS: [&[u8]; 20] = [
         b"{",
@@ -45,7 +45,8 @@ proptest! {
                 prop_assert!(!error.hint().is_empty() && !error.to_string().is_empty());
             }
         }
-        // No bytes are a frame, or make these panic.
+        // Empty input is neither a frame nor a binary body, and no input makes these functions
+        // panic.
         let is_frame = read_frame(&bytes).is_ok_and(|frame| frame.is_some());
         prop_assert!(!bytes.is_empty() || (decode_binary(&bytes).is_err() && !is_frame));
     }

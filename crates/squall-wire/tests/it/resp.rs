@@ -1,4 +1,4 @@
-//! Requests of Redis clients, whole and in pieces.
+//! Parsing of Redis requests that arrive whole or in fragments.
 
 use proptest::prelude::*;
 use squall_wire::resp::{Partial, read_request};
@@ -18,7 +18,7 @@ fn written(parts: &[Vec<u8>]) -> Vec<u8> {
 }
 
 proptest! {
-    /// However a request comes, it is the same one, and what follows is not touched.
+    /// A request parses the same however it is fragmented, and the bytes after it are not consumed.
     #[test]
     fn pieces_make_the_whole(parts in words(), steps in prop::collection::vec(1_usize..30, 1..9)) {
         let mut bytes = written(&parts);
@@ -39,7 +39,7 @@ proptest! {
         prop_assert_eq!(next.parts.len(), 1);
     }
 
-    /// Any bytes are a request, the beginning of one, or an error.
+    /// Arbitrary bytes parse as a request, an incomplete request, or an error.
     #[test]
     fn any_bytes_are_taken(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let bytes = [&b"*3\r\n"[..], &bytes].concat();
@@ -47,7 +47,8 @@ proptest! {
     }
 }
 
-/// What was read is not read again: a part at a time costs no more than all at once.
+/// Parsed bytes are not scanned again, so incremental parsing costs no more than parsing all at
+/// once.
 #[test]
 fn a_long_request_in_small_pieces_is_read_once() {
     let parts = vec![Vec::new(); 200_000];

@@ -1,11 +1,11 @@
-//! What is advised about a broken promise fits the faults that struck.
+//! The advice for a violated guarantee matches the faults that were injected.
 
 use squall_check::text::Advice;
 use squall_workbench::{Settings, Word};
 
 use crate::bench::{judged, plan_of, settings, under};
 
-/// What is advised where a counter without this rule is broken under this fault.
+/// Returns the advice for a counter that fails under `fault` with `rule` disabled.
 fn advised(rule: &str, fault: &str) -> Vec<Advice> {
     let args = ["--without", rule].map(str::to_owned).to_vec();
     let settings = Settings { args, ..under(&[fault], settings("g-counter")) };
@@ -19,7 +19,7 @@ fn after_a_kill_it_is_the_disk_and_after_a_partition_another_try() {
     assert_eq!(advised("durable", "kill"), [Advice::WriteToDisk]);
     assert_eq!(advised("push-again", "partition"), [Advice::SendAgain]);
     assert_eq!(advised("push-again", "drop"), [Advice::Retry]);
-    // That totals are added up again and again is no fault's doing.
+    // Adding up the same totals repeatedly is not caused by any fault, so there is no advice.
     let without_fault = Settings {
         args: ["--without", "greater"].map(str::to_owned).to_vec(),
         ..settings("g-counter")

@@ -1,4 +1,4 @@
-//! `--assert`: what is compared with what.
+//! Parsing and evaluation of `--assert` expressions.
 
 use squall_history::Value;
 use squall_workbench::Assertion;

@@ -1,4 +1,4 @@
-//! Settings as `squall test` makes them, and runs of one seed with their trace.
+//! Test helpers that build settings as `squall test` does, and run one seed with its trace.
 
 use std::cell::RefCell;
 use std::io::{self, Write};
@@ -11,7 +11,8 @@ use squall_workbench::{Judged, Settings, TOPOLOGIES, judge, plan, run};
 use squall_world::Plan;
 use squall_world::faults::find;
 
-/// Five nodes, 20 operations a second for ten seconds, a fault begins or ends each second.
+/// Returns the default settings: five nodes, 20 operations per second for ten seconds, and a fault
+/// starting or ending every second.
 pub(crate) fn settings(node: &str) -> Settings {
     let node = NODES.iter().find(|known| known.name == node).unwrap();
     let grid = TOPOLOGIES.iter().find(|shape| shape.name == "grid").unwrap();
@@ -22,12 +23,12 @@ pub(crate) fn names(count: u64) -> Vec<String> {
     (0..count).map(|n| format!("n{n}")).collect()
 }
 
-/// The same under these faults, by name.
+/// Returns `settings` with the named faults.
 pub(crate) fn under(faults: &[&str], settings: Settings) -> Settings {
     Settings { faults: faults.iter().map(|name| find(name).unwrap()).collect(), ..settings }
 }
 
-/// With so many nodes, and as many clients as usual.
+/// Returns `settings` with `count` nodes and the default number of clients per node.
 pub(crate) fn with_nodes(count: u64, settings: Settings) -> Settings {
     let concurrency = settings.workload.concurrency_per_node * count;
     Settings { nodes: names(count), concurrency, ..settings }
@@ -37,19 +38,19 @@ pub(crate) fn plan_of(settings: &Settings, seed: u64) -> Arc<Plan> {
     Arc::new(plan(settings, seed))
 }
 
-/// Runs a plan and judges it.
+/// Runs a plan and checks the result.
 pub(crate) fn judged(plan: &Arc<Plan>) -> Judged {
     judge(plan, run(plan, None).unwrap())
 }
 
-/// The trace of a plan, its lines behind the header.
+/// Runs a plan and returns the lines of its trace, without the header.
 pub(crate) fn trace(plan: &Arc<Plan>) -> Vec<Value> {
     let sink = Sink::default();
     run(plan, Some(Box::new(sink.clone()))).unwrap();
     sink.lines()
 }
 
-/// Keeps what is written.
+/// A writer that collects its output in memory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sink(Rc<RefCell<Vec<u8>>>);
 

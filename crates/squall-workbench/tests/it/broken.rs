@@ -1,4 +1,4 @@
-//! Wrong nodes are found: a switch in a right node, a law switched off.
+//! Bugs are detected, whether a flag enables them in a correct node or a law-breaker injects them.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use squall_world::Shape;
 
 use crate::bench::{settings, under, with_nodes};
 
-/// The first seed that is broken, and why.
+/// Returns the first seed with a `broken` verdict, and the reason.
 fn first_broken(settings: &Settings, seeds: Range<u64>) -> Option<(u64, String)> {
     let stop = AtomicBool::new(false);
     let mut found: Option<(u64, String)> = None;
@@ -22,7 +22,7 @@ fn first_broken(settings: &Settings, seeds: Range<u64>) -> Option<(u64, String)>
     found
 }
 
-/// With its switch off it is held: over enough seeds to say so, and up to the one that was broken.
+/// Asserts that the correct configuration holds for at least 60 seeds, including the seed `broken`.
 fn assert_held(right: &Settings, broken: u64) {
     let mut summary = Summary::default();
     let seeds = 0..(broken + 1).max(60);
@@ -48,8 +48,8 @@ fn reads_that_do_not_write_back_are_found() {
 
 #[test]
 fn answers_before_the_sync_are_found() {
-    // A kill must come within the millisecond of a sync, and take the only copy: many writes,
-    // many kills, one node, clients that soon ask again.
+    // A kill must land within the millisecond that a sync takes and destroy the only copy. To make
+    // that likely, use one node, many writes, frequent kills and a short client timeout.
     let right = Settings {
         rate_millionths: 200_000_000,
         fault_interval_ms: 250,

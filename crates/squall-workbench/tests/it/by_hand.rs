@@ -1,5 +1,5 @@
-//! What is done by hand while a run goes on changes nothing before, and is the same run when its
-//! plan is run again.
+//! Interactive commands do not change the past of a run, and replaying the resulting plan
+//! reproduces the run.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::bench::{plan_of, settings, trace};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// A plan in which people can ask, too.
+/// Returns a plan that also accepts interactive requests.
 fn open(node: &str) -> Plan {
     let mut plan = Plan::clone(&plan_of(&settings(node), 7));
     ByHand { asks: Some(Vec::new()), ..ByHand::default() }.put(&mut plan);
@@ -37,10 +37,10 @@ fn hand(plan: &mut Plan, change: impl FnOnce(&mut ByHand)) {
     by_hand.put(plan);
 }
 
-/// A moment after the begin of the main phase, and what is then added to the plan.
+/// A time in µs since the start of the main phase, and the change made to the plan at that time.
 type Deed = (u64, fn(&mut Plan, u64));
 
-/// What somebody does, one thing after the other, with its moment.
+/// Returns a sequence of interactive commands with their times.
 fn deeds() -> Vec<Deed> {
     vec![
         (1_000_000, |plan, at_us| {
@@ -86,7 +86,7 @@ fn a_run_that_was_steered_is_the_run_of_its_plan() {
         }
         let (again, steered) = (booted(&plan).run_on(), steered.run_on());
         assert_eq!((again.hash, again.end), (steered.hash, End::Done), "{node}");
-        // The main phase ended by hand, long before its time.
+        // The main phase was ended manually, long before its time limit.
         assert!(again.end_ns < 25 * SECOND, "{node}: {}", again.end_ns);
         assert_eq!(again.unmet, Vec::<String>::new());
     }
@@ -107,12 +107,12 @@ fn a_world_goes_on_with_its_own_plan_only() {
     assert!(why.contains("no node n9"), "{why}");
 }
 
-/// What becomes of the first message from n0 to n1, which is under way for 10 ms: µs after it was
-/// sent, and what happened.
+/// Applies `edits` to the first message from n0 to n1, which has a latency of 10 ms. Returns the
+/// events of that message, each with its time in µs since the send.
 fn fates(edits: &[(&str, u64)]) -> Vec<(u64, String)> {
     let mut plan = open("raft");
     plan.network.latency_us = 10_000;
-    // Clients ask once more, so the run goes on when the cluster has healed.
+    // Clients send a final request, so the run continues after the cluster has healed.
     plan.knobs.insert("progress".to_owned(), true.into());
     let is_it = |line: &&Value| {
         line["k"] == "send" && line["a"] == "n0" && line["to"] == "n1" && line["link"] == 0
@@ -152,7 +152,7 @@ fn a_message_is_touched_on_its_way() {
             &[(4_000, "hold"), (30_000, "deliver"), (30_000, "arrives")],
         ),
         (&[("repeat", 4_000)], &[(4_000, "repeat"), (4_000, "1"), (10_000, "arrives")]),
-        // It has arrived already.
+        // The message has already arrived.
         (&[("lose", 11_000)], &[(10_000, "arrives")]),
     ];
     for (edits, expected) in cases {

@@ -1,4 +1,4 @@
-//! Who asks: ids of clients, numbers of processes, what becomes of both.
+//! Client ids and process numbers, and how they change after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,7 @@ fn after_an_unknown_end_the_process_is_another_and_some_clients_too() {
         let mut settings = one(node);
         settings.concurrency = 2;
         let lied = lie(&settings, |_, _, _, _| Vec::new());
-        // By worker: its processes and its clients, in order.
+        // The processes and clients of each worker, in order.
         let mut rows: BTreeMap<u64, Vec<(u64, String, String)>> = BTreeMap::new();
         for op in lied.ops().into_iter().filter(|op| op["do"] != "invoke") {
             let process = op["process"].as_u64().unwrap();
@@ -73,7 +73,7 @@ fn after_an_unknown_end_the_process_is_another_and_some_clients_too() {
                 assert_eq!(is_same, keeps_client || !is_unknown, "{node}: {row:?}");
             }
         }
-        // A client counts its requests from 1.
+        // Each client numbers its requests from 1.
         let mut ids: BTreeMap<String, Vec<u64>> = BTreeMap::new();
         let sends = lied.trace.iter().filter(|line| line["k"] == "send");
         for send in sends.filter(|send| send["a"].as_str().unwrap().starts_with('c')) {
@@ -88,7 +88,7 @@ fn after_an_unknown_end_the_process_is_another_and_some_clients_too() {
 
 #[test]
 fn late_answers_go_to_nobody() {
-    // Every answer comes with the next request, when its client has given up.
+    // Each response is withheld until the next request, by which time its client has timed out.
     let kept = std::cell::RefCell::new(Vec::<String>::new());
     let lied = lie(&one("unique-ids"), move |_, id, _, _| {
         let late = std::mem::take(&mut *kept.borrow_mut());
@@ -97,7 +97,7 @@ fn late_answers_go_to_nobody() {
     });
     let ends = lied.ends();
     assert!(ends.len() > 5 && ends.iter().all(|end| end == "info \"net-timeout\""), "{ends:?}");
-    // That no answer came in time is told; that one came later is nobody's mistake.
+    // The timeout is reported, but the late response is not an error.
     assert_eq!(lied.codes(), [("SQ07", ends.len() as u64)]);
 }
 

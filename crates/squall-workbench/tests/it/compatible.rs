@@ -1,4 +1,4 @@
-//! What programs and kept plans rely on stays as it was in earlier versions.
+//! Backward compatibility for library users and saved plans.
 
 use squall_workbench::Judged;
 
@@ -24,7 +24,7 @@ fn promises_are_found_by_their_former_names() {
 #[test]
 fn a_judged_run_can_be_built_from_its_fields() {
     let run = judged(&plan_of(&settings("echo"), 1));
-    // Programs may name all fields, and these are all.
+    // Library users may destructure the struct exhaustively, so no field may be added.
     let Judged {
         word,
         results,

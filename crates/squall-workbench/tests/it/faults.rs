@@ -1,4 +1,4 @@
-//! Faults that strike nobody, and what a run under them is worth.
+//! Faults that affect no node, and how they influence the verdict.
 
 use std::collections::BTreeMap;
 
@@ -35,14 +35,14 @@ fn if_no_fault_took_effect_nothing_is_claimed() {
     assert!(reason.how_to_decide.contains("--node-count"), "{}", reason.how_to_decide);
 }
 
-/// A fault that begins at a second, and lasts for some.
+/// Returns a fault event that starts at `at_s` and lasts `for_s` seconds.
 fn event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventPlan {
     let Value::Object(words) = words else { unreachable!() };
     EventPlan { id, what: what.into(), words, ..EventPlan::at(at_s * 1_000_000, for_s * 1_000_000) }
 }
 
-/// Followers whose disks stand still hear their leader, and store nothing. Who waits at the leader
-/// is told so as soon as those who wait at the others.
+/// Followers with stalled disks still receive messages from the leader, but persist nothing.
+/// Clients of the leader get an error as quickly as clients of the followers.
 #[test]
 fn nobody_waits_for_ever_for_what_cannot_be_stored() {
     let settings = with_nodes(3, settings("raft"));
@@ -93,7 +93,7 @@ fn small_clusters_are_struck_too() {
 #[test]
 fn what_an_edit_does_is_not_told_of_the_node() {
     let mut plan = (*plan_of(&with_nodes(3, settings("echo")), 1)).clone();
-    // Whichever of the first clients asks n0.
+    // Any of the first clients may be the one that sends to n0.
     let edit = |client: u64| {
         let from = format!("c{client}");
         let which = json!({ "from": from, "to": "n0", "name": "echo", "k": 0 });

@@ -1,4 +1,4 @@
-//! The figures of broadcast, as the challenges 3d and 3e ask for them.
+//! The broadcast performance targets of challenges 3d and 3e.
 
 use std::sync::atomic::AtomicBool;
 

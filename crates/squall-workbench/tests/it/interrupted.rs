@@ -1,4 +1,4 @@
-//! A run that somebody stops claims nothing that its end might have refuted.
+//! An interrupted run reports no violation that the rest of the run might have refuted.
 
 use squall_check::Verdict;
 use squall_check::checkers::{self, Reading};
@@ -28,7 +28,8 @@ fn what_was_under_way_is_not_held_against_a_node() {
             let broken = judged.promises.iter().find(|(_, it)| it.verdict == Verdict::Broken);
             assert!(broken.is_none(), "{} after {stop_ms} ms: {broken:#?}", node.name);
             assert_eq!(judged.word, Word::Unknown, "{} after {stop_ms} ms", node.name);
-            // Nor by who knows no more than the history, if the node promises what is usual.
+            // A checker that sees only the history must not report a violation either, provided the
+            // node has the default consistency model.
             let checker = checkers::guess(&judged.history).filter(|_| node.model.is_none());
             let Some(checker) = checker else { continue };
             let alone = (checker.check)(&judged.history, &Reading::usual());

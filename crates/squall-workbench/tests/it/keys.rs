@@ -1,4 +1,4 @@
-//! Who works on which key, and which values are told.
+//! How keys are assigned to workers, and which values are generated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ fn groups_work_on_a_key_until_enough_have() {
             if keys.last() != Some(&key) {
                 keys.push(key);
             }
-            // The first N of each group read, the others do not.
+            // The first N workers of each group read; the others modify.
             assert_eq!(event.f == "read", worker % (2 * nodes) < nodes, "worker {worker}");
             *functions
                 .entry((group, if event.f == "read" { "read" } else { "change" }))
@@ -44,7 +44,7 @@ fn groups_work_on_a_key_until_enough_have() {
         assert!(processes.len() as u64 > groups, "{nodes} nodes: keys advance: {keys_of_group:?}");
         let limit = usize::try_from((2 * nodes).max(20)).unwrap();
         assert!(processes.values().all(|who| who.len() <= limit));
-        // Keys are 0, 1, 2, …, each of one group, and no group goes back.
+        // Keys are 0, 1, 2, …; each belongs to one group, and no group returns to an earlier key.
         assert!(processes.keys().copied().eq(0..i64::try_from(processes.len()).unwrap()));
         let mut all: Vec<i64> = keys_of_group.values().flatten().copied().collect();
         all.sort_unstable();

@@ -1,5 +1,5 @@
-//! A state whose snapshot takes many pieces, each of a few bytes: members die between them, leaders
-//! change, disks are full, and others are sent what is there.
+//! Snapshots that are split into many chunks of a few bytes each. Between chunks, members crash,
+//! leaders change, disks fill up, and the existing snapshot is sent to other members.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,4 @@
-//! Storms that strike leaders: who is struck, when, and in which seeds.
+//! Faults that target leaders: which node is hit, when, and for which seeds.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ fn heard(node: &str) -> Talk {
     listen(&plan_of(&settings(node), 0)).unwrap().1
 }
 
-/// The plans of these settings, for as many seeds, whose first half is such a storm.
+/// Generates plans for `seeds` seeds, and returns those whose first half targets leaders.
 fn storms(settings: &Settings, seeds: u64) -> Vec<Plan> {
     let talk = Talk { words: Vec::new(), ..heard("raft") };
     let plans = (0..seeds).map(|seed| plan_aimed(settings, seed, Clock::Virtual, &talk));
@@ -58,7 +58,7 @@ fn every_other_seed_strikes_leaders_and_the_others_keep_their_plans() {
     assert!((35..65).contains(&storms_count), "{storms_count}");
 }
 
-/// Elections that take a third of the run leave no time for a series of them.
+/// If an election takes a third of the run, there is no time for a series of elections.
 #[test]
 fn short_runs_small_clusters_and_other_faults_have_no_such_storm() {
     let short = Settings { time_limit_ms: 2_000, ..aimed(&["partition"], 3) };
@@ -67,7 +67,8 @@ fn short_runs_small_clusters_and_other_faults_have_no_such_storm() {
     }
 }
 
-/// What the trace tells of the faults that begin: the node that is isolated, and who was heard.
+/// Returns, for each triggered partition in the trace, the isolated node and the sender of the
+/// triggering message.
 fn struck_and_heard(plan: &Plan, word: &str) -> Vec<(Value, Value)> {
     let lines = trace(&Arc::new(plan.clone()));
     let cause = |line: &Value| {
@@ -110,7 +111,7 @@ fn if_nodes_are_killed_all_others_restart_when_a_leader_is_isolated() {
     }
 }
 
-/// Answers have to come before the leader is struck, or it cannot rely on them.
+/// Responses must reach the leader before the fault starts, or it cannot act on them.
 #[test]
 fn a_slow_network_delays_the_strike() {
     let settings = Settings { latency_ms: 50, ..aimed(&["partition"], 3) };

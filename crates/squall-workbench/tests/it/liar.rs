@@ -1,4 +1,4 @@
-//! A node that says exactly what the test tells it to say, and a run with it.
+//! A node whose responses are scripted by the test, and helpers to run it.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use squall_world::{Bounds, Host, HostInput, Life, Output, Outputs, Plan, Progres
 
 use crate::bench::{Sink, plan_of};
 
-/// The answers to a request: its name, its id and its body, and how many came before it.
+/// Computes the responses to a request from its name, id and body, and the number of earlier
+/// requests.
 pub(crate) type Say = Arc<dyn Fn(&str, u64, &str, u64) -> Vec<String>>;
 
 #[derive(Clone)]
@@ -16,7 +17,7 @@ struct Liar {
     me: ActorId,
     say: Say,
     asked: u64,
-    /// Whether the test also decides about `init` and `topology`.
+    /// Whether the test also scripts the responses to `init` and `topology`.
     is_odd: bool,
 }
 
@@ -61,7 +62,7 @@ impl Host for Liar {
     }
 }
 
-/// A run whose nodes are all liars: what was judged, and its trace.
+/// The verdict and trace of a run with scripted nodes.
 pub(crate) struct Lied {
     pub(crate) judged: Judged,
     pub(crate) trace: Vec<serde_json::Value>,
@@ -74,7 +75,7 @@ pub(crate) fn lie(
     play(&plan_of(settings, 1), Arc::new(say), false)
 }
 
-/// The same by nodes that lie from the very first message on.
+/// Like `lie`, but also scripts the responses to `init` and `topology`.
 pub(crate) fn lie_from_birth(
     settings: &Settings,
     say: impl Fn(&str, u64, &str, u64) -> Vec<String> + 'static,
@@ -96,18 +97,19 @@ fn play(plan: &Arc<Plan>, say: Say, is_odd: bool) -> Lied {
 }
 
 impl Lied {
-    /// The operations of the history: time in ns, process, stage, function, value, error.
+    /// Returns the operations of the history: time in ns, process, stage, function, value and
+    /// error.
     pub(crate) fn ops(&self) -> Vec<serde_json::Value> {
         self.trace.iter().filter(|line| line["k"] == "op").cloned().collect()
     }
 
-    /// The ends of all operations: stage and error, as one text each.
+    /// Returns the completion of each operation, as a string with its stage and error.
     pub(crate) fn ends(&self) -> Vec<String> {
         let ends = self.ops().into_iter().filter(|op| op["do"] != "invoke");
         ends.map(|op| format!("{} {}", op["do"].as_str().unwrap(), op["error"])).collect()
     }
 
-    /// Codes of the findings, each with how often.
+    /// Returns the code of each finding with its count.
     pub(crate) fn codes(&self) -> Vec<(&'static str, u64)> {
         self.judged.findings.iter().map(|(finding, count)| (finding.code, *count)).collect()
     }

@@ -1,5 +1,5 @@
-//! One script runs through two lives of the same node, in a World and as a process on stdio, and
-//! what the node says is compared line by line.
+//! Runs one script against the same node twice, in a World and as a process on stdio, and compares
+//! the node's output line by line.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
@@ -20,16 +20,16 @@ use squall_world::{
 
 use crate::bench::{plan_of, settings};
 
-/// Everybody around the node `n0`, which comes first.
+/// All actors. The node under test, `n0`, comes first.
 const ACTORS: [&str; 5] = ["n0", "n1", "n2", "lin-kv", "c1"];
-/// One way, ms.
+/// One-way latency, in ms.
 const DELAY_MS: u64 = 5;
 const END_MS: u64 = 5_000;
 
-/// What somebody says to `n0`, by when, who and with which body.
+/// Messages to send to `n0`: time in ms, sender and body.
 type Script = Vec<(u64, &'static str, Value)>;
 
-/// What the others answer at once. `n2` is deaf.
+/// Returns the immediate response of `who` to a message. `n2` never responds.
 fn answer(who: &str, body: &Value) -> Option<Value> {
     let kind = body["type"].as_str()?;
     let answer = match (who, kind) {
@@ -47,7 +47,7 @@ fn answer(who: &str, body: &Value) -> Option<Value> {
     Some(answer)
 }
 
-/// What `n0` said to each, in order.
+/// The messages that `n0` sent to each actor, in order.
 type Said = BTreeMap<String, Vec<String>>;
 
 fn line(said: &mut Said, to: &str, body: &Value) {
@@ -130,7 +130,7 @@ fn in_a_world<N: Node + 'static>(
     settings.latency_ms = DELAY_MS;
     settings.dist = Shape::Constant;
     let mut plan = Arc::unwrap_or_clone(plan_of(&settings, 1));
-    // A process syncs before it waits: nothing passes in between.
+    // A process syncs before it waits for input, so a sync takes no simulated time.
     plan.disk.sync_us = [0, 0];
     let members: Vec<_> = ACTORS
         .iter()
@@ -156,10 +156,10 @@ fn in_a_world<N: Node + 'static>(
 
 // ---- as a process ----
 
-/// Stdin and stdout of a process whose clock the script moves.
+/// The stdin and stdout of a process whose clock is driven by the script.
 struct Pipes {
     now: Cell<u64>,
-    /// Lines that will come in, by time and order.
+    /// Pending input lines, ordered by time and then by insertion.
     due: VecDeque<(u64, String)>,
     said: Said,
 }
@@ -250,7 +250,7 @@ fn compare<N: Node + 'static>(
     assert!(count >= least, "{name} said {count} lines only");
 }
 
-/// A body with its id.
+/// Returns `body` with its `msg_id` set to `id`.
 fn ask(id: u64, mut body: Value) -> Value {
     body["msg_id"] = id.into();
     body

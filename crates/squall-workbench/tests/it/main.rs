@@ -1,5 +1,5 @@
-//! Whole runs of the workbench in virtual time: embedded nodes under faults, clients against
-//! nodes that lie, plans, and the store.
+//! End-to-end tests of the workbench in virtual time: built-in nodes under faults, clients against
+//! misbehaving nodes, plans, and the run directory.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![allow(clippy::print_stdout, reason = "sweeps print their counts")]

@@ -1,4 +1,4 @@
-//! What Maelstrom is known to do or to judge wrongly.
+//! Cases that Maelstrom is known to handle or check incorrectly.
 
 use std::cell::RefCell;
 
@@ -58,7 +58,8 @@ fn consumers_begin_where_somebody_has_committed() {
     assert!(offsets.len() > 20 && offsets.iter().all(|offset| **offset == 7), "{offsets:?}");
 }
 
-/// Maelstrom's client falls out of a window of 32 changes, and then sees what is older.
+/// In Maelstrom, a client that falls more than 32 changes behind can see an older state than it saw
+/// before.
 #[test]
 fn seq_kv_does_not_go_back_however_far_behind_a_client_is() {
     let settings = Settings { args: vec!["seq-kv".to_owned()], ..settings("lin-kv") };
@@ -77,7 +78,7 @@ fn seq_kv_does_not_go_back_however_far_behind_a_client_is() {
 
 #[test]
 fn replicas_that_never_tell_each_other_are_told() {
-    // What is on its way for longer than the run never comes.
+    // With a latency longer than the run, no message ever arrives.
     let note = |latency_ms: u64| {
         let judged = judged(&plan_of(&Settings { latency_ms, ..settings("local-txn") }, 1));
         assert_eq!(judged.word, Word::Held);

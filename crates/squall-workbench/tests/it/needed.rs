@@ -1,4 +1,4 @@
-//! Broken plans become smaller, until all that is left is necessary.
+//! Failing plans are minimized until every remaining part is necessary.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -12,12 +12,12 @@ use crate::bench::{judged, plan_of, settings, under};
 #[path = "../../examples/bugs/mistakes.rs"]
 mod mistakes;
 
-/// A node without this rule.
+/// Returns `settings` with `rule` disabled.
 fn without(rule: &str, settings: Settings) -> Settings {
     Settings { args: vec!["--without".into(), rule.into()], ..settings }
 }
 
-/// Nodes that answer reads from memory, under partitions and kills.
+/// Returns a failing run of nodes that serve reads from memory, under partitions and kills.
 fn stale_reads() -> (Arc<Plan>, Judged) {
     let settings = without("ask", under(&["partition", "kill"], settings("lin-kv")));
     let plans = (0..20).map(|seed| plan_of(&settings, seed));
@@ -34,7 +34,7 @@ fn promise(judged: &Judged) -> Option<&str> {
     broken.next().map(|(name, _)| *name)
 }
 
-/// Whether a plan still breaks a promise.
+/// Returns whether a plan still violates a guarantee.
 fn is_broken(plan: Plan) -> bool {
     judged(&Arc::new(plan)).word == Word::Broken
 }
@@ -67,7 +67,7 @@ fn all_that_is_left_is_necessary() {
     }
 }
 
-/// As `cargo xtask bugs` does with every rule of every node.
+/// Minimizes failures as `cargo xtask bugs` does for every rule of every node.
 #[test]
 fn most_mistakes_need_two_faults_and_six_operations_at_most() {
     let mut needed = Vec::new();

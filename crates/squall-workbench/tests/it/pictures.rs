@@ -1,4 +1,4 @@
-//! What is drawn and told of a kept run beside its record.
+//! The diagrams and reports that are generated for a saved run.
 
 use std::fs;
 
@@ -10,12 +10,12 @@ use squall_workbench::{Judged, Kept, Settings, Store, judge, run};
 use crate::bench::{plan_of, settings, under};
 use crate::store::folder;
 
-/// A run that is kept and not drawn yet.
+/// Returns a saved run whose diagrams have not been drawn yet.
 fn kept(name: &str, node: &str) -> (Kept, Judged) {
     kept_without(name, node, &[])
 }
 
-/// The same, and the node does without one of its rules.
+/// Like `kept`, but disables the given rules of the node.
 fn kept_without(name: &str, node: &str, rule: &[&str]) -> (Kept, Judged) {
     let args = rule.iter().flat_map(|rule| ["--without", rule]).map(String::from).collect();
     let settings = Settings { args, ..settings(node) };
@@ -33,7 +33,7 @@ fn a_picture_that_fails_costs_nothing_else() {
     let missing = kept.draw(&judged).unwrap_err().to_string();
     assert!(missing.starts_with("cannot draw rate.svg: "), "{missing}");
     assert!(kept.path.join("messages.svg").is_file());
-    // Without a trace there is nothing to draw from, and that is told once.
+    // Without a trace nothing can be drawn, which is reported in a single error.
     fs::remove_file(kept.path.join("trace.jsonl")).unwrap();
     let missing = kept.draw(&judged).unwrap_err().to_string();
     assert!(missing.starts_with("cannot draw timeline.html, latency-raw.svg, "), "{missing}");
@@ -51,7 +51,7 @@ fn each_key_of_a_register_has_its_own_history_and_timeline() {
     let count = judged.history.events.iter().filter(of_key).count();
     assert!(count > 20, "{count} events are too few to tell");
     assert_eq!(part.events.iter().filter(|event| event.process.is_client()).count(), count);
-    // It is the history of one register, without a key.
+    // The file holds the history of a single register, without keys.
     assert_eq!(linear::check(&part, &linear::Options::register()).verdict, Verdict::Held);
     assert!(fs::read_to_string(folder.join("results.edn")).unwrap().contains(":valid? true"));
     assert!(fs::read_to_string(folder.join("timeline.html")).unwrap().contains("partition"));
@@ -80,12 +80,12 @@ fn logs_are_drawn_as_their_consumers_saw_them() {
     }
     let counts = fs::read_to_string(kept.path.join("consume-counts.edn")).unwrap();
     assert!(counts.starts_with("{:distribution {1 "), "{counts}");
-    // Each key about which something is wrong has a picture.
+    // Each key with an anomaly gets a diagram.
     let count = fs::read_dir(kept.path.join("orders")).unwrap().count();
     assert!(count > 0, "no log is drawn");
 }
 
-/// The second transaction has seen the first, and the third, which began later, has not.
+/// The second transaction observes the first, but the third, which starts later, does not.
 const STALE: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["append","x",1]]}
 {"type":"ok","process":0,"f":"txn","value":[["append","x",1]]}
 {"type":"invoke","process":1,"f":"txn","value":[["r","x",null]]}
@@ -113,7 +113,7 @@ Then:
     assert!(fs::read_to_string(picture).unwrap().contains("T1 before T2"));
 }
 
-/// Two transactions that read the same list in two orders.
+/// Two transactions that read the same list in different orders.
 const TORN: &str = r#"
 {"type":"invoke","process":0,"f":"txn","value":[["append","x",1],["append","x",2]]}
 {"type":"ok","process":0,"f":"txn","value":[["append","x",1],["append","x",2]]}
@@ -140,7 +140,7 @@ fn messages_of_raft_are_drawn_by_name_and_term() {
         .map(|file| fs::read_to_string(kept.path.join(file)).unwrap());
     assert!(trace.contains(r#""text":"append, term 1, 1 entry"#), "a text beside the bytes");
     assert!(picture.contains("append, term 1, 1 entry") && !picture.contains("b64"));
-    // A trace of an older version has no texts: the name and the size are shown.
+    // Traces from older versions have no `text` fields, so the name and size are shown instead.
     let texts = trace.lines().map(|line| match line.split_once(",\"text\":\"") {
         Some((before, rest)) if line.contains("\"b64\"") => {
             format!("{before}{}\n", rest.split_once('"').unwrap().1)

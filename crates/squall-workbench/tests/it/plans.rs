@@ -1,4 +1,4 @@
-//! From settings and a seed to a plan, and back from its text.
+//! Generating a plan from settings and a seed, and parsing it back from text.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,14 +40,15 @@ fn faults_begin_at_once_take_turns_and_end_with_the_main_phase() {
     for seed in 0..50 {
         let plan = plan_of(&settings, seed);
         let begin = |event: &squall_world::EventPlan| event.at_us.expect("no trigger is drawn");
-        // But a kill leaves the nodes some time first.
+        // The first fault starts immediately, unless it is a kill, which gives the nodes some time
+        // first.
         assert_eq!(begin(&plan.events[0]) == 0, plan.events[0].what != "kill", "seed {seed}");
         assert!(plan.events.windows(2).all(|pair| pair[0].at_us <= pair[1].at_us));
         assert!(plan.events.iter().zip(1..).all(|(event, id)| event.id == id));
         let ends = plan.events.iter().map(|event| begin(event) + event.for_us);
         assert!(ends.clone().all(|end| end <= 10_000_000), "seed {seed}");
         for kind in ["partition", "partition-one-way", "kill"] {
-            // Two of one kind are never in force at the same time.
+            // Two faults of the same kind never overlap.
             let own: Vec<_> = plan.events.iter().filter(|event| event.what == kind).collect();
             let apart = |a: &squall_world::EventPlan, b: &squall_world::EventPlan| {
                 begin(a) + a.for_us <= begin(b)

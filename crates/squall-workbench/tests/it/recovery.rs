@@ -1,10 +1,11 @@
-//! Runs that end before nodes could recover from their faults.
+//! Runs that end before the nodes have had time to recover from faults.
 
 use squall_workbench::{Settings, Word};
 
 use crate::bench::{judged, plan_of, settings, under, with_nodes};
 
-/// Clients ask for 3 s, and most faults last until then.
+/// Returns settings in which clients send requests for 3 s, and most faults last until the end of
+/// that period.
 fn hurried(node: &str, recovery_ms: u64) -> Settings {
     let settings = under(&["partition-bridge", "kill"], with_nodes(5, settings(node)));
     Settings { time_limit_ms: 3_000, recovery_ms, fault_interval_ms: 10_000, ..settings }

@@ -1,4 +1,4 @@
-//! What the clients make of answers: right ones, errors, and what nobody should say.
+//! How clients interpret valid, error and malformed responses.
 
 use serde_json::json;
 use squall_check::statistics::Target;
@@ -11,7 +11,8 @@ fn one(node: &str) -> Settings {
     Settings { time_limit_ms: 1_000, recovery_ms: 100, ..with_nodes(1, settings(node)) }
 }
 
-/// All nodes answer every request so; `ID` is the id of the request.
+/// Runs nodes that respond to every request with `reply`, in which `ID` is replaced by the request
+/// id.
 fn answer(settings: &Settings, reply: &str) -> Lied {
     let reply = reply.to_owned();
     lie(settings, move |_, id, _, _| vec![reply.replace("ID", &id.to_string())])
@@ -69,7 +70,8 @@ fn lists_of_integers_are_lists_of_integers() {
     }
 }
 
-/// What clients get from each workload's functions, and what is wrong with it.
+/// Each case has a workload, a function, a malformed response and the text that the finding must
+/// contain.
 #[test]
 fn every_workload_says_what_is_wrong_with_an_answer() {
     for (workload, asked, answer, wrong) in [
@@ -114,7 +116,7 @@ fn error_codes_say_whether_it_happened() {
     let cases = cases
         .into_iter()
         .chain(indefinite.map(|(code, name)| (code.to_string(), name, "info", false)));
-    // Unlisted, missing, no integer; from 1000 on they are free.
+    // Codes that are undefined, missing or not integers. Codes from 1000 up are user-defined.
     let odd = ["2", "16", "999", "-1", "20.0", "\"20\"", "null", "MISSING"];
     let cases = cases.chain(odd.map(|code| (code.to_owned(), "unknown", "info", true)));
     let own = ["1000", "4711"].map(|code| (code.to_owned(), "unknown", "info", false));
@@ -127,7 +129,7 @@ fn error_codes_say_whether_it_happened() {
         let lied = answer(&one("lin-kv"), &reply);
         let mut functions = std::collections::BTreeSet::new();
         for op in lied.ops().into_iter().filter(|op| op["do"] != "invoke") {
-            // A read has no effect: what did not succeed did not happen.
+            // A read has no side effects, so an unsuccessful read is a definite failure.
             let expected = if op["f"] == "read" { "fail" } else { stage };
             assert_eq!(op["do"], expected, "{reply}: {op}");
             assert_eq!(op["error"], json!([name, "why"]), "{reply}");
@@ -135,7 +137,7 @@ fn error_codes_say_whether_it_happened() {
         }
         assert_eq!(functions.len(), 3, "{reply}: read, write and cas");
         let codes = lied.codes().into_iter().map(|(code, _)| code);
-        // That nothing but errors came is told beside that.
+        // Ignore the separate finding that every response was an error.
         let codes: Vec<_> = codes.filter(|code| *code != "SQ11").collect();
         assert_eq!(codes, if is_told { vec!["SQ10"] } else { vec![] }, "{reply}");
     }
@@ -179,12 +181,12 @@ fn answers_to_nothing_are_told() {
             let right =
                 format!(r#"{{"type":"echo_ok","in_reply_to":{id},"echo":{}}}"#, body["echo"]);
             let mut said = vec![extra.to_owned(), right];
-            // Behind the right answer, no request of the client is open.
+            // After the valid response, the client has no outstanding request.
             said.rotate_left(usize::from(!is_open));
             said
         })
     };
-    // An id of the future, no id, ids that are no integers.
+    // Ids that were never issued, a missing id, and ids that are not integers.
     for extra in [
         r#"{"type":"echo_ok","in_reply_to":999,"echo":1}"#,
         r#"{"type":"echo_ok","in_reply_to":0,"echo":1}"#,

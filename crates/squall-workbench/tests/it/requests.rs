@@ -1,4 +1,5 @@
-//! Nodes of which some functions never work: which ones, and why, is told, and nothing is held.
+//! Nodes on which some functions always fail. The report names those functions and the cause, and
+//! the verdict is never `held`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -25,10 +26,11 @@ fn refuse(id: u64, code: u64, text: &str) -> Vec<String> {
     vec![json!({ "type": "error", "in_reply_to": id, "code": code, "text": text }).to_string()]
 }
 
-/// A right store, but for one function, which is answered with this error.
+/// Runs a key-value store that is correct except for `function`, which always returns the given
+/// error.
 fn store_without(function: &'static str, code: u64, text: &'static str) -> Lied {
     let values = RefCell::new(BTreeMap::<u64, Value>::new());
-    // So many that a right store would not refuse all compare-and-sets by chance.
+    // Enough requests that a correct store is unlikely to reject every compare-and-set by chance.
     let settings = Settings { rate_millionths: 100_000_000, ..one("lin-kv") };
     lie(&settings, move |name, id, body, _| {
         if name == function {
@@ -53,7 +55,7 @@ fn store_without(function: &'static str, code: u64, text: &'static str) -> Lied 
 }
 
 impl Lied {
-    /// The reason of a promise, and how to get a verdict.
+    /// Returns why a guarantee is undecided, and the hint on how to get a verdict.
     fn reason(&self, promise: &str) -> (String, String) {
         let (_, outcome) = self.judged.promises.iter().find(|(name, _)| *name == promise).unwrap();
         let reason = outcome.reason.clone().unwrap();
@@ -96,7 +98,8 @@ fn a_refusal_that_the_state_contradicts_is_a_mistake() {
     assert_eq!(store_without("cas", 22, "another value").judged.word, Word::Broken);
 }
 
-/// One log, of which the node answers only these requests, and so many.
+/// Runs a single log node that responds only to `functions`, and only to the first `answers_max`
+/// requests.
 fn log_with(functions: &'static [&'static str], answers_max: u64) -> Lied {
     let (messages, committed) = (RefCell::new(BTreeMap::new()), RefCell::new(json!({})));
     let settings = Settings { rpc_timeout_ms: Some(1_000), ..one("kafka") };
@@ -161,7 +164,7 @@ fn a_log_is_told_which_request_it_does_not_answer() {
 
 #[test]
 fn a_log_that_falls_silent_is_told_so_and_its_run_ends() {
-    // Up to the end of the main phase, the recovery, ten seconds of patience and two time-outs.
+    // The main phase, the recovery period, a ten-second grace period and the request timeouts.
     let ends_by_ns = (15_000 + 100 + 10_000 + 4 * 1_000) * 1_000_000;
     for (answers, told) in [(1, "send had no reply"), (400, "the node has answered nothing since")]
     {
@@ -172,7 +175,7 @@ fn a_log_that_falls_silent_is_told_so_and_its_run_ends() {
     }
 }
 
-/// One register for each key; this is what reads say where nothing was written.
+/// Runs a node with one register per key. Reading an unwritten key returns `nothing`.
 fn registers(nothing: Value) -> Lied {
     let values = RefCell::new(BTreeMap::<u64, Value>::new());
     lie(&one("txn-rw-register"), move |name, id, body, _| {

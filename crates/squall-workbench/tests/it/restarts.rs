@@ -1,4 +1,4 @@
-//! Lives of nodes that need a while to start, and kills that come meanwhile.
+//! Nodes that are slow to start, and kills that occur during startup.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,14 +9,15 @@ use squall_world::{Bounds, EventPlan, Host, HostInput, Life, Output, Outputs, Pl
 
 use crate::bench::{plan_of, settings, with_nodes};
 
-/// A right node of `echo` and `unique-ids` that needs a while to start, and hears nothing before.
+/// A correct node for `echo` and `unique-ids` that is slow to start, and ignores requests until it
+/// has started.
 #[derive(Clone, Default)]
 struct Slow {
     me: ActorId,
     life: u32,
-    /// Lives in which it never starts.
+    /// Incarnations in which the node never finishes starting.
     silent: BTreeSet<u32>,
-    /// Whether it gives the same id each time.
+    /// Whether the node returns the same id every time.
     is_constant: bool,
     init: Option<(ActorId, u64)>,
     is_deaf: bool,
@@ -85,7 +86,7 @@ impl Host for Slow {
             Life::Start { incarnation, .. } => {
                 (self.life, self.init) = (incarnation, None);
             }
-            // A process reads the end of its input, and hears nothing more.
+            // A process receives nothing after the end of its input.
             Life::CloseInput => self.is_deaf = true,
             _ => {}
         }
@@ -124,7 +125,7 @@ fn with_kills(node: &str, kills: Vec<EventPlan>) -> Arc<Plan> {
     Arc::new(plan)
 }
 
-/// The verdict, and what is told of the nodes.
+/// Returns the verdict and the findings about the nodes.
 fn told(judged: &Judged) -> (&'static str, Vec<String>) {
     let findings = judged.findings.iter().map(|(finding, _)| finding.to_string());
     (judged.word.as_str(), findings.collect())
@@ -138,7 +139,8 @@ fn a_node_that_is_killed_while_it_starts_owes_nothing_for_that_life() {
 
 #[test]
 fn a_kill_takes_the_last_words_of_a_silent_life() {
-    // Its time is up at 3.0 s, its last words would be at 3.3 s, and the kill is between them.
+    // The init timeout expires at 3.0 s and the node's final output would come at 3.3 s. The kill
+    // falls between the two.
     let plan = with_kills("echo", vec![kill(1, 500, 500), kill(2, 3_100, 500)]);
     let slow = Slow { silent: [1].into(), ..Slow::default() };
     assert_eq!(told(&play(&plan, &slow)), ("held", vec![]));
@@ -149,13 +151,13 @@ fn the_time_to_start_again_belongs_to_the_kill() {
     let mut plan = (*with_kills("echo", vec![kill(1, 500, 500)])).clone();
     plan.knobs.insert("rpc_timeout_ms".to_owned(), 100.into());
     assert_eq!(told(&play(&Arc::new(plan.clone()), &Slow::default())), ("held", vec![]));
-    // But not longer than a node may take over it.
+    // The kill excuses timeouts only until the init timeout expires.
     plan.knobs.insert("init_timeout_ms".to_owned(), 500.into());
     let slow = Slow { silent: [1].into(), ..Slow::default() };
     assert_eq!(play(&Arc::new(plan), &slow).word.as_str(), "broken");
 }
 
-/// The exit code of a node error is for runs in which no promise was found broken.
+/// The exit code for a node error is used only if no guarantee was violated.
 #[test]
 fn a_node_that_does_not_come_back_hides_no_broken_promise() {
     let plan = with_kills("unique-ids", vec![kill(1, 500, 500)]);
@@ -167,7 +169,7 @@ fn a_node_that_does_not_come_back_hides_no_broken_promise() {
     assert_eq!(judged.findings[0].0.code, "SQ03", "and what is wrong with the node is told");
     let right = Slow { silent, ..Slow::default() };
     assert_eq!(play(&plan, &right).word.as_str(), "node error");
-    // An assertion is a promise, too.
+    // An assertion also counts as a guarantee.
     let mut plan = (*plan).clone();
     plan.knobs.insert("asserts".to_owned(), vec!["ok-fraction==100%"].into());
     assert_eq!(play(&Arc::new(plan), &right).word.as_str(), "broken");

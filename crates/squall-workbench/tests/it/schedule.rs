@@ -1,4 +1,4 @@
-//! When faults begin and end, and whom they leave: without an interval, and with one.
+//! When faults start and end and which nodes they spare, with and without a fault interval.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use squall_world::{EventPlan, Plan, node_id};
 
 use crate::bench::{judged, plan_of, settings, under, with_nodes};
 
-/// A plan that the released generator 1 made, for a node whose later versions recover faster.
+/// A plan made by the released generator 1, for a node that recovers faster in later versions.
 const GENERATOR_1: &str = include_str!("generator_1.json");
 
 #[test]
@@ -35,7 +35,7 @@ fn without_interval(faults: &[&str], nodes: u64, time_limit_ms: u64) -> Settings
     Settings { fault_interval_ms: Settings::NO_FAULT_INTERVAL, time_limit_ms, ..settings }
 }
 
-/// How many times faults were in force, and how many times none was, before the end of the run.
+/// Returns the number of periods with faults and without faults before the end of the run.
 fn phases(events: &[EventPlan], time_limit_ms: u64) -> (usize, usize) {
     let (mut storms, mut calm_phases, mut over_us) = (0, 0, 0);
     for event in events {
@@ -70,7 +70,7 @@ fn every_run_has_several_faults_and_calm_phases() {
     }
 }
 
-/// What every event of a plan does.
+/// Returns each event of a plan with its action.
 fn acts(plan: &Plan) -> impl Iterator<Item = (&EventPlan, Act)> {
     let of = |name: &str| node_id(&plan.nodes, name);
     plan.events.iter().map(move |event| (event, event.load(&of).unwrap()))
@@ -92,7 +92,7 @@ fn every_fault_strikes_and_leaves_somebody_who_can_be_asked() {
     }
 }
 
-/// Whoever leads is isolated soon, wherever that is: nodes take turns.
+/// Nodes are isolated in turn, so the leader is soon isolated whichever node it is.
 #[test]
 fn cuts_isolate_one_node_after_the_other() {
     let settings = without_interval(&["partition"], 3, 120_000);

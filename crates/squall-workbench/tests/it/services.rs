@@ -1,4 +1,5 @@
-//! What the services promise, and what they do not, as their own notes in the trace tell it.
+//! The guarantees that the services do and do not provide, checked against their notes in the
+//! trace.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use squall_workbench::{Settings, Word};
 
 use crate::bench::{judged, plan_of, settings, trace, with_nodes};
 
-/// `lin-kv` on a service.
+/// Returns settings for the `lin-kv` node backed by `service`.
 fn on(service: &str) -> Settings {
     let settings = Settings { args: vec![service.to_owned()], ..settings("lin-kv") };
     Settings { time_limit_ms: 5_000, rate_millionths: 50_000_000, ..with_nodes(2, settings) }
@@ -69,7 +70,7 @@ fn the_replicas_of_lww_kv_agree_soon() {
         let mut since = None;
         for view in of(&trace, "view", "lww-kv") {
             let now = view["t"].as_u64().unwrap();
-            // While they differ, every change of that is told.
+            // While the replicas differ, every change in their lag is traced.
             longest = longest.max(since.map_or(0, |since| now - since));
             since = (view["fields"]["behind"] != 0).then_some(now);
             most = most.max(view["fields"]["behind"].as_u64().unwrap());

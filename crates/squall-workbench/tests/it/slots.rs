@@ -1,4 +1,5 @@
-//! Operation slots: one stream, drawn by number, waiting when nobody is free.
+//! Operation slots form a single stream. Each is drawn by its number, and waits if no worker is
+//! free.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use crate::liar::lie;
 
 #[test]
 fn a_slot_waits_for_a_worker_and_nothing_is_caught_up() {
-    // One worker; the first request is never answered, all others at once.
+    // There is one worker. The first request gets no response; all others get one immediately.
     let settings = Settings {
         concurrency: 1,
         rate_millionths: 100_000_000,
@@ -30,7 +31,7 @@ fn a_slot_waits_for_a_worker_and_nothing_is_caught_up() {
     let free = ops.iter().find(|op| op["do"] == "info").unwrap()["t"].as_u64().unwrap();
     assert_eq!(times[1], free, "the slot that waited comes as soon as somebody is free");
     assert!(times[2] > free, "the next one after its own gap");
-    // About 2 s are left at 100 a second, none of the second before is made up for.
+    // About 2 s remain at 100 operations per second; the second that was lost is not made up.
     let after = times.iter().filter(|&&time| time >= free).count();
     assert!((160..240).contains(&after), "{after}");
     let burst = times[1..].windows(2).filter(|pair| pair[1] == pair[0]).count();
@@ -39,10 +40,10 @@ fn a_slot_waits_for_a_worker_and_nothing_is_caught_up() {
     assert!(largest <= 20_000_000, "gaps are uniform up to twice the mean: {largest}");
 }
 
-/// What is known of the operations of a run: by slot its time, node and value.
+/// The operations of a run by slot: time, node and value.
 type Ops = BTreeMap<u64, (u64, Value, Value)>;
 
-/// Operations by slot, and latencies of messages by lineage (who, to whom, what, how often).
+/// Runs a plan, and returns its operations by slot and the lines of its trace.
 fn observed(plan: &Arc<Plan>) -> (Ops, Vec<Value>) {
     let lines = trace(plan);
     let mut ops = Ops::new();
@@ -60,7 +61,7 @@ fn observed(plan: &Arc<Plan>) -> (Ops, Vec<Value>) {
     (ops, lines)
 }
 
-/// The time from the request of each slot to its end, by slot.
+/// Returns the latency of the operation in each slot.
 fn latencies(lines: &[Value]) -> BTreeMap<u64, u64> {
     let mut begins = BTreeMap::new();
     let mut latencies = BTreeMap::new();
@@ -85,7 +86,7 @@ fn a_slot_left_out_leaves_the_others_alone() {
         latency_ms: 20,
         dist: Shape::Exponential,
         rate_millionths: 64_000_000,
-        // Nobody ever waits: a slot that waits for a worker holds up all that follow it.
+        // Enough workers that no slot waits, since a waiting slot delays all later ones.
         concurrency: 100,
         ..under(&["partition", "kill"], settings("abd"))
     };
@@ -100,7 +101,7 @@ fn a_slot_left_out_leaves_the_others_alone() {
         let latencies = latencies(&lines);
         assert!(all.contains_key(&removed) && !ops.contains_key(&removed));
         let later: Vec<u64> = all.keys().copied().filter(|&slot| slot > removed).collect();
-        // Time and node of all others are as they were.
+        // All other operations keep their time and node.
         let moved: Vec<_> = later
             .iter()
             .filter(|slot| {
@@ -118,7 +119,7 @@ fn a_slot_left_out_leaves_the_others_alone() {
         assert!(moved.len() * 20 < later.len(), "{} of {} moved", moved.len(), later.len());
         counts.push((kept, later.len()));
     }
-    // In the throw-away prototype it was 581 of 633.
+    // For comparison, the prototype left 581 of 633 operations unchanged.
     let (kept, later) = counts[0];
     assert!(kept * 100 >= later * 85, "{kept} of {later}");
 }

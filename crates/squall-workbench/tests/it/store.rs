@@ -1,4 +1,4 @@
-//! What is kept of a run, and which links name it.
+//! The files of a saved run, and the symlinks that point to it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use squall_workbench::{Kept, Store, StoreError, header, judge, run};
 
 use crate::bench::{judged, plan_of, settings, under};
 
-/// An empty folder of this test.
+/// Returns a path for this test's directory, removing anything left there by an earlier run.
 pub(crate) fn folder(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::remove_dir_all(&path).ok();
@@ -65,10 +65,10 @@ fn a_run_is_kept_whole_and_the_links_name_it() {
         ];
         assert_eq!(names(&root.join("latest")), files);
     }
-    // Nothing is left of the making of links.
+    // Creating the links leaves no temporary files behind.
     assert_eq!(names(&root), ["broadcast", "current", "latest"]);
     assert_eq!(names(&root.join("broadcast")), ["latest", "one", "two", "two-1"]);
-    // Equal plans are equal bytes.
+    // Identical plans produce byte-identical files.
     for file in names(&root.join("latest")) {
         let read = |stamp: &str| fs::read(root.join("broadcast").join(stamp).join(&file)).unwrap();
         assert_eq!(read("one"), read("two"), "{file}");
@@ -93,7 +93,7 @@ fn half_a_run_is_never_the_latest() {
     bad.plan(&plan_of(&settings("broadcast"), 2)).unwrap();
     let latest = || fs::read_link(root.join("latest")).unwrap();
     assert_eq!(latest(), Path::new("broadcast/good"));
-    // A folder stands where a file should be.
+    // Put a directory where a file is to be written.
     fs::create_dir(bad.path.join("results.json")).unwrap();
     let plan = plan_of(&settings("broadcast"), 2);
     let error = bad.finish(&judged(&plan)).unwrap_err();

@@ -1,4 +1,4 @@
-//! Every embedded node under every mix of faults, over seeds.
+//! Sweeps of every built-in node under every combination of faults.
 
 use std::sync::atomic::AtomicBool;
 
@@ -82,8 +82,7 @@ fn rows_do_not_depend_on_the_number_of_threads() {
     assert_eq!(one, rows(3));
 }
 
-/// How slow the links are the nodes do not know. Clients of lin-kv wait ten times as long as a
-/// message takes.
+/// The nodes do not know the link latency. Clients of lin-kv time out after ten times the latency.
 #[test]
 fn slow_links_are_only_slow() {
     for (node, latency_ms) in [

@@ -1,4 +1,4 @@
-//! Who is told to talk to whom.
+//! The neighbors that each topology assigns to a node.
 
 use squall_workbench::TOPOLOGIES;
 

@@ -1,4 +1,4 @@
-//! `Trial`: somebody's own node, in somebody's own tests.
+//! `Trial`, which lets users test their own nodes from their own test suites.
 
 use std::collections::{BTreeSet, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,11 +8,11 @@ use squall_node::{Ctx, Input, Never, Node};
 use squall_stdio::Json;
 use squall_workbench::Trial;
 
-/// Keeps values in memory, and tells nobody.
+/// A node that keeps values in memory and does not replicate them.
 #[derive(Default)]
 struct Values {
     values: BTreeSet<i64>,
-    /// Whether it answers in the order of a hash table, which is another one in each run.
+    /// Whether values are returned in hash table order, which differs from run to run.
     is_shuffled: bool,
 }
 
@@ -35,7 +35,7 @@ impl Node for Values {
     }
 }
 
-/// What a test of it says when it fails.
+/// Returns the panic message of a failing trial.
 fn failure(test: fn(Trial) -> Trial) -> String {
     let failed = catch_unwind(|| {
         test(Trial::new("broadcast", Values::default)).assert_held(0..20);

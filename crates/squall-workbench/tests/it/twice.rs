@@ -1,4 +1,4 @@
-//! The same plan twice, the same node in two styles, and a copy of a World in the middle.
+//! Determinism: running a plan twice, running a node in two styles, and forking a World mid-run.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ fn double_runs_do_not_differ() {
     }
 }
 
-/// A host that takes no notice of one message, in the second World that is made and later ones.
+/// A host wrapper that ignores one message if `deaf_at` is set, so that two runs diverge.
 struct Fickle {
     inner: Box<dyn Host>,
     deaf_at: Option<u64>,
@@ -69,7 +69,7 @@ fn what_differs_is_told_by_its_event() {
                 rules: Rules::default(),
                 args: Vec::new(),
             };
-            // Worlds one and three are those of a right node, two and four are not.
+            // The first and third Worlds get a correct node; the second and fourth do not.
             let deaf_at = Some(20).filter(|_| at == 2 && made.get() % 2 == 1);
             let inner = (node.host)(seat).unwrap();
             build.world.settle(ActorId(at), Box::new(Fickle { inner, deaf_at, heard: 0 }));
@@ -87,7 +87,7 @@ fn what_differs_is_told_by_its_event() {
     for part in ["same until", "run 1", "run 2", "differs in", "state of n", "last step of"] {
         assert!(text.contains(part), "{part}");
     }
-    // Two right Worlds: nothing to tell.
+    // Two correct Worlds do not diverge.
     let plain = || {
         made.set(0);
         make()
@@ -95,7 +95,7 @@ fn what_differs_is_told_by_its_event() {
     compare(&plain, &header(&plan)).unwrap().unwrap();
 }
 
-/// What the nodes and clients say and hear: everything of these lines.
+/// Returns the full trace lines of all messages that nodes and clients send, receive or lose.
 fn messages(node: &str, seed: u64) -> Vec<Value> {
     let mut settings = under(&["partition", "kill"], settings(node));
     settings.latency_ms = 20;
@@ -105,8 +105,8 @@ fn messages(node: &str, seed: u64) -> Vec<Value> {
     let lines = trace(&plan);
     let sends = lines.iter().map(|line| line["id"].clone()).collect::<Vec<_>>();
     let mut kept: Vec<Value> = lines.into_iter().filter(kept).collect();
-    // Numbers of lines may differ, if something else is told between them: what is received is
-    // named by the message's own number.
+    // Line numbers may differ if other events are traced in between, so refer to each received
+    // message by its id instead.
     for line in &mut kept {
         let line = line.as_object_mut().unwrap();
         line.remove("e");
@@ -133,7 +133,7 @@ fn both_styles_say_the_same() {
     assert!(count > 50_000, "only {count}");
 }
 
-/// Nodes in async style can be replayed, but not copied.
+/// Async nodes, which can be replayed but not forked.
 const ASYNC: [&str; 5] =
     ["abd-async", "kafka-naive", "seq-counter", "txn-list-append", "txn-rw-register"];
 

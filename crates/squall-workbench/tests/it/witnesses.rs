@@ -1,8 +1,8 @@
-//! A plan for each rule of Raft that is needed for what clients are promised: without the rule a
-//! promise is broken, with it the same run holds. Most plans were found by sweeps and are kept as
-//! they were; those of `keep-vote`, `own-term-commits`, `vote-for-complete` and
-//! `change-after-first` wait for the moment that matters. What else a rule does is told in
-//! `testscripts/raft`.
+//! One plan for each Raft rule that the client guarantees depend on. With the rule disabled the
+//! plan violates a guarantee, and with it enabled the same plan passes. Most plans were found by
+//! sweeps and saved unchanged; those for `keep-vote`, `own-term-commits`, `vote-for-complete` and
+//! `change-after-first` use triggers to hit the critical moment. `testscripts/raft` covers the
+//! other effects of each rule.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use squall_workbench::{Word, judge, run};
 use squall_world::Plan;
 
-/// The rule that is left out, its number among the seeded bugs of the field, and how it shows: in
-/// what nodes find themselves, or in what clients saw.
+/// The disabled rule, its id in the list of seeded bugs, and the symptom: either an invariant that
+/// the nodes check or an anomaly that clients observe.
 const WITNESSES: &[(&str, &str, &str)] = &[
     ("keep-vote", "B-R01", "a term has one leader"),
     ("keep-term", "B-R02", "a term has one leader"),
@@ -33,7 +33,7 @@ const WITNESSES: &[(&str, &str, &str)] = &[
     ("count-own-durable", "a leader that forgets its vote", "all apply the same entry at an index"),
 ];
 
-/// A rule of the disk, not of the node.
+/// A rule that belongs to the disk rather than the node.
 const NO_CHECKSUMS: &str = "no-checksums";
 
 fn plan(rule: &str, is_kept: bool) -> Arc<Plan> {

@@ -1,4 +1,4 @@
-//! Every bound has an end of its own.
+//! Exceeding each limit ends the run with a distinct reason.
 
 use serde_json::json;
 use squall_world::{Bounds, End};
@@ -25,7 +25,7 @@ fn time_that_stands_still_names_the_two_busiest() {
     let End::InstantStorm { busiest } = report.end else { panic!("{:?}", report.end) };
     let names: Vec<_> = busiest.iter().map(|(name, _)| name.as_str()).collect();
     assert_eq!(names, ["n0", "n1"]);
-    // Counting begins once half of the bound is reached.
+    // Counting starts at half of the limit.
     assert!(busiest.iter().all(|(_, count)| (249..=251).contains(count)), "{busiest:?}");
     assert_eq!(report.end_ns, 1_000_000);
 
@@ -44,12 +44,12 @@ fn too_much_that_waits_is_a_full_queue() {
 
 #[test]
 fn too_large_messages_on_their_way_are_a_full_queue() {
-    // A ping takes 21 bytes or 22, and some more come from the client.
+    // A ping is 21 or 22 bytes, and the client's messages add a few more.
     let bounds = Bounds { body_bytes_max: 1_000, ..Bounds::SWARM };
     let flood = |n| Stage { latency_us: 5_000, ..stage(bounds, "flood", n) };
     assert_eq!(flood(40).run().report.end, End::Done);
     assert_eq!(flood(50).run().report.end, End::QueueFull);
-    // What has arrived is not on its way.
+    // Delivered messages no longer count toward the limit.
     let lines = (0..20).map(|n| say(n * 10, 0, "flood", 40)).collect();
     let again = Stage { lines, ..flood(0) };
     assert_eq!(again.run().report.end, End::Done);

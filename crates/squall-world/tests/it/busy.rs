@@ -1,10 +1,10 @@
-//! A step that reads from its disk takes as long as the reads.
+//! A step that reads from disk lasts as long as its reads.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Stage, kill, say};
 
-/// A vote reads a cell; the log of a node is read when it starts.
+/// Returns a stage with slow reads. A vote reads a cell, and a node reads its log at startup.
 fn slow(lines: Vec<crate::stage::Line>) -> Stage {
     Stage { lines, read_us: [3_000, 3_000], sync_us: [1_000, 1_000], ..Stage::default() }
 }
@@ -12,7 +12,7 @@ fn slow(lines: Vec<crate::stage::Line>) -> Stage {
 #[test]
 fn what_a_step_says_leaves_when_its_reads_are_over() {
     let ran = slow(vec![say(10, 1, "vote", 7), say(30, 1, "vote", 8)]).run();
-    // Nothing is there to be read the first time, but only a look at the disk tells that.
+    // The cell is empty the first time, but finding that out still takes a read.
     assert_eq!(ran.answers()[&0].0, 14_000, "a read and a sync");
     assert_eq!(ran.answers()[&1].0, 33_000, "a read");
     let reads: Vec<_> =
@@ -27,7 +27,7 @@ fn what_a_step_says_leaves_when_its_reads_are_over() {
 
 #[test]
 fn what_comes_meanwhile_waits_in_its_order() {
-    // A timer, messages and the end of a sync fall into the time of the read.
+    // A timer, messages and a sync completion all occur during the read.
     let lines = vec![
         say(8, 1, "ring", 4),
         say(9, 1, "put", 1),
@@ -58,7 +58,8 @@ fn what_comes_meanwhile_waits_in_its_order() {
         .filter(|line| ["recv", "timer"].contains(&line["k"].as_str().unwrap()))
         .map(|line| line["k"].clone())
         .collect();
-    // The get came at 11, the put and the timer both at 12, the timer armed long before.
+    // The get arrived at 11 ms. The put and the timer were both due at 12 ms, but the timer was
+    // armed first.
     assert_eq!(order, ["recv", "timer", "recv"]);
     let synced: Vec<_> =
         of_node("disk").into_iter().filter(|line| line["do"] == "synced").collect();
@@ -77,7 +78,7 @@ fn a_kill_ends_the_read_and_what_waits_for_it_is_lost() {
     assert_eq!(ran.fates("get", "n1"), [(0, 12_000, "down".to_owned())]);
     let writes = ran.at("disk", "n1").into_iter().filter(|line| line["do"] == "write");
     assert_eq!(writes.map(|line| line["t"].clone()).collect::<Vec<_>>(), [json!(10_000_000)]);
-    // The vote was written before the kill, and a kill without power loss forgets nothing.
+    // The vote was written before the kill, and a kill without power loss loses no writes.
     assert_eq!(ran.answers()[&2].1, json!(7));
 }
 
@@ -86,7 +87,7 @@ fn a_recovery_takes_as_long_as_it_reads() {
     let lines = vec![say(10, 1, "put", 5), say(30, 1, "get", 0), say(32, 1, "get", 1)];
     let events = vec![kill(20, 10, &["n1"], false)];
     let ran = Stage { events, ..slow(lines) }.run();
-    // It starts at 30 and reads its log in one piece.
+    // The node restarts at 30 ms and loads its log with a single read.
     let [first, second] = [1, 2].map(|line| ran.answers()[&line].clone());
     assert_eq!((first, second), ((33_000, json!(5)), (33_000, json!(5))));
 }
@@ -99,7 +100,7 @@ fn a_cut_that_begins_later_does_not_reach_what_has_arrived() {
     let stage = Stage { latency_us: 0, ..stage };
     let ran = stage.run();
     let fates = ran.fates("ping", "n1");
-    // At the same instant the fault, planned before, comes first.
+    // On a tie the fault goes first, because it was scheduled earlier.
     assert_eq!(fates, [(3, 11_000, "cut".to_owned()), (4, 12_000, "cut".to_owned())]);
     let events = vec![crate::stage::cut(12, 500, json!([["n0"], ["n1", "n2"]]))];
     let ran = Stage { events, ..stage }.run();
@@ -109,7 +110,7 @@ fn a_cut_that_begins_later_does_not_reach_what_has_arrived() {
 
 #[test]
 fn what_the_dead_had_in_its_inbox_does_not_reach_its_next_life() {
-    // Killed and back within the time of the read.
+    // The node is killed and restarted before the read would have finished.
     let lines = vec![say(10, 1, "vote", 7), say(11, 1, "put", 5), say(40, 1, "get", 0)];
     for for_ms in [0, 1] {
         let events = vec![kill(12, for_ms, &["n1"], false)];
@@ -121,7 +122,7 @@ fn what_the_dead_had_in_its_inbox_does_not_reach_its_next_life() {
 
 #[test]
 fn what_arrives_at_the_end_of_a_read_comes_after_what_waited() {
-    // The ping is under way for 3 ms and falls due just when the read is over.
+    // The ping has a latency of 3 ms and is due exactly when the read finishes.
     let lines = vec![say(10, 1, "vote", 7), say(10, 0, "pass", 4), say(11, 1, "get", 0)];
     let ran = Stage { latency_us: 3_000, ..slow(lines) }.run();
     let heard = ran.at("recv", "n1");
@@ -152,7 +153,7 @@ fn each_read_counts_and_is_drawn_by_what_caused_it() {
 
 #[test]
 fn what_a_step_found_wrong_is_told_whatever_becomes_of_it() {
-    // Killed in the read, or cut off by the end of the run.
+    // The read is interrupted by a kill or by the end of the run.
     let lines = vec![say(10, 1, "check", 5)];
     let events = vec![kill(12, 8, &["n1"], false)];
     for stage in [Stage { events, ..slow(lines.clone()) }, Stage { end_us: 12_000, ..slow(lines) }]
@@ -169,7 +170,7 @@ fn what_a_step_found_wrong_is_told_whatever_becomes_of_it() {
 
 #[test]
 fn a_power_loss_in_a_read_spares_what_was_synced_before() {
-    // The sync of the put ends at 11.5; the power goes at 13, while n1 still reads.
+    // The put's sync completes at 11.5 ms. Power is lost at 13 ms, while n1 is still reading.
     let lines = vec![say(10, 1, "put", 5), say(11, 1, "vote", 7), say(40, 1, "get", 0)];
     let events = vec![kill(13, 8, &["n1"], true)];
     let ran = Stage { events, sync_us: [1_500, 1_500], ..slow(lines) }.run();

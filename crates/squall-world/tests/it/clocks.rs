@@ -1,10 +1,10 @@
-//! Clocks of nodes are wrong while a fault lasts. The monotonic one never goes back.
+//! Node clocks are skewed while a fault lasts. The monotonic clock never goes backward.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Ran, Stage, say};
 
-/// 2026-01-01T00:00:00Z in µs, where every run begins.
+/// The start time of every run, 2026-01-01T00:00:00Z, in µs.
 const EPOCH_US: u64 = 1_767_225_600_000_000;
 
 fn skew(at_ms: u64, for_ms: u64, offset_us: i64, rate_ppm: i64) -> Value {
@@ -12,7 +12,7 @@ fn skew(at_ms: u64, for_ms: u64, offset_us: i64, rate_ppm: i64) -> Value {
             "kind": "jump", "nodes": ["n1"], "offset_us": offset_us, "rate_ppm": rate_ppm })
 }
 
-/// What a clock says at some moments, in ms.
+/// Returns the readings of a clock, in µs, at the given times in ms.
 fn asked(name: &'static str, at: &[u64], events: Vec<Value>) -> Vec<u64> {
     let lines = at.iter().map(|&at| say(at, 1, name, 0)).collect();
     let ran = Stage { lines, events, ..Stage::default() }.run();
@@ -45,7 +45,7 @@ fn timers_go_by_the_clock_of_their_node() {
         at(&ran)
     };
     assert_eq!(rings(0), 110_000_000);
-    // Rounded up: no timer is early on its own clock.
+    // Deadlines are rounded up, so no timer fires early by its node's clock.
     assert_eq!(rings(250_000), 90_000_000);
     assert_eq!(rings(-200_000), 135_000_000);
 }

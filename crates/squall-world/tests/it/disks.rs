@@ -1,10 +1,10 @@
-//! Disks in trouble: what their nodes may do, and when they come back.
+//! Disk faults: how they affect a node, and when the node restarts.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Ran, Stage, kill, say};
 
-/// Trouble with the disk of n1 from 10 to 110 ms.
+/// Returns a fault on the disk of n1 from 10 to 110 ms.
 fn trouble(what: &str, words: Value) -> Value {
     let mut event = json!({ "at_us": 10_000, "do": what, "for_us": 100_000, "nodes": ["n1"] });
     let (Some(event_words), Value::Object(words)) = (event.as_object_mut(), words) else {
@@ -18,7 +18,7 @@ fn run(events: Vec<Value>, lines: &[crate::stage::Line]) -> Ran {
     Stage { events, lines: lines.to_vec(), ..Stage::default() }.run()
 }
 
-/// When n1 started, stopped and was killed, in ms.
+/// Returns the times, in ms, at which n1 started, exited or was killed.
 fn lives(ran: &Ran) -> Vec<(u64, String)> {
     let row = |line: Value| {
         let what = line["do"].as_str().unwrap().to_owned();
@@ -59,7 +59,7 @@ fn a_node_whose_disk_fails_stops_and_comes_back() {
 
 #[test]
 fn a_node_that_cannot_read_when_it_starts_waits_for_its_disk() {
-    // The keeper expects its log to be readable: it panics, which no disk excuses.
+    // The keeper panics if its log is unreadable, and a disk fault does not excuse a panic.
     let lines = [say(5, 1, "put", 1)];
     let events =
         vec![trouble("disk", json!({ "kind": "failing-read" })), kill(20, 10, &["n1"], true)];

@@ -1,10 +1,10 @@
-//! What the network does to single messages between nodes.
+//! Network faults that affect individual messages between nodes.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Stage, say};
 
-/// A disturbance of all messages of the first two nodes.
+/// Returns a network fault that covers all messages of the first two nodes.
 fn disturb(what: &str, ppm: u64, by_us: Option<[u64; 2]>) -> Value {
     let mut event = json!({ "at_us": 0, "do": what, "for_us": 900_000,
                             "kind": "subset", "nodes": ["n0", "n1"], "ppm": ppm });
@@ -14,7 +14,8 @@ fn disturb(what: &str, ppm: u64, by_us: Option<[u64; 2]>) -> Value {
     event
 }
 
-/// Node 0 says so many things to node 1; when they come, in µs, and what was said.
+/// Sends `count` pings from n0 to n1, and returns the arrival time in µs and the number of each one
+/// received.
 fn heard(count: u64, event: Value) -> Vec<(u64, u64)> {
     let stage =
         Stage { lines: vec![say(10, 0, "flood", count)], events: vec![event], ..Stage::default() };
@@ -79,7 +80,7 @@ fn clients_services_and_other_nodes_are_left_alone() {
         |node: &str| ran.fates("ping", node).into_iter().map(|(n, ..)| n).collect::<Vec<_>>();
     assert_eq!((came("n2"), came("n0"), came("store")), (vec![1], vec![2], vec![3]));
     assert!(ran.answers().contains_key(&3));
-    // n1 is one of those whose messages are lost, also when another node gets them.
+    // The messages of n1 are subject to loss even when they are addressed to an unaffected node.
 }
 
 #[test]

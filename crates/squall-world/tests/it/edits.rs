@@ -1,4 +1,4 @@
-//! Edits of a plan change single messages, and nothing else.
+//! Plan edits affect individual messages and nothing else.
 
 use serde_json::json;
 
@@ -46,7 +46,7 @@ fn messages_of_clients_can_be_lost_too() {
 
 #[test]
 fn a_message_that_is_lost_takes_no_room() {
-    // One message may be under way, and the first one is not.
+    // The link holds one message, and the dropped first message does not count toward that limit.
     let edit = json!({ "drop": { "from": "n0", "to": "n1", "name": "ping", "k": 0 } });
     let lines = vec![say(10, 0, "pass", 1), say(12, 0, "pass", 2), say(14, 0, "pass", 3)];
     let bounds = squall_world::Bounds { link_queue_max: 1, ..squall_world::Bounds::SWARM };

@@ -1,4 +1,5 @@
-//! Equal plans are equal bytes; observing changes nothing; copies go on like their originals.
+//! Determinism: identical plans produce identical traces, observing a run does not change it, and a
+//! fork continues like its original.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use squall_world::{Chain, End, Factory, Host, InProcess};
 
 use crate::stage::{Stage, Word, kill, say};
 
-/// A cluster to which a lot happens.
+/// Returns a cluster with a varied script and several faults.
 fn busy(seed: u64) -> Stage {
     let lines = (0..60).map(|i| {
         let word = ["put", "pass", "ball", "vote", "ring", "get", "serve"][i % 7];
@@ -54,7 +55,7 @@ fn a_copy_goes_on_like_its_original() {
     for seed in 0..10 {
         let mut world = busy(seed).world();
         world.boot();
-        // In the middle of a partition, a life, a sync.
+        // Fork in the middle of a partition, an incarnation or a sync.
         world.run_until(60_000_000 + seed * 20_000_000);
         let copy = world.fork().expect("all hosts can be cloned");
         assert_eq!((copy.hash(), copy.now_ns()), (world.hash(), world.now_ns()));
@@ -69,7 +70,7 @@ fn a_copy_goes_on_like_its_original() {
     }
 }
 
-/// A node in async style.
+/// An async node.
 struct Dreamer;
 
 impl AsyncNode for Dreamer {
@@ -112,16 +113,16 @@ fn a_chain_of_hashes_finds_the_first_difference() {
     let hashes = keep();
     assert_eq!(hashes, keep());
 
-    // The same again.
+    // An identical run matches the recorded hashes.
     let compare = |mut world: squall_world::World| {
         world.chain(Chain::Compare { hashes: hashes.clone().into(), compared: 0 });
         world.run().end
     };
     assert_eq!(compare(stage.world()), End::Done);
 
-    // A host that carries something over from run to run: it knows the number 4 already, and
-    // does not write it. Each put before is four events: the client's timer, the message, the
-    // sync, the answer. The fifth begins in the same way, and then no sync comes.
+    // Simulate a host that leaks state between runs: it already knows the number 4, and does not
+    // write it. Each earlier put takes four events: the client's timer, the message, the sync and
+    // the response. The fifth starts the same way, but has no sync.
     let other = stage.world_with(|me, names, members| {
         let factory: Factory<Forgetful> = Arc::new(|| Forgetful);
         let (names, members) = (Arc::clone(names), Arc::clone(members));
@@ -131,7 +132,7 @@ fn a_chain_of_hashes_finds_the_first_difference() {
     assert_eq!(compare(other), End::Diverged { event: 4 * 4 + 1 });
 }
 
-/// A keeper that does not do what it should with the number 4.
+/// A keeper that fails to persist the number 4.
 #[derive(Clone, Default)]
 struct Forgetful;
 

@@ -1,4 +1,4 @@
-//! What the kinds of faults draw.
+//! The random parameters that each kind of fault draws.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ fn names(count: usize) -> Vec<String> {
     (0..count).map(|n| format!("n{n}")).collect()
 }
 
-/// A draw of a fault, and what the engine makes of it.
+/// Draws a fault, and returns its parameters and the resulting action.
 fn draw(fault: &str, count: usize, key: u64) -> (Value, Act) {
     let (fault, nodes) = (find(fault).unwrap(), names(count));
     let words = (fault.draw)(&mut Random::new(key), &nodes);
@@ -23,7 +23,7 @@ fn draw(fault: &str, count: usize, key: u64) -> (Value, Act) {
     (words, act)
 }
 
-/// Whom each node hears, itself included.
+/// Returns, for each node, the nodes that it can receive from, including itself.
 fn hears(act: &Act, count: usize) -> Vec<BTreeSet<usize>> {
     let Act::Cut(cuts) = act else { panic!("a partition cuts, not {act:?}") };
     let mut hears: Vec<BTreeSet<usize>> = (0..count).map(|_| (0..count).collect()).collect();
@@ -34,7 +34,7 @@ fn hears(act: &Act, count: usize) -> Vec<BTreeSet<usize>> {
     hears
 }
 
-/// Sizes of the groups that hear each other, if the cut is symmetric; the smaller first.
+/// Returns the sizes of the two sides of a symmetric partition, smaller first.
 fn sides(hears: &[BTreeSet<usize>]) -> (usize, usize) {
     let groups: BTreeSet<_> = hears.iter().collect();
     let sizes: Vec<usize> = groups.iter().map(|group| group.len()).collect();
@@ -69,13 +69,14 @@ proptest! {
                 for (node, heard) in hears.iter().enumerate() {
                     prop_assert!(heard.contains(&node));
                     prop_assert!(heard.len() >= majority, "{:?} of {}", heard, count);
-                    // Up to five nodes hear no more than that.
+                    // With up to five nodes, each receives from exactly a majority.
                     prop_assert!(count > 5 || heard.len() == majority);
                 }
-                // With two nodes a majority is everybody.
+                // With two nodes, the only majority is the whole cluster.
                 let different: BTreeSet<_> = hears.iter().collect();
                 prop_assert!(count == 2 || count > 5 || different.len() == count);
-                // And it is a partition: somebody is not heard.
+                // Each node must be cut off from at least one other, or this would not be a
+                // partition.
                 prop_assert!(count < 3 || hears.iter().all(|heard| heard.len() < count));
             }
             other => prop_assert!(false, "{}", other),

@@ -1,4 +1,4 @@
-//! What is wrong with a node is located, and the run goes on.
+//! A problem in a node is reported with its location, and the run continues.
 
 use serde_json::json;
 use squall_world::Bounds;
@@ -13,7 +13,7 @@ fn a_panic_is_the_nodes_and_the_run_goes_on() {
     let [(e, finding)] = &ran.report.findings[..] else { panic!("{:?}", ran.report.findings) };
     assert_eq!((finding.code, finding.node.as_str()), ("SQ06", "n1"));
     assert!(finding.what.contains("boom 42"), "{}", finding.what);
-    // It is located: the line of the trace, caused by the message that the node was handling.
+    // The finding points to a trace line, whose cause is the message that the node was handling.
     let lines = ran.lines();
     let line = &lines[usize::try_from(*e).unwrap()];
     assert_eq!(
@@ -23,7 +23,7 @@ fn a_panic_is_the_nodes_and_the_run_goes_on() {
     let cause = usize::try_from(line["c"].as_u64().expect("a cause")).unwrap();
     assert_eq!((&lines[cause]["k"], &lines[cause]["a"]), (&json!("recv"), &json!("n1")));
     assert_eq!(ran.report.exits, [("n1".to_owned(), "panicked".to_owned())]);
-    // The others go on; what is said to it is lost.
+    // The other nodes continue, and messages to the crashed node are lost.
     assert_eq!(ran.answers().keys().copied().collect::<Vec<_>>(), [2]);
     assert_eq!(ran.fates("ping", "n1"), [(3, 6_000, "down".to_owned())]);
 }
@@ -58,7 +58,7 @@ fn a_node_that_panicked_is_brought_back_if_the_plan_says_so() {
 
 #[test]
 fn what_cannot_be_decoded_is_a_finding() {
-    // A name that n1 does not know, and a body without its number.
+    // Send a message type that n1 does not know, and a body that lacks its number.
     let lines = vec![say(1, 0, "odd", 1), say(2, 0, "put?", 0), say(3, 0, "put", 7)];
     let ran = Stage { lines, ..Stage::default() }.run();
     let found: Vec<_> = ran
@@ -70,7 +70,7 @@ fn what_cannot_be_decoded_is_a_finding() {
     assert_eq!(found, [("SQ04", "n1", "gibberish"), ("SQ04", "n0", "put")]);
     assert!(ran.report.findings[0].1.what.starts_with("n0 sent"));
     assert!(ran.report.findings[1].1.what.contains("no n"));
-    // Whoever waits for an answer gets a definite error.
+    // A client that is waiting for a response gets a definite error.
     let failed: Vec<_> = ran.at("op", "c0").into_iter().filter(|op| op["do"] == "fail").collect();
     assert_eq!(failed.len(), 1);
     let error = ran.at("send", "n0").into_iter().find(|send| send["name"] == "error").unwrap();
@@ -114,7 +114,7 @@ fn what_is_replicated_is_equal_in_the_end() {
     assert_eq!(finding.raw, "0000000000000004  n0, n2\n0000000000000005  n1");
     let line = &ran.lines()[usize::try_from(*e).unwrap()];
     assert_eq!((&line["a"], &line["code"]), (&json!("n1"), &json!("replicated")));
-    // Without time to heal nobody promised anything, and who is not there has no say.
+    // Convergence is not required without a recovery period, and crashed nodes are not compared.
     assert!(Stage { recovery_ms: 0, ..shares([4, 5, 4]) }.run().report.findings.is_empty());
     let mut stage = shares([4, 5, 4]);
     stage.lines.push(say(2, 1, "boom", 0));
@@ -128,7 +128,8 @@ fn who_has_not_healed_is_not_compared() {
     let stage = Stage { lines, recovery_ms: 10, ..Stage::default() };
     let count = |stage: &Stage| stage.run().report.findings.len();
     assert_eq!(count(&stage), 1);
-    // A run that was cut off at its last event, and a node that has not said that it is back.
+    // Skip the comparison if the run hit its event limit, or if a node has not reported that it is
+    // back up.
     let bounds = Bounds { events_max: 10, ..Bounds::SWARM };
     assert_eq!(count(&Stage { bounds, ..stage.clone() }), 0);
     let events = vec![kill(10, 10, &["n2"], false)];

@@ -1,5 +1,5 @@
-//! Values that must never change without a new version of the generator: what others have
-//! written down, plans, hashes and traces, would mean something else.
+//! Values that must not change without a new generator version. Otherwise, saved plans, hashes and
+//! traces would change their meaning.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The form of the trace, line by line, against `docs/trace.md`.
+//! Checks the trace format, line by line, against `docs/trace.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::stage::{Ran, Stage, cut, kill, say};
 
-/// A run in which every kind of line occurs that nodes inside this process can cause.
+/// Returns a run that contains every kind of trace line that in-process nodes can produce.
 fn eventful() -> Ran {
     let mut partition = cut(100, 100, json!([["n0"], ["n1", "n2"]]));
     partition["id"] = json!(7);
@@ -66,14 +66,14 @@ fn causes_are_events_and_only_roots_have_none() {
     for line in &lines {
         let cause = cause(line);
         match line["k"].as_str().unwrap() {
-            // Roots: what the plan says and what merely becomes due.
+            // Roots are events that come from the plan or simply become due.
             "recv" | "lost" | "timer" | "fault" => assert!(cause.is_none(), "{line}"),
             "life" if line["t"] == 0 => assert!(cause.is_none(), "{line}"),
             "phase" if line["name"] == "setup" => assert!(cause.is_none(), "{line}"),
             _ => assert!(cause.is_some(), "{line} has no cause"),
         }
         let Some(cause) = cause else { continue };
-        // A cause is an event, never something that was said; and it is the same actor's.
+        // A cause is always an event at the same actor, never an output.
         let kind = cause["k"].as_str().unwrap();
         assert!(["recv", "timer", "disk", "fault", "life", "phase"].contains(&kind), "{cause}");
         assert!(kind != "disk" || cause["do"] != "write", "{cause}");
@@ -82,7 +82,7 @@ fn causes_are_events_and_only_roots_have_none() {
     }
 }
 
-/// By heading, the words of the page in backticks.
+/// Returns the backticked words of `docs/trace.md`, grouped by heading.
 fn documented() -> BTreeMap<String, BTreeSet<String>> {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/trace.md");
     let page = std::fs::read_to_string(page).unwrap();

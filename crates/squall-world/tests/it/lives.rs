@@ -1,4 +1,4 @@
-//! Kills, restarts, and what outlives them.
+//! Kills, restarts, and the state that survives them.
 
 use serde_json::json;
 
@@ -10,13 +10,13 @@ fn one(lines: Vec<crate::stage::Line>, events: Vec<serde_json::Value>) -> Stage 
 
 #[test]
 fn a_kill_without_power_loss_keeps_what_was_written() {
-    // The kill comes 1 ms into the sync of 4 ms.
+    // The kill occurs 1 ms into a 4 ms sync.
     let lines = || vec![say(0, 0, "claim", 5), say(100, 0, "get", 0)];
     let ran = one(lines(), vec![kill(1, 10, &["n0"], false)]).run();
     assert_eq!(ran.answers()[&1].1, json!(5));
     let ran = one(lines(), vec![kill(1, 10, &["n0"], true)]).run();
     let after_power_loss = ran.answers()[&1].1.clone();
-    // Of what was not synced a random part survives: here, over seeds, now this, now that.
+    // A random part of the unsynced data survives, so both outcomes occur across seeds.
     let mut sums = std::collections::BTreeSet::from([after_power_loss.to_string()]);
     for seed in 2..30 {
         let ran = Stage { seed, ..one(lines(), vec![kill(1, 10, &["n0"], true)]) }.run();
@@ -70,13 +70,13 @@ fn two_kills_of_one_node_are_one_death() {
     let ran = one(Vec::new(), vec![kill(10, 20, &["n0"], false), second]).run();
     let lives = ran.at("life", "n0");
     let times: Vec<_> = lives.iter().map(|l| l["t"].as_u64().unwrap() / 1_000_000).collect();
-    // Down until the last of the two is over.
+    // The node stays down until both kills have ended.
     assert_eq!(times, [0, 10, 70]);
 }
 
 #[test]
 fn power_lost_while_down_is_power_lost() {
-    // The first kill leaves the machine's cache, the second one takes it. Both last until 30.
+    // The first kill preserves the page cache, and the second discards it. Both last until 30 ms.
     let mut dark = kill(5, 25, &["n0"], true);
     dark["id"] = json!(2);
     let mut sums = std::collections::BTreeSet::new();
@@ -100,7 +100,7 @@ fn timers_and_syncs_of_a_former_life_do_not_happen() {
     let ran = killed(vec![kill(1, 10, &["n0"], false)]);
     assert_eq!(ran.at("timer", "n0").len(), 0, "{}", ran.trace);
     assert!(!ran.answers().contains_key(&1), "the answer that was held died with its node");
-    // One sync of the former life was asked for and never ended, one of the next life did.
+    // The sync of the previous incarnation never completed, but that of the next one did.
     let disk = ran.at("disk", "n0").into_iter();
     let disk: Vec<_> = disk.map(|line| (line["do"].clone(), line["t"].as_u64().unwrap())).collect();
     let expected = [
@@ -110,7 +110,8 @@ fn timers_and_syncs_of_a_former_life_do_not_happen() {
         (json!("synced"), 15_000_000),
     ];
     assert_eq!(disk, expected);
-    // Events: two starts, two timers of the client and its end, two messages, kill, start, sync.
+    // Events: two starts, the client's two request timers and its end timer, two messages, the
+    // kill, the restart and a sync.
     assert_eq!(ran.report.events, 2 + 3 + 2 + 1 + 1 + 1);
 }
 
@@ -130,7 +131,7 @@ fn messages_find_the_life_that_is_there_when_they_fall_due() {
 
 #[test]
 fn when_the_cluster_heals_everybody_is_back() {
-    // The script ends at 100 ms; the kill would have lasted for ten seconds.
+    // The script ends at 100 ms; the kill would have lasted ten seconds.
     let stage = Stage {
         end_us: 100_000,
         events: vec![kill(10, 10_000, &["n0"], true)],

@@ -1,4 +1,5 @@
-//! The World in virtual time: small clusters of [`stage::Keeper`]s and a client with a script.
+//! Tests of the World in virtual time, with small clusters of [`stage::Keeper`]s and a scripted
+//! client.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,4 +1,4 @@
-//! The way of a message: latency, cuts, who is never cut.
+//! Message delivery: latency, partitions, and the links that are never cut.
 
 use serde_json::json;
 use squall_node::{Lineage, mix};
@@ -6,7 +6,8 @@ use squall_world::{Latency, Shape};
 
 use crate::stage::{Stage, cut, say};
 
-/// The largest distance of the drawn latencies from their distribution function, over 20,000.
+/// Returns the largest distance between the empirical distribution of 20,000 drawn latencies and
+/// `cumulative`.
 fn distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
     let mean = 1_000_000;
     let count = 20_000_u64;
@@ -24,13 +25,13 @@ fn distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
 
 #[test]
 fn latencies_have_the_distribution_of_their_name() {
-    // Kolmogorov and Smirnov: beyond 1.63 / √n once in a hundred fair samples.
+    // Kolmogorov-Smirnov test: a fair sample exceeds 1.63 / √n with a probability of 1%.
     let bound = 1.63 / 20_000_f64.sqrt();
     let uniform = distance(Shape::Uniform, |x| (x / 2.0).min(1.0));
     let exponential = distance(Shape::Exponential, |x| 1.0 - (-x).exp());
     println!("distance: uniform {uniform:.5}, exponential {exponential:.5}, bound {bound:.5}");
     assert!(uniform < bound && exponential < bound);
-    // The test has teeth: the one is not the other.
+    // Sanity check: the test can tell the two distributions apart.
     assert!(distance(Shape::Uniform, |x| 1.0 - (-x).exp()) > 10.0 * bound);
 }
 
@@ -47,7 +48,8 @@ fn no_mean_no_latency() {
 
 #[test]
 fn a_cut_acts_when_a_message_falls_due() {
-    // (said at, what becomes of it at n1), with 100 ms on the way and a cut from 50 to 150.
+    // Each case is (send time, outcome at n1), with a latency of 100 ms and a cut from 50 to 150
+    // ms.
     for (at_ms, expected) in [
         (0, (1, 100_000, "cut")),
         (49, (1, 149_000, "cut")),
@@ -63,7 +65,7 @@ fn a_cut_acts_when_a_message_falls_due() {
         let ran = stage.run();
         let (n, at_us, why) = expected;
         assert_eq!(ran.fates("ping", "n1"), [(n, at_us, why.to_owned())]);
-        // Lost messages count as sent, not as received.
+        // Lost messages count as sent but not as received.
         let received = u64::from(why == "recv");
         let servers = ran.report.net.servers;
         assert_eq!((servers.send, servers.recv), (1, received));
@@ -89,12 +91,12 @@ fn a_cut_spares_oneself_services_and_clients() {
     let ran = stage.run();
     let arrived = |n: u64| (n, 110_000, "recv".to_owned());
     let lost = |n: u64| (n, 110_000, "cut".to_owned());
-    // To itself a message takes its time, but nobody cuts it.
+    // A message from a node to itself has the normal latency, but is never cut.
     assert_eq!(ran.fates("ping", "n0"), [arrived(1), lost(5)]);
     assert_eq!(ran.fates("ping", "store"), [arrived(2)]);
     assert_eq!(ran.fates("ping", "n1"), [lost(3)]);
     assert_eq!(ran.fates("ping", "n2"), [arrived(4)]);
-    // Clients have no latency: request and answer take the sync's 4 ms and nothing else.
+    // Client links have no latency, so the round trip takes only the 4 ms of the sync.
     assert_eq!(ran.answers()[&5], (104_000, json!(6)));
     assert_eq!(ran.report.net.clients.send, 7);
 }
@@ -131,7 +133,7 @@ fn overlapping_cuts_count() {
 
 #[test]
 fn nobody_hears_what_is_said_to_nobody() {
-    // The source of faults is an actor, but nothing lives there.
+    // The fault injector is an actor, but has no host to receive messages.
     let lines = vec![say(10, 0, "haunt", 1)];
     let ran = Stage { lines, ..Stage::default() }.run();
     let sends = ran.at("send", "n0");

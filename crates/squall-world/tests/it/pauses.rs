@@ -1,10 +1,10 @@
-//! Whoever is paused stands still, and goes on where it was.
+//! A paused node makes no progress, and later resumes where it left off.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Ran, Stage, kill, say};
 
-/// A pause of nodes, for these ms.
+/// Returns a fault that pauses `nodes` at `at_ms` for `for_ms`.
 fn pause(at_ms: u64, for_ms: u64, nodes: &[&str]) -> Value {
     json!({ "at_us": at_ms * 1_000, "do": "pause", "for_us": for_ms * 1_000,
             "kind": "one", "nodes": nodes })
@@ -25,7 +25,7 @@ fn messages_and_timers_wait_in_their_order() {
     ];
     let ran = Stage { lines, events: vec![pause(10, 40, &["n1"])], ..Stage::default() }.run();
     let answers = ran.answers();
-    // The syncs of 4 ms begin when the node goes on, one after the other.
+    // The 4 ms syncs start when the node resumes, and run one after the other.
     assert_eq!((answers[&1].0, answers[&2].0), (54_000, 58_000));
     assert_eq!(answers[&3].0, 21_000, "the others go on");
     let order: Vec<_> = ran
@@ -41,7 +41,7 @@ fn messages_and_timers_wait_in_their_order() {
 #[test]
 fn a_sync_ends_while_its_node_is_paused_and_the_answer_leaves_later() {
     let lines = vec![say(9, 1, "put", 1), say(60, 1, "get", 0)];
-    // The power goes during the pause: what was synced stays.
+    // Power is lost during the pause, and the synced data survives.
     let events = vec![pause(10, 30, &["n1"]), kill(20, 10, &["n1"], true)];
     for seed in 0..20 {
         let stage =
@@ -64,7 +64,7 @@ fn pauses_overlap_and_end_with_a_kill() {
     );
     assert_eq!(ran.answers()[&0].0, 40_000);
 
-    // Whoever is killed and starts again is not paused any more.
+    // A node that is killed and restarted is no longer paused.
     let events = vec![pause(10, 90, &["n1"]), kill(20, 10, &["n1"], false)];
     let ran = Stage { lines, events, ..Stage::default() }.run();
     let lives = times(&ran, "life", "n1");
@@ -80,8 +80,8 @@ fn a_read_that_ends_during_a_pause_takes_effect_after_it() {
         let events = vec![pause(from, length, &["n1"])];
         let ran = Stage { lines: lines.clone(), events, ..slow.clone() }.run();
         let free = (from + length).max(15) * 1_000;
-        // The second vote reads what the first one wrote. Meanwhile the sync of that ends, and the
-        // node hears of it when it has read.
+        // The second vote reads the value that the first one wrote. The sync of that write
+        // completes during the read, and the node is notified afterwards.
         assert_eq!(ran.answers()[&0], (free + 5_000, json!(7)), "{from} {length}");
         assert_eq!(ran.answers()[&1], (free + 5_000, json!(7)), "{from} {length}");
     }

@@ -1,4 +1,4 @@
-//! A plan is read strictly, and is the same after it has been written.
+//! Plans are parsed strictly, and survive a round trip through text.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ fn good() -> Value {
     Stage { events, ..Stage::default() }.plan_value()
 }
 
-/// The message about a plan with one thing changed.
+/// Applies `change` to a valid plan and returns the parse error.
 fn error(change: impl FnOnce(&mut Value)) -> String {
     let mut plan = good();
     change(&mut plan);
@@ -27,7 +27,7 @@ fn begin(plan: &mut Value) -> &mut serde_json::Map<String, Value> {
     plan["events"][0].as_object_mut().unwrap()
 }
 
-/// The message about an event that waits for this.
+/// Returns the parse error for an event with the trigger `when`.
 fn waiting(when: Value) -> String {
     error(|plan| {
         begin(plan).remove("at_us");
@@ -35,7 +35,7 @@ fn waiting(when: Value) -> String {
     })
 }
 
-/// The message about this edit.
+/// Returns the parse error for a plan with `edit`.
 fn edited(edit: Value) -> String {
     error(|plan| plan["edits"] = json!([edit]))
 }
@@ -79,7 +79,7 @@ fn what_is_unknown_is_named() {
     ] {
         assert!(part.contains(known), "{known:?} is not named in: {part}");
     }
-    // What is wrong with an event says which one.
+    // An error in an event identifies the event.
     assert!(error(|plan| plan["events"][1]["node"] = json!("n1")).contains("event 2"));
     assert!(Plan::parse("{").is_err());
 }
@@ -139,7 +139,7 @@ fn what_is_there_twice_is_named() {
 
 #[test]
 fn a_plan_that_was_not_read_strikes_nodes_only() {
-    // Made by a program, it has not gone through `Plan::parse`.
+    // A plan that is built in code has not been validated by `Plan::parse`.
     for stranger in ["store", "nemesis", "n9"] {
         let events = vec![cut(10, 20, json!([["n0"], ["n1", "n2"]]))];
         let mut plan = Stage { events, ..Stage::default() }.plan().unwrap();

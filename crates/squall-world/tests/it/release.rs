@@ -1,8 +1,10 @@
-//! What the release rule costs, and what a node saves that says what it depends on.
+//! The latency cost of the release rule, and how much a node saves by declaring which write a
+//! response depends on.
 
 use crate::stage::{Stage, say};
 
-/// The time of 99 in 100 reads, µs: one node, 10 % writes, an operation each ms, 4 ms for a sync.
+/// Returns the p99 read latency in µs, with one node, 10% writes, one operation per ms and 4 ms
+/// syncs.
 fn read_p99(read: &str) -> u64 {
     let words = (0..3_000_u64).map(|i| {
         let key = squall_node::mix(i) % 500;

@@ -1,17 +1,17 @@
-//! Runs `testscripts/world/*`: each tells in its first lines what it shows and why.
+//! Runs `testscripts/world/*`. The first lines of each script explain what it demonstrates and why.
 //!
 //! ```text
 //! cluster nodes=3 latency=100 sync=4 rule=off seed=7    times in ms
 //! say put 7 at=10 node=1
-//! cut n0,n1 n2 at=50 for=100                     groups that hear each other no more
-//! deaf n1 n0 at=50 for=100                       n1 no longer hears n0
+//! cut n0,n1 n2 at=50 for=100                     partition into two groups
+//! deaf n1 n0 at=50 for=100                       drop messages from n0 to n1
 //! kill n1 at=20 for=10 power=yes
-//! kill n1 sent=vote_ok nth=2 for=10              right after the second of these is sent
-//! lose vote n0 n1 k=0                            one message
-//! run end=300 from=40                            the transcript, of what comes at `from` or later
+//! kill n1 sent=vote_ok nth=2 for=10              right after the second vote_ok is sent
+//! lose vote n0 n1 k=0                            drop one message
+//! run end=300 from=40                            print the transcript, starting at `from`
 //! ```
 //!
-//! `UPDATE_GOLDENFILES=1 cargo test -p squall-world --test it` writes the outputs anew.
+//! `UPDATE_GOLDENFILES=1 cargo test -p squall-world --test it` regenerates the expected output.
 
 use std::error::Error;
 use std::path::Path;
@@ -121,7 +121,7 @@ impl Runner {
         let from = 1_000_000 * number(args, "from")?.unwrap_or(0);
         args.reject_next()?;
         let mut lines = self.0.run().lines();
-        // Earlier lines are kept, as later ones point to them, but not told.
+        // Earlier lines are hidden rather than removed, because later lines refer to them.
         for line in lines.iter_mut().filter(|line| line["t"].as_u64() < Some(from)) {
             line["k"] = json!("untold");
         }

@@ -1,4 +1,4 @@
-//! A small cluster of keepers, a client with a script, and what is left of a run.
+//! Test fixture: a small cluster of keepers, a scripted client, and the results of a run.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -18,10 +18,10 @@ use squall_world::{
     PlanError, Progress, Report, Stage as OpStage, World,
 };
 
-/// Golden files were made with plans of this generator: later ones change no draw of a run.
+/// The generator version used for the golden files. Later versions change none of a run's draws.
 const FIRST: u32 = 1;
 
-/// A word with a number.
+/// A message that consists of a name and a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Word(pub(crate) Cow<'static, str>, pub(crate) u64);
 
@@ -45,20 +45,22 @@ impl Wire for Word {
     }
 }
 
-/// A node that does what it is told. Its words:
+/// A node that executes simple commands:
 ///
-/// - `put` keeps a number durably, then says so; `claim` says so before it is durable;
-///   `get` says the sum of all that is kept.
-/// - `vote` votes for the first number it hears, once and for all.
-/// - `pass` sends `ping` to the next node, `pass-back` to the one before, `mine` to itself,
-///   `serve` to the service, `haunt` to the source of faults; `flood` passes so many.
-/// - `ball` throws a ball to and fro until its number is 0.
-/// - `now` and `wall` say what its clocks say, in µs.
-/// - `ring` lets a timer ring after so many ms; `spin` and `toss` keep the World busy without
-///   letting time pass; `clog` arms timers without end.
-/// - `share` lets it say that a number is replicated; `blind` lets it panic when it is looked into.
+/// - `put` stores a number durably and then responds; `claim` responds before the number is
+///   durable; `get` returns the sum of all stored numbers.
+/// - `vote` permanently votes for the first number that it receives.
+/// - `pass` sends `ping` to the next node, `pass-back` to the previous node, `mine` to itself,
+///   `serve` to the service, and `haunt` to the fault injector; `flood` sends the given number of
+///   pings.
+/// - `ball` bounces a message between two nodes until its number reaches 0.
+/// - `now` and `wall` return the node's clock readings, in µs.
+/// - `ring` arms a timer for the given number of ms; `spin` and `toss` keep the World busy without
+///   advancing time; `clog` arms a large number of timers.
+/// - `share` declares a number as replicated; `blind` makes the node panic when its view is
+///   requested.
 /// - `check` reads twice, asserts that the number is zero, and panics if it is 42.
-/// - `boom` panics; `odd` sends the next node what it cannot decode; `wrong` breaks an assertion.
+/// - `boom` panics; `odd` sends the next node an undecodable message; `wrong` fails an assertion.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keeper {
     kept: BTreeMap<u64, Position>,
@@ -82,7 +84,7 @@ impl Keeper {
     }
 
     fn keep(&mut self, ctx: &mut Ctx<'_, Self>, n: u64) {
-        // A write that fails stops the node; then what it says here is never heard.
+        // A failed write stops the node, so its response is never sent.
         if ctx.disk().append(LOG, 0, 0, &n.to_le_bytes()).is_ok() {
             self.kept.insert(n, ctx.position());
         }
@@ -111,7 +113,7 @@ impl Keeper {
                 ctx.reply_after(Position(0), from, &Word("claim_ok".into(), n));
             }
             "get" => ctx.reply(from, &Word("get_ok".into(), self.kept.keys().sum())),
-            // A number that was kept long ago need not wait for the sync of another.
+            // A read of a number stored long ago need not wait for the sync of a later write.
             "get-one" => {
                 let at = self.kept.get(&n).copied().unwrap_or(Position(0));
                 ctx.reply_after(at, from, &Word("get-one_ok".into(), n));
@@ -170,7 +172,7 @@ impl Node for Keeper {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            // A life begins with what the disk has kept.
+            // Each incarnation starts by recovering its state from disk.
             Input::Start => {
                 let kept = &mut self.kept;
                 let read = |record: squall_node::Record<'_>| {
@@ -200,7 +202,7 @@ impl Node for Keeper {
     }
 }
 
-/// What the client says: when, to which node, which word with which number.
+/// A scripted request: its time, target node, command and number.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) at_us: u64,
@@ -209,12 +211,13 @@ pub(crate) struct Line {
     pub(crate) n: u64,
 }
 
-/// A line of a script.
+/// Returns a scripted request.
 pub(crate) fn say(at_ms: u64, node: usize, name: &str, n: u64) -> Line {
     Line { at_us: at_ms * 1_000, node, name: name.to_owned(), n }
 }
 
-/// The host of one client, `c0`, that says its lines at their times and ends the run.
+/// The host of the only client, `c0`, which sends each scripted request at its time and then ends
+/// the run.
 #[derive(Clone, Debug)]
 struct Script {
     client: ActorId,
@@ -224,7 +227,7 @@ struct Script {
 }
 
 const DONE: Token = Token(u64::MAX);
-/// The end of a script that never says that it is done.
+/// The end time for a script that never signals completion.
 pub(crate) const NEVER_US: u64 = u64::MAX;
 
 impl Script {
@@ -274,7 +277,7 @@ impl Script {
         self.open.insert(msg_id, place);
         out.list.push(self.op(place, OpStage::Invoke, &line.n.to_string()));
         let body = format!(r#"{{"type":"{}","msg_id":{msg_id},"n":{}}}"#, line.name, line.n);
-        // A word with a question mark comes without its number.
+        // A command that ends in a question mark is sent without its number.
         let body = match line.name.strip_suffix('?') {
             Some(name) => format!(r#"{{"type":"{name}","msg_id":{msg_id}}}"#),
             None => body,
@@ -322,7 +325,7 @@ impl Host for Script {
     }
 }
 
-/// A cluster and its script. Node `i` is `n<i>`; a service `store` is there too.
+/// A cluster and its script. Node `i` is named `n<i>`, and there is also a service named `store`.
 #[derive(Clone, Debug)]
 pub(crate) struct Stage {
     pub(crate) nodes: usize,
@@ -360,7 +363,7 @@ impl Default for Stage {
     }
 }
 
-/// What is left of a run.
+/// The report and trace of a finished run.
 #[derive(Debug)]
 pub(crate) struct Ran {
     pub(crate) report: Report,
@@ -370,7 +373,7 @@ pub(crate) struct Ran {
 impl Stage {
     pub(crate) fn plan_value(&self) -> Value {
         let names: Vec<_> = (0..self.nodes).map(|n| format!("n{n}")).collect();
-        // No plan lasts longer than a hundred years.
+        // A plan may last at most a hundred years.
         let main_ms = (self.end_us / 1_000).min(1 << 40);
         let mut events = self.events.clone();
         for (at, event) in events.iter_mut().enumerate() {
@@ -392,7 +395,8 @@ impl Stage {
         Plan::parse(&self.plan_value().to_string())
     }
 
-    /// The World, with one node from the test where it wants one.
+    /// Builds the World, using the host that `host` returns for an actor, or a keeper if it returns
+    /// `None`.
     pub(crate) fn world_with(
         &self,
         mut host: impl FnMut(ActorId, &Arc<Roster>, &Arc<[ActorId]>) -> Option<Box<dyn Host>>,
@@ -422,7 +426,7 @@ impl Stage {
         self.world_with(|_, _, _| None)
     }
 
-    /// Runs with the trace.
+    /// Runs the stage and records its trace.
     pub(crate) fn run(&self) -> Ran {
         self.run_world(self.world())
     }
@@ -457,19 +461,19 @@ fn members(plan: &Plan) -> Vec<(&str, Role)> {
 }
 
 impl Ran {
-    /// The lines of the trace behind its header.
+    /// Returns the lines of the trace, without the header.
     pub(crate) fn lines(&self) -> Vec<Value> {
         let read = |line: &str| serde_json::from_str(line).expect("each line is JSON");
         self.trace.lines().skip(1).map(read).collect()
     }
 
-    /// The lines of a kind at an actor.
+    /// Returns the trace lines of the given kind and actor.
     pub(crate) fn at(&self, kind: &str, actor: &str) -> Vec<Value> {
         let lines = self.lines().into_iter();
         lines.filter(|line| line["k"] == kind && line["a"] == actor).collect()
     }
 
-    /// The answers of the client's lines: place in the script, time in µs, number.
+    /// Returns the time in µs and the number of each successful response, keyed by script index.
     pub(crate) fn answers(&self) -> BTreeMap<u64, (u64, Value)> {
         let ops = self.at("op", "c0").into_iter().filter(|op| op["do"] == "ok");
         let row = |op: Value| {
@@ -479,7 +483,8 @@ impl Ran {
         ops.map(row).collect()
     }
 
-    /// What became of the messages of this name to a node: its number, when, and why not.
+    /// Returns the number, time in µs and outcome (`recv` or the reason for the loss) of each
+    /// `name` message sent to `node`.
     pub(crate) fn fates(&self, name: &str, node: &str) -> Vec<(u64, u64, String)> {
         let lines = self.lines();
         let ended =
@@ -495,7 +500,7 @@ impl Ran {
     }
 }
 
-/// Keeps what is written.
+/// A writer that collects its output in memory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sink(Rc<RefCell<Vec<u8>>>);
 
@@ -516,7 +521,7 @@ impl Write for Sink {
     }
 }
 
-/// What becomes of an event if it waits for a trigger instead of a time.
+/// Makes `event` start on a trigger instead of at a fixed time.
 pub(crate) fn when(mut event: Value, when: Value, after_us: u64) -> Value {
     let keys = event.as_object_mut().expect("an event is an object");
     keys.remove("at_us");
@@ -527,13 +532,13 @@ pub(crate) fn when(mut event: Value, when: Value, after_us: u64) -> Value {
     event
 }
 
-/// A partition into groups, for these ms.
+/// Returns a fault that partitions the nodes into `groups` at `at_ms` for `for_ms`.
 pub(crate) fn cut(at_ms: u64, for_ms: u64, groups: Value) -> Value {
     json!({ "at_us": at_ms * 1_000, "do": "partition", "for_us": for_ms * 1_000,
             "kind": "groups", "groups": groups })
 }
 
-/// A kill of nodes, for these ms.
+/// Returns a fault that kills `nodes` at `at_ms` for `for_ms`.
 pub(crate) fn kill(at_ms: u64, for_ms: u64, nodes: &[&str], power: bool) -> Value {
     json!({ "at_us": at_ms * 1_000, "do": "kill", "for_us": for_ms * 1_000,
             "kind": "one", "nodes": nodes, "power": power })

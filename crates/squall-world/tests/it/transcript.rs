@@ -1,23 +1,24 @@
-//! A trace as people read it. The notation of all golden transcripts is made here:
+//! Renders a trace in human-readable form. All golden transcripts use this notation:
 //!
 //! ```text
-//! t=0.100s                      time, whenever it has moved
-//!   n0 → n1 ping n=7            a message leaves; "due t=…" unless it arrives at once
-//!   n1 ← n0 ping n=7            it arrives, if that is later
-//!   n0 ↛ n1 ping n=7 (cut)      it is lost, and why
-//!   n0 ⇹ n1,n2                  they no longer hear each other
-//!   n0 ⇸ n1                     n1 no longer hears n0
-//!   n0 ⇿ n1,n2                  they hear each other again; ⟶ for one direction
-//!   n1 starts, life 1           births and deaths in words; disks, timers, remarks likewise
+//! t=0.100s                      the time, whenever it changes
+//!   n0 → n1 ping n=7            a message is sent; "due t=…" if it is delayed
+//!   n1 ← n0 ping n=7            a delayed message arrives
+//!   n0 ↛ n1 ping n=7 (cut)      a message is lost, with the reason
+//!   n0 ⇹ n1,n2                  a partition starts
+//!   n0 ⇸ n1                     a one-way partition from n0 to n1 starts
+//!   n0 ⇿ n1,n2                  a partition ends; ⟶ if it was one-way
+//!   n1 starts, life 1           starts, kills, disks, timers and notes are spelled out
 //! ```
 //!
-//! `n1@2` is for systems with terms, where it means n1 in term 2; the World knows none.
+//! Systems with terms write `n1@2` for n1 in term 2; the World itself has no terms.
 
 use std::fmt::Write;
 
 use serde_json::Value;
 
-/// The transcript of a trace: messages, faults, lives, disks, timers and remarks of its nodes.
+/// Returns the transcript of a trace: messages, faults, restarts, disk operations, timers and
+/// notes.
 pub(crate) fn transcript(lines: &[Value]) -> String {
     let mut out = String::new();
     let mut shown = None;
@@ -73,7 +74,7 @@ fn send(line: &Value) -> String {
     text
 }
 
-/// The body without what the line says already.
+/// Formats a message, omitting the fields that the transcript line already implies.
 fn body(send: &Value) -> String {
     let mut text = word(&send["name"]).to_owned();
     for (key, value) in send["body"].as_object().into_iter().flatten() {
@@ -97,7 +98,7 @@ fn cut(line: &Value, lines: &[Value]) -> Option<String> {
         let arrow = if begins { "⇸" } else { "⟶" };
         said.push(format!("{} {arrow} {deaf}", names(silent)?.join(",")));
     }
-    // A kill is told by the lives that it ends.
+    // Kills are not shown here; they appear as `life` lines of the affected nodes.
     (!said.is_empty()).then(|| said.join("; "))
 }
 

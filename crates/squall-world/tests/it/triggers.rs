@@ -1,17 +1,17 @@
-//! A fault may wait for what it needs, and then comes at exactly that moment.
+//! A fault can wait for a trigger, and then starts at exactly that moment.
 
 use serde_json::{Value, json};
 
 use crate::stage::{Ran, Stage, cut, kill, say, when};
 
-/// A node votes, is asked again, and is killed with power loss by a trigger.
+/// Runs a node that votes, receives more vote requests, and loses power on `trigger`.
 fn votes(trigger: Value, after_us: u64) -> Ran {
     let lines = vec![say(10, 1, "vote", 7), say(12, 1, "vote", 8), say(60, 1, "vote", 9)];
     let events = vec![when(kill(0, 20, &["n1"], true), trigger, after_us)];
     Stage { lines, events, ..Stage::default() }.run()
 }
 
-/// The line of the trace that begins the first fault, and the line that it names as its cause.
+/// Returns the trace line that starts the first fault, and the line of its cause.
 fn begin(ran: &Ran) -> (Value, Value) {
     let lines = ran.lines();
     let is_begin = |line: &&Value| line["k"] == "fault" && line["do"] == "begin";
@@ -22,7 +22,7 @@ fn begin(ran: &Ran) -> (Value, Value) {
 
 #[test]
 fn each_kind_of_trigger_is_met_at_its_moment() {
-    // The sync takes 4 ms from the first vote on; both answers wait for it.
+    // The sync takes 4 ms from the first vote, and both responses wait for it.
     for (trigger, at_us, kind, answered) in [
         (json!({ "received": "vote", "to": "n1" }), 10_000, "recv", vec![2]),
         (json!({ "write": "vote" }), 10_000, "disk", vec![2]),
@@ -38,7 +38,8 @@ fn each_kind_of_trigger_is_met_at_its_moment() {
         assert_eq!(begin["t"], at_us * 1_000, "{trigger}");
         assert_eq!((&cause["t"], &cause["k"]), (&begin["t"], &json!(kind)), "{trigger}");
         assert_eq!(ran.answers().into_keys().collect::<Vec<_>>(), answered, "{trigger}");
-        // What was answered is durable: whoever asks after the power loss is told the same.
+        // An acknowledged vote is durable, so a request after the power loss gets the same
+        // response.
         let last = if answered.len() == 3 { 7 } else { 9 };
         assert_eq!(ran.answers()[&2].1, json!(last), "{trigger}");
     }
@@ -82,7 +83,8 @@ fn a_note_is_a_trigger() {
 
 #[test]
 fn the_sender_of_a_message_is_killed_before_anything_else_happens() {
-    // All at one instant: the answer leaves, its sender dies, and what comes for it then is lost.
+    // In a single instant, the response is sent, its sender is killed, and the next request to it
+    // is lost.
     let lines = vec![say(10, 1, "get", 0), say(10, 1, "get", 1), say(10, 1, "get", 2)];
     let sent = json!({ "sent": "get_ok", "from": "n1", "nth": 2 });
     let events = vec![when(kill(0, 20, &["n1"], false), sent, 0)];
@@ -110,7 +112,8 @@ fn a_message_that_is_lost_was_sent_all_the_same() {
 
 #[test]
 fn nothing_begins_once_the_cluster_heals() {
-    // The last word comes as late as the end, and the trigger that is met before begins after.
+    // The last request coincides with the end of the run. The first trigger fires earlier, but its
+    // delay postpones the fault until after the end.
     let lines = vec![say(90, 0, "pass", 1), say(100, 0, "pass", 2)];
     let events = vec![
         when(kill(0, 20, &["n1"], false), json!({ "sent": "ping" }), 10_000),
@@ -118,7 +121,7 @@ fn nothing_begins_once_the_cluster_heals() {
     ];
     let ran = Stage { lines, events, end_us: 100_000, ..Stage::default() }.run();
     assert!(ran.lines().iter().all(|line| line["k"] != "fault"));
-    // The other one has seen one of its three, and says so.
+    // The second trigger has matched one of its three events, and the report shows this.
     let [unmet] = &ran.report.unmet[..] else { panic!("{:?}", ran.report.unmet) };
     assert!(unmet.starts_with("event 2 waited in vain"), "{unmet}");
     assert!(unmet.ends_with("seen 1 of 3"), "{unmet}");
@@ -168,7 +171,7 @@ fn a_run_with_triggers_is_the_same_unobserved_and_forked() {
     let observed = stage.run();
     assert_eq!(observed.at("fault", "nemesis").len(), 6, "all begin and end");
     assert_eq!(stage.world().run().hash, observed.report.hash);
-    // Before the first of them, between them, and after.
+    // Fork before, between and after the faults.
     for at_ms in [5, 50, 100, 150, 300] {
         let mut world = stage.world();
         world.boot();

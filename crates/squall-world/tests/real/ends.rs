@@ -1,4 +1,4 @@
-//! Processes that end by themselves, or never begin.
+//! Processes that exit on their own or fail to start.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -43,7 +43,7 @@ fn what_was_said_before_the_end_counts() {
 
 #[test]
 fn an_end_at_closed_input_is_no_defect() {
-    // What it had kept back comes with its end.
+    // The node writes its withheld output just before it exits.
     let stage = Stage::of(&(sh("", INIT, ECHO) + "say late 2\n"));
     let ask = vec![r#"{"type":"close"}"#.to_owned()];
     let limit = Duration::from_millis(1_500);
@@ -53,7 +53,7 @@ fn an_end_at_closed_input_is_no_defect() {
     assert_eq!(outcome.report.exits, [("n0".to_owned(), "exit status 0".to_owned())]);
 }
 
-/// A program that cannot be started, what is said, and what would mend it.
+/// Asserts that a program fails to start, with a finding that contains `what` and `help`.
 fn not_started(name: &str, text: Option<&str>, mode: u32, what: &str, help: &str) {
     let mut stage = Stage { limit: Duration::from_millis(100), ..Stage::of("") };
     let program = stage.folder.path().join(name);

@@ -1,4 +1,4 @@
-//! No process outlives its run, however it ends.
+//! No process outlives its run, however the run ends.
 
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
@@ -11,15 +11,16 @@ use squall_world::{Births, Guard};
 use crate::roles::actor;
 use crate::stage::{ECHO, INIT, Stage, marked, sh, wait_for};
 
-/// Children in the group, and one that left it for a session of its own.
+/// Starts several children in the node's process group, and one in a new session.
 const CHILDREN: &str = "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done";
 
-/// A child that left the group and has nothing in its environment. Its number is in the log, and
-/// among what the node keeps.
+/// Starts a child outside the process group with an empty environment. Its pid is written to the
+/// log and to the node's data directory.
 const BARE: &str = r#"setsid sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#;
 
-/// A node of a program that starts others as well, as tests do, has its second mark only once it
-/// runs, so this waits for it: what leaves before that is not found.
+/// Waits for the node's second marker, a resource limit. If the parent also spawns other processes,
+/// as tests do, that marker is set only after the node has started, and a child that escapes
+/// earlier is not found.
 const MARKED: &str =
     "while grep -q '^Max realtime timeout *unlimited' /proc/$$/limits; do sleep 0.01; done";
 
@@ -64,7 +65,8 @@ fn children_of_a_node_that_ended_by_itself_go_too() {
     outcome.assert_nothing_left();
 }
 
-/// A run whose node prints its mark, and that then waits, panics or aborts.
+/// Starts a run whose node prints its marker, and then waits, panics or aborts, depending on
+/// `role`.
 pub(crate) fn squall(role: &str) {
     let tell = format!("echo \"$SQUALL_RUN\" > \"$MARK\"; {INIT}");
     let stage =
@@ -92,25 +94,25 @@ pub(crate) fn squall(role: &str) {
             }
         })
         .unwrap();
-    // Nothing else is started here, so that even what leaves in its first moment is found.
+    // This process spawns nothing else, so even a child that escapes immediately is found.
     let births = Births::Alone;
     Stage { guard, limit, panics, births, answers: 2, ..stage }.run();
 }
 
-/// Whether no process of this number runs.
+/// Returns whether the process with this pid has exited.
 fn is_gone(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
     stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))
 }
 
-/// Another squall, whose nodes run.
+/// A separate squall process with running nodes.
 struct Squall {
     child: Child,
-    /// The mark of its run.
+    /// The marker that identifies the processes of its run.
     mark: String,
-    /// A child of a node that left the group with a cleared environment.
+    /// The pid of a node's child that left the process group with an empty environment.
     bare: String,
-    /// Its files, which nobody else removes if it is killed.
+    /// Its temporary directory, which the test must remove if the process is killed.
     folder: PathBuf,
 }
 
@@ -128,7 +130,7 @@ impl Squall {
         Self { child, mark, bare, folder }
     }
 
-    /// It has ended, and all of its processes end within the deadline.
+    /// Waits for squall to exit, and asserts that all its processes exit within the deadline.
     fn assert_nothing_left(&mut self) {
         self.child.wait().unwrap();
         wait_for("the guard", || marked(&self.mark).is_empty());
@@ -155,14 +157,15 @@ fn nothing_is_left_when_squall_is_killed() {
 #[test]
 fn nothing_is_left_after_ctrl_c() {
     let mut squall = Squall::start("wait");
-    // The terminal signals the whole group in front, of which nodes and guard are not a part.
+    // A terminal signals the whole foreground process group, which includes neither the nodes nor
+    // the guard.
     kill_process_group(Pid::from_child(&squall.child), Signal::INT).unwrap();
     squall.assert_nothing_left();
 }
 
 #[test]
 fn nothing_is_left_when_squall_panics() {
-    // Without a guard: what unwinds cleans up.
+    // There is no guard, so the cleanup must happen during unwinding.
     let mut squall = Squall::start("panic");
     assert_eq!(squall.child.wait().unwrap().code(), Some(101));
     assert_eq!(marked(&squall.mark), Vec::<u32>::new());

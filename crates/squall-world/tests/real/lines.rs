@@ -1,4 +1,4 @@
-//! What nodes print, right and wrong.
+//! Valid and invalid output from nodes.
 
 use squall_world::Finding;
 
@@ -39,7 +39,8 @@ fn a_binary_body_travels_in_a_wrapper() {
     assert!(outcome.trace.contains(r#"{"b64":"aGk="}"#));
 }
 
-/// A node whose first echo prints `bad` too has one finding, and all its answers count.
+/// Asserts that a node that prints `bad` before its first response gets exactly one finding, and
+/// that the response is still delivered.
 fn one_bad_line(bad: &str, code: &str, column: Option<u64>, what: &str, help: &str) {
     let outcome = Stage::of(&sh("", INIT, &format!("{bad}; {ECHO}"))).run();
     let finding = outcome.finding();
@@ -147,7 +148,8 @@ fn a_flood_of_bad_lines_is_counted() {
 #[test]
 fn lines_without_end_take_nothing_from_other_nodes() {
     let endless = sh("", INIT, "head -c 16777216 /dev/zero | tr '\\0' x");
-    // A line of the last node straddles two reads when the others have begun all of theirs.
+    // The last node splits a line across two reads, after all the other nodes have started their
+    // lines.
     let halves = concat!(
         r#"sleep 4; printf '{"src":"n6",'; sleep 0.2; "#,
         r#"printf '"dest":"c0","body":{"type":"echo_ok","in_reply_to":2}}\n'"#,
@@ -164,7 +166,7 @@ fn lines_without_end_take_nothing_from_other_nodes() {
     outcome.assert_nothing_left();
 }
 
-/// All lines that nobody should print.
+/// A node that prints oversized, non-UTF-8 and deeply nested lines.
 pub(crate) const HOSTILE: &str = r#"#!/usr/bin/env python3
 import sys
 out = sys.stdout.buffer
@@ -178,7 +180,8 @@ for line in sys.stdin:
     say(b'{"type":"echo_ok","in_reply_to":2,"echo":1180591620717411303424}')
 "#;
 
-/// `n0` and `n1` in one run; the first echo to `n1` also prints this line.
+/// Runs `n0` and `n1`, where `n1` also prints `line` on its first echo. Returns the node and text
+/// of each finding.
 fn from_the_second(line: &str) -> Vec<(String, String)> {
     let right = sh("", INIT, ECHO);
     let wrong = sh("", INIT, &format!("echo '{line}'; {ECHO}"));

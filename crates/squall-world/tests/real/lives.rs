@@ -1,4 +1,4 @@
-//! Lives that faults end, suspend and begin again.
+//! Killing, pausing and restarting processes.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn a_killed_node_comes_back_with_its_data_and_is_initialised_again() {
     assert_eq!(outcome.heard.len(), 2);
     assert_eq!(outcome.logs, ["1\n2\n"]);
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
-    // Faults and timers fall due as well, and are no deliveries.
+    // Faults and timers also have due times, but do not count as deliveries.
     let deliveries = outcome.report.net.all.recv;
     assert_eq!(outcome.report.late_ns.len() as u64, deliveries, "one figure for each");
 }
@@ -46,7 +46,8 @@ fn a_process_is_killed_by_what_it_has_said() {
 
 #[test]
 fn a_process_loses_no_power_and_the_trace_does_not_claim_it() {
-    // The second event falls into the first: there is no power to lose in a life that is over.
+    // The second kill occurs during the first, when the node is already down and has no power to
+    // lose.
     let mut again = kill_with_power_loss(200, 30);
     again.id = 1;
     let events = vec![kill_with_power_loss(150, 100), again];
@@ -61,7 +62,7 @@ fn a_process_loses_no_power_and_the_trace_does_not_claim_it() {
 
 #[test]
 fn a_node_that_takes_long_to_die_is_dead_before_it_comes_back() {
-    // Freeing so much memory takes longer than the World waits.
+    // Freeing this much memory takes longer than the node's scheduled downtime.
     let node = r#"#!/usr/bin/env python3
 import sys
 memory = bytearray(200 << 20)
@@ -78,7 +79,7 @@ for line in sys.stdin:
 
 #[test]
 fn what_was_printed_whole_before_a_kill_counts() {
-    // Half a message is in the pipe when the kill comes, and is not held against the node.
+    // Half of a message is in the pipe at the time of the kill. It is not reported as an error.
     let node = sh("", INIT, "say echo_ok 2; printf '{\"src\":'; sleep 60");
     let outcome = Stage { events: vec![kill(300, 50)], answers: 2, ..Stage::of(&node) }.run();
     outcome.assert_held();
@@ -102,7 +103,7 @@ fn a_paused_node_is_silent_until_it_is_resumed() {
 
 #[test]
 fn nothing_comes_before_init() {
-    // The first node tells the second one something before anybody else has spoken.
+    // The first node sends a message to the second before any other message is sent.
     let early = "printf '{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"type\":\"early\"}}\\n'";
     let later = "#!/bin/sh\nread -r first\nread -r second\n\
                  echo \"$first\" >&2\necho \"$second\" >&2\nsleep 5\n";

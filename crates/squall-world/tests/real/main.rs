@@ -1,4 +1,4 @@
-//! Nodes that are processes: real pipes, real signals, real time, with short time-outs.
+//! Tests of nodes that run as processes, with real pipes, signals and time, and short timeouts.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]

@@ -1,4 +1,4 @@
-//! Hostile nodes do not make squall large. Measured in a process of its own.
+//! Hostile nodes cannot inflate squall's memory use, which is measured in a separate process.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ fn hostile_nodes_do_not_make_squall_large() {
     assert!(peak_mib < 400, "{peak_mib} MiB");
 }
 
-/// A run of all of them together.
+/// Runs all the hostile nodes together, and prints the peak memory use.
 pub(crate) fn glutton() {
     let endless = "tr '\\0' x < /dev/zero";
     let stderr = "yes 'a line of a log that nobody reads' >&2";

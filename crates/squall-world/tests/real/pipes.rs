@@ -52,7 +52,8 @@ fn a_closed_stdin_is_a_finding() {
 
 #[test]
 fn a_node_that_never_reads_holds_up_nobody_and_is_told() {
-    // 90 MB for the first node, which reads nothing but `init`; the second one answers meanwhile.
+    // Send 90 MB to the first node, which reads nothing after `init`. The second node must still
+    // respond.
     let deaf = format!(
         "#!/bin/sh\nread -r line\n{}\nsleep 60\n",
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
@@ -89,7 +90,8 @@ fn a_flood_of_messages_leaves_the_others_their_turn() {
     outcome.assert_nothing_left();
 }
 
-/// Reads fast, and answers so late that the other one has its lines.
+/// A node that reads quickly, but delays its response until the other node has been sent all its
+/// lines.
 const PYTHON: &str = r#"#!/usr/bin/env python3
 import sys, time
 for line in sys.stdin:

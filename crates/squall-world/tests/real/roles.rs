@@ -1,4 +1,4 @@
-//! This program again, as something else than a test.
+//! Re-executes the test binary as a helper process.
 
 use std::process::Command;
 
@@ -6,17 +6,17 @@ use squall_world::guard_main;
 
 use crate::{leftovers, memory};
 
-/// The variable that says as what.
+/// The environment variable that selects the helper's role.
 const ROLE: &str = "SQUALL_TEST_ROLE";
 
-/// A command that plays this role.
+/// Returns a command that runs the test binary in the given role.
 pub(crate) fn actor(role: &str) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "roles::another_role", "--nocapture"]).env(ROLE, role);
     command
 }
 
-/// Not a test of its own: what this program does when a test has started it.
+/// Not a real test: the entry point of the helper processes that other tests start.
 #[test]
 fn another_role() {
     match std::env::var(ROLE).as_deref() {

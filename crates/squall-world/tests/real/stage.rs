@@ -1,5 +1,5 @@
-//! A stage for process nodes: scripts in a directory of their own, a client that asks them, and a
-//! World that runs until the client is content.
+//! Test fixture for process nodes: scripts in a temporary directory, a client that sends them
+//! requests, and a World that runs until the client has received enough responses.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ use squall_world::{
     ProcessHost, ProcessSpec, Processes, Progress, Report, Shape, World,
 };
 
-/// A directory that goes with its owner.
+/// A temporary directory that is removed on drop.
 #[derive(Debug)]
 pub(crate) struct Folder(PathBuf);
 
@@ -35,7 +35,7 @@ impl Folder {
         &self.0
     }
 
-    /// Writes a program.
+    /// Writes an executable file and returns its path.
     pub(crate) fn program(&self, name: &str, text: &str) -> PathBuf {
         let path = self.0.join(name);
         fs::write(&path, text).unwrap();
@@ -50,8 +50,8 @@ impl Drop for Folder {
     }
 }
 
-/// A node in `sh` that answers `init` and `echo` of client `c0`, and does something else too: at
-/// its start, when `init` comes, and when an echo comes.
+/// Returns a node written in `sh` that serves client `c0`. It runs the given commands at startup,
+/// on `init`, and on any other message.
 pub(crate) fn sh(at_start: &str, at_init: &str, at_echo: &str) -> String {
     format!(
         r#"#!/bin/sh
@@ -69,47 +69,47 @@ done
     )
 }
 
-/// Answers and nothing else.
+/// The shell command that sends a plain response to `init`.
 pub(crate) const INIT: &str = "say init_ok 1";
 pub(crate) const ECHO: &str = "say echo_ok 2";
 
-/// What a run is made of.
+/// The configuration of a run.
 #[derive(Debug)]
 pub(crate) struct Stage {
     pub(crate) folder: Folder,
     /// The program of each node.
     pub(crate) programs: Vec<PathBuf>,
     pub(crate) events: Vec<EventPlan>,
-    /// Bodies that each node gets once it is initialised, from the second `msg_id` on.
+    /// Request bodies sent to each node once it is initialized, starting with the second `msg_id`.
     pub(crate) ask: Vec<String>,
-    /// Bodies that the first node gets too.
+    /// Additional request bodies, sent only to the first node.
     pub(crate) flood: Vec<String>,
-    /// So many answers to these end the run.
+    /// The number of responses after which the run ends.
     pub(crate) answers: usize,
-    /// The run ends here at the latest.
+    /// The time limit of the run.
     pub(crate) limit: Duration,
-    /// The client panics at the first answer.
+    /// Whether the client panics on the first response.
     pub(crate) panics: bool,
     pub(crate) guard: Option<Guard>,
     pub(crate) births: Births,
 }
 
-/// What came of it.
+/// The results of a run.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) report: Report,
-    /// Bodies that the client got, by name of the node, without `init_ok`.
+    /// The responses that the client received, except `init_ok`, as node name and body.
     pub(crate) heard: Vec<(String, String)>,
     pub(crate) logs: Vec<String>,
     pub(crate) trace: String,
-    /// Processes that had left their groups.
+    /// The number of processes that had left their process groups.
     pub(crate) left: usize,
     pub(crate) run_mark: String,
-    /// The most memory that this program had until the end of the run.
+    /// The peak memory use of this process at the end of the run.
     pub(crate) peak_mib: u64,
 }
 
-/// The most memory that this program ever had.
+/// Returns the peak resident memory of this process so far.
 fn peak_memory_mib() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
@@ -117,7 +117,7 @@ fn peak_memory_mib() -> u64 {
 }
 
 impl Stage {
-    /// One node of this program text.
+    /// Returns a stage with one node that runs the given script.
     pub(crate) fn of(text: &str) -> Self {
         Self::of_all(&[text])
     }
@@ -183,14 +183,15 @@ impl Outcome {
         self.report.findings.iter().map(|(_, finding)| finding).collect()
     }
 
-    /// The only finding.
+    /// Asserts that there is exactly one finding, and returns it.
     pub(crate) fn finding(&self) -> &Finding {
         let findings = self.findings();
         assert_eq!(findings.len(), 1, "{findings:#?}");
         findings[0]
     }
 
-    /// Everything was answered, nothing was wrong, and nothing is left.
+    /// Asserts that the client got a response, and that there were no findings, exits or leftover
+    /// processes.
     pub(crate) fn assert_held(&self) {
         assert!(self.findings().is_empty(), "{:#?}", self.findings());
         assert_eq!(self.report.exits, []);
@@ -214,8 +215,8 @@ pub(crate) fn spec(program: &Path, folder: &Folder, name: &str) -> ProcessSpec {
     }
 }
 
-/// All processes that have the mark of this run. Looks again while a process shows no environment,
-/// as one does that is just becoming another program.
+/// Returns the pids of all processes with this run's marker. Retries while some process has an
+/// empty environment, which happens briefly during `exec`.
 pub(crate) fn marked(mark: &str) -> Vec<u32> {
     let entry = format!("SQUALL_RUN={mark}");
     for _ in 0..500 {
@@ -238,7 +239,7 @@ pub(crate) fn marked(mark: &str) -> Vec<u32> {
     Vec::new()
 }
 
-/// Waits for a condition. Panics when it does not come.
+/// Waits for a condition, and panics on timeout.
 #[allow(clippy::disallowed_methods, reason = "the deadline of a test of real processes")]
 pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
     let begin = Instant::now();
@@ -248,12 +249,12 @@ pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// An event of the fault `kill` for node `n0`.
+/// Returns a `kill` event for node `n0`.
 pub(crate) fn kill(at_ms: u64, for_ms: u64) -> EventPlan {
     kill_with(at_ms, for_ms, false)
 }
 
-/// The same, with power loss.
+/// Returns a `kill` event with power loss for node `n0`.
 pub(crate) fn kill_with_power_loss(at_ms: u64, for_ms: u64) -> EventPlan {
     kill_with(at_ms, for_ms, true)
 }
@@ -299,7 +300,7 @@ fn header() -> Header {
     }
 }
 
-/// A client that initialises every node in every life, asks, and counts answers.
+/// A client that initializes each incarnation of each node, sends requests and counts responses.
 struct Client {
     names: Vec<String>,
     ask: Vec<String>,
@@ -321,7 +322,7 @@ impl Client {
         ActorId(u32::try_from(self.names.len()).unwrap() + 1)
     }
 
-    /// Sends a body. What is no JSON is a binary one, with the name `blob`.
+    /// Sends a body. A body that is not JSON is sent as a binary message named `blob`.
     fn send(&self, to: ActorId, body: &str, at: Moment, out: &mut Outputs) {
         let form = if body.starts_with('{') { Form::Json } else { Form::Binary };
         let message = Outgoing {
@@ -346,7 +347,7 @@ impl Client {
     }
 }
 
-/// `type` of a body of a test.
+/// Returns the `type` of a test body, or `blob` if it has none.
 fn name_of(body: &str) -> &str {
     let rest = body.split_once("\"type\":\"").map_or("blob\"", |(_, rest)| rest);
     rest.split('"').next().unwrap_or_default()
@@ -398,7 +399,8 @@ impl Host for Client {
     }
 }
 
-/// A process that messages named `pause`, `resume` and `close` suspend, wake and deprive of input.
+/// A process host on which the messages `pause`, `resume` and `close` pause the process, resume it
+/// and close its stdin.
 struct Pausing(ProcessHost);
 
 impl Host for Pausing {

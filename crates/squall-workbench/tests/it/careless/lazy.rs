@@ -1,4 +1,4 @@
-//! Four ways to avoid the work, tried on every workload.
+//! Four ways for a node to cheat, each tested against every workload.
 
 use serde_json::{Value, json};
 use squall_workbench::nodes::Embedded;
@@ -8,7 +8,7 @@ use squall_workbench::{Settings, Word};
 use super::wrapped::{Conduct, Honest, Request, run};
 use super::{calm, full_nodes, is_rejected};
 
-/// Gives the same response to all requests of a type.
+/// Returns the same response to all requests of a given type.
 struct Constant(Vec<Value>);
 
 impl Conduct for Constant {
@@ -31,7 +31,7 @@ impl Conduct for OneCopy {
     }
 }
 
-/// Serves its clients alone, and never sends a message to another node or a service.
+/// Serves its clients on its own, and never sends a message to another node or a service.
 struct Silent;
 
 impl Conduct for Silent {
@@ -44,7 +44,7 @@ impl Conduct for Silent {
     }
 }
 
-/// Refuses three requests in four.
+/// Rejects three out of four requests.
 struct Refusing;
 
 impl Conduct for Refusing {
@@ -74,7 +74,7 @@ fn constant_answers_are_rejected() {
             if is_last {
                 responses.reverse();
             }
-            // A constant leader is correct until it is away.
+            // Always reporting the same leader is correct until that node becomes unreachable.
             let settings = if node.workload == "election" { outages(node) } else { calm(node) };
             run(&settings, Constant(responses)).0.word
         });

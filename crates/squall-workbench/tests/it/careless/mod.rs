@@ -1,5 +1,5 @@
-//! Careless nodes, derived from the embedded ones. Both tests cover every entry of `WORKLOADS`, so
-//! a new workload needs no change here unless it has an exception.
+//! Faulty nodes derived from the built-in ones. Both tests cover every entry of `WORKLOADS`, so a
+//! new workload needs no change here unless it has an exception.
 
 mod lazy;
 mod tampering;
@@ -11,12 +11,13 @@ use squall_workbench::{Settings, Word};
 
 use crate::bench::with_nodes;
 
-/// The embedded nodes that implement all of a workload's functions at its default consistency.
+/// Returns the built-in nodes that implement all of a workload's functions at its default
+/// consistency level.
 fn full_nodes(workload: &Workload) -> impl Iterator<Item = &'static Embedded> {
     of_workload(workload.name).filter(|node| node.model.is_none() && node.functions.is_none())
 }
 
-/// Three nodes, without faults.
+/// Returns settings for three nodes and no faults.
 fn calm(node: &'static Embedded) -> Settings {
     with_nodes(3, Settings { time_limit_ms: 20_000, ..Settings::embedded(node) })
 }

@@ -1,7 +1,7 @@
-//! Changes one field of one response in a run that holds, and expects the run to be rejected.
+//! Changes one field of one response in a passing run, and expects the run to be rejected.
 //!
-//! Fields are discovered in the responses of the embedded nodes, and compared with the workload's
-//! `rpcs`. Run with `--nocapture` for the table.
+//! Fields are discovered from the responses of the built-in nodes, and compared with the workload's
+//! `rpcs`. Run with `--nocapture` to print a summary table.
 
 use std::collections::BTreeMap;
 
@@ -19,15 +19,15 @@ enum Forgery {
     Foreign,
     /// A value of the wrong type.
     Mistyped,
-    /// The field is left out.
+    /// The field is omitted.
     Missing,
     /// The value of the same field in the previous response of this type.
     Repeated,
 }
 use Forgery::{Foreign, Missing, Mistyped, Repeated};
 
-/// Fields for which a correct node could return a foreign, mistyped or missing value: workload
-/// (`*` for all), field, the forgeries that remain, and the reason.
+/// Fields for which a correct node could return a foreign, mistyped or missing value: workload (`*`
+/// for all), field, the forgeries that still apply, and the reason.
 const EXCEPTIONS: &[(&str, &str, &[Forgery], &str)] = &[
     ("*", "error.text", &[], "free text"),
     ("*", "error.code", &[Mistyped, Missing], "codes from 1000 on are the node's own"),
@@ -58,8 +58,8 @@ impl Conduct for Forger {
     }
 }
 
-/// Every field with its occurrences. Entries of lists and maps are named `*`; an array inside a
-/// list is a tuple, whose entries are numbered.
+/// Returns every field with its occurrences. Entries of lists and maps are named `*`; an array
+/// inside a list is treated as a tuple, and its entries are numbered.
 fn fields(responses: &[Value]) -> BTreeMap<String, Vec<Place>> {
     fn visit(value: &Value, is_tuple: bool, at: (String, String), all: &mut Vec<(String, String)>) {
         let below = |name: &str, key: &str| (format!("{}.{name}", at.0), format!("{}/{key}", at.1));
@@ -101,7 +101,7 @@ fn foreign(value: &Value) -> Value {
     }
 }
 
-/// A value of the same shape, in which every number is foreign.
+/// Returns a value of the same shape, with every number replaced by one that is not in the run.
 fn all_foreign(value: &Value) -> Value {
     match value {
         Value::Array(list) => list
@@ -112,7 +112,7 @@ fn all_foreign(value: &Value) -> Value {
     }
 }
 
-/// The fields of responses that the workload documents, such as `read_ok.value`.
+/// Returns the response fields that the workload documents, such as `read_ok.value`.
 fn documented(workload: &Workload) -> Vec<String> {
     let responses = workload.rpcs.split("->").skip(1).map(str::trim_start);
     let of_response = |text: &str| {

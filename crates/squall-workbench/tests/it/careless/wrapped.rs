@@ -1,4 +1,4 @@
-//! Runs embedded nodes behind a wrapper that can alter their inputs and outputs.
+//! Runs built-in nodes behind a wrapper that can alter their inputs and outputs.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,9 +18,9 @@ pub(super) struct Request<'a> {
     pub(super) name: &'a str,
 }
 
-/// How the nodes of a cluster misbehave. The defaults change nothing.
+/// Defines how the nodes of a cluster misbehave. The default methods change nothing.
 pub(super) trait Conduct {
-    /// Whether each node believes that it is the whole cluster.
+    /// Whether each node is configured as a single-node cluster.
     fn is_alone(&self) -> bool {
         false
     }
@@ -35,16 +35,16 @@ pub(super) trait Conduct {
         true
     }
 
-    /// A response that is sent without asking the node.
+    /// Returns a response to send instead of passing the request to the node.
     fn answer(&mut self, _: &Request<'_>) -> Option<Value> {
         None
     }
 
-    /// Sees each response of a node to a client, and may change it.
+    /// Inspects each response from a node to a client, and may modify it.
     fn edit(&mut self, _: &mut Value) {}
 }
 
-/// Runs the embedded node of `settings` with this conduct.
+/// Runs the built-in node of `settings` with the given `conduct`.
 pub(super) fn run<C: Conduct + 'static>(settings: &Settings, conduct: C) -> (Judged, C) {
     let NodeChoice::Embedded(node) = settings.node else { panic!("not an embedded node") };
     let plan = plan_of(settings, 1);
@@ -69,7 +69,7 @@ struct Wrapper<C> {
     first_client: u32,
     inner: Box<dyn Host>,
     conduct: Rc<RefCell<C>>,
-    /// Clients whose requests were forwarded here, and by which node.
+    /// Clients whose requests were forwarded to this node, each with the forwarding node.
     via: Vec<(ActorId, ActorId)>,
 }
 
@@ -92,11 +92,12 @@ impl<C: Conduct> Wrapper<C> {
         out.list.push(Output::Send { from: self.me, message });
     }
 
-    /// Applies the conduct to what the node has sent.
+    /// Applies the conduct to the node's outgoing messages.
     fn censor(&self, out: &mut Outputs) {
         let mut conduct = self.conduct.borrow_mut();
         out.effects.list.retain_mut(|effect| {
-            // Lone nodes contradict each other's invariants; only what clients see may count here.
+            // Independent nodes violate each other's invariants; only client-visible behavior
+            // should count here.
             let Effect::Send(message) = effect else {
                 return !matches!(effect, Effect::Agree { .. });
             };
@@ -198,7 +199,7 @@ fn fill(message: &mut Outgoing, body: &Value) {
     message.body = Bytes::from(body.to_string().as_bytes());
 }
 
-/// Changes nothing, and keeps all responses.
+/// Records all responses without changing them.
 #[derive(Default)]
 pub(super) struct Honest(pub(super) Vec<Value>);
 
