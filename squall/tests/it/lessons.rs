@@ -1,4 +1,5 @@
-//! `squall learn` before a program is judged: reading, beginning, answering.
+//! The parts of `squall learn` that run no program: reading lessons, starting them and answering
+//! questions.
 
 use std::fs;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! A kept run happens again.
+//! `squall replay`: repeating a saved run.
 
 use std::fs;
 
@@ -164,7 +164,7 @@ fn a_plan_with_too_many_nodes_is_refused() {
     assert!(ended.assert_code(65).err.replace(',', "").contains("10000"), "{ended:#?}");
 }
 
-/// ac70c69 saved this run; `raft-txn` sends other messages today.
+/// This run was saved by commit ac70c69. The messages of `raft-txn` have changed since then.
 #[test]
 fn a_run_of_a_built_in_node_that_has_changed_replays_to_its_verdict() {
     let shell = Shell::new();
