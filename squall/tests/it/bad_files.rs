@@ -69,7 +69,7 @@ fn cases() -> Vec<Case> {
 }
 
 #[test]
-fn bad_lines_can_be_left_out_and_then_nothing_has_held() {
+fn skipping_bad_lines_prevents_a_held_verdict() {
     let shell = Shell::new();
     let lines = [W, "no JSON", W_OK, "{\"type\":\"maybe\"}", R, R_OK, ""].join("\n");
     fs::write(shell.path("bad.jsonl"), &lines).unwrap();
@@ -84,7 +84,7 @@ fn bad_lines_can_be_left_out_and_then_nothing_has_held() {
 }
 
 #[test]
-fn a_lost_invocation_explains_what_was_read() {
+fn skipped_invocation_may_explain_a_read() {
     let shell = Shell::new();
     let damaged = W.replace("\"f\":", "\"f\"");
     let named =
@@ -103,7 +103,7 @@ fn a_lost_invocation_explains_what_was_read() {
 }
 
 #[test]
-fn lines_before_a_history_can_be_left_out() {
+fn lines_before_a_history_can_be_skipped() {
     let shell = Shell::new();
     let edn = "{:type :invoke, :process 0, :f :write, :value 3}\n";
     let text = format!("started\n{edn}{}", edn.replace("invoke", "ok"));
@@ -115,7 +115,7 @@ fn lines_before_a_history_can_be_left_out() {
 }
 
 #[test]
-fn every_kind_of_damage_is_told_with_its_code_and_place() {
+fn corruption_is_reported_with_its_code_and_location() {
     let shell = Shell::new();
     for Case { bytes, name, exit, says } in cases() {
         fs::write(shell.path(name), bytes).unwrap();
@@ -131,7 +131,7 @@ fn every_kind_of_damage_is_told_with_its_code_and_place() {
 
 /// UTF-16, as written by PowerShell and old editors, is accepted from both a file and a pipe.
 #[test]
-fn files_in_utf_16_are_ordinary_files() {
+fn utf_16_files_are_accepted() {
     let shell = Shell::new();
     let event = |fields: &str| format!("{{:process 0, {fields}}}\r\n");
     let edn = [
@@ -157,7 +157,7 @@ fn files_in_utf_16_are_ordinary_files() {
 
 /// Line order determines event order. For concatenated logs, a note warns that this may be wrong.
 #[test]
-fn joined_logs_are_judged_in_their_order_with_a_note() {
+fn concatenated_logs_are_checked_in_line_order_with_a_note() {
     let shell = Shell::new();
     let at = |line: &str, time: u32| line.replace('}', &format!(",\"time\":{time}}}"));
     let again = |line: &str| line.replace(":1}", ":2}");
@@ -170,7 +170,7 @@ fn joined_logs_are_judged_in_their_order_with_a_note() {
 }
 
 #[test]
-fn the_last_line_counts_without_a_newline() {
+fn last_line_needs_no_newline() {
     let shell = Shell::new();
     let lines = [
         "0\t:invoke\t:write\t5",

@@ -8,7 +8,7 @@ const BENCH: &str = "bench broadcast --vary node-count=3,5 --vary latency=10,100
     --time-limit 5 --recovery 2 --seed 7";
 
 #[test]
-fn every_combination_has_a_line_with_its_figures() {
+fn every_combination_has_a_row_of_metrics() {
     let shell = Shell::new();
     let ended = shell.run(BENCH);
     ended
@@ -31,7 +31,7 @@ fn every_combination_has_a_line_with_its_figures() {
 
 /// The metrics in the comparison match those of the same test run on its own.
 #[test]
-fn a_combination_is_the_run_that_test_makes() {
+fn combination_matches_the_equivalent_test_run() {
     let shell = Shell::new();
     let lines = shell.run(&format!("{BENCH} --json")).json();
     let vary = serde_json::json!({ "latency": "100", "node-count": "3" });
@@ -48,7 +48,7 @@ fn a_combination_is_the_run_that_test_makes() {
 }
 
 #[test]
-fn equal_seeds_give_equal_tables_and_pictures() {
+fn equal_seeds_give_equal_tables_and_plots() {
     let files = [Shell::new(), Shell::new()].map(|shell| {
         let verdict = shell.run(&format!("{BENCH} --json")).verdict();
         let paths = verdict["paths"].as_array().unwrap();
@@ -60,7 +60,7 @@ fn equal_seeds_give_equal_tables_and_pictures() {
 }
 
 #[test]
-fn what_is_broken_has_its_line_and_decides_the_exit_code() {
+fn broken_combination_is_listed_and_sets_the_exit_code() {
     let shell = Shell::new();
     let ended = shell.run("bench echo --vary assert=ok-count<1,ok-count>1 --time-limit 2");
     ended.assert_code(1).assert_says("ok-count<1  broken").assert_says("ok-count>1  held");
@@ -69,7 +69,7 @@ fn what_is_broken_has_its_line_and_decides_the_exit_code() {
 
 /// In `--vary`, `+` separates the items of a list, and an empty value is an empty list.
 #[test]
-fn values_with_commas_can_vary() {
+fn list_values_can_be_varied() {
     let shell = Shell::new();
     let line = "bench lin-kv --vary faults=,kill,partition+kill --time-limit 10 \
         --nemesis-interval 1 --latency 1 --json";

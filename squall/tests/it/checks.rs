@@ -34,7 +34,7 @@ fn shell() -> Shell {
 }
 
 #[test]
-fn a_file_is_recognised_judged_and_explained() {
+fn file_is_detected_checked_and_explained() {
     let shell = shell();
     let ended = shell.run("check good.jsonl");
     ended.assert_code(0).assert_says("✓ held  good.jsonl  each key is a linearizable register");
@@ -49,7 +49,7 @@ fn a_file_is_recognised_judged_and_explained() {
 }
 
 #[test]
-fn a_process_may_go_on_if_the_user_says_so() {
+fn reuse_processes_lets_a_process_continue_after_info() {
     let shell = shell();
     let unclear = GOOD.replacen("\"ok\"", "\"info\"", 1).replace("\"process\":1", "\"process\":0");
     fs::write(shell.path("reused.jsonl"), unclear).unwrap();
@@ -66,7 +66,7 @@ fn a_process_may_go_on_if_the_user_says_so() {
 
 /// A core is checked as the whole was, though nothing of it says so any more.
 #[test]
-fn a_part_of_a_history_says_how_it_is_judged() {
+fn core_keeps_the_settings_of_its_history() {
     let shell = Shell::new();
     let line = |process: u8, what: &str| format!("INFO  jepsen.util - {process}\t{what}\n");
     let log = line(1, ":invoke :write 1") + &line(1, ":ok :write 1");
@@ -109,7 +109,7 @@ fn a_core_does_not_overwrite_its_history() {
 /// A program that does not follow Jepsen's `[key value]` convention puts the key in a separate
 /// field.
 #[test]
-fn a_key_may_have_a_field_of_its_own() {
+fn key_can_be_a_separate_field() {
     let shell = Shell::new();
     let lines = |client: u8, f: &str, key: &str, value: u8| {
         let event = |kind: &str, value: Option<u8>| {
@@ -127,7 +127,7 @@ fn a_key_may_have_a_field_of_its_own() {
 }
 
 #[test]
-fn the_next_commands_ask_for_the_same() {
+fn suggested_commands_keep_the_original_flags() {
     let shell = shell();
     let flags = "--model register --nil-read initial";
     let ended = shell.run(&format!("check bad.jsonl {flags}"));
@@ -157,7 +157,7 @@ fn the_next_commands_ask_for_the_same() {
 }
 
 #[test]
-fn what_a_flag_is_not_for_is_told() {
+fn inapplicable_flags_are_rejected() {
     let shell = shell();
     let ended = shell.run("check good.jsonl --thin-air initial");
     assert!(ended.assert_code(64).err.contains("apply only to rw-register"), "{ended:#?}");
@@ -172,7 +172,7 @@ fn what_a_flag_is_not_for_is_told() {
 }
 
 #[test]
-fn the_lines_of_json_are_one_a_file_and_the_verdict() {
+fn json_output_has_one_line_per_file_and_a_verdict() {
     let shell = shell();
     let ended = shell.run("check good.jsonl bad.jsonl --json");
     ended.assert_code(1);
@@ -196,7 +196,7 @@ fn the_lines_of_json_are_one_a_file_and_the_verdict() {
 }
 
 #[test]
-fn logs_and_locks_are_recognised() {
+fn log_and_lock_histories_are_detected() {
     let shell = Shell::new();
     let line = |kind: &str, process: u8, f: &str, value: &str| {
         format!("{{:type :{kind}, :process {process}, :f :{f}, :value {value}}}\n")
@@ -219,7 +219,7 @@ fn logs_and_locks_are_recognised() {
 }
 
 #[test]
-fn the_standard_input_is_a_file_too() {
+fn history_can_be_read_from_stdin() {
     let shell = shell();
     let check = |line: &str| {
         let mut command = shell.command(line);
@@ -234,7 +234,7 @@ fn the_standard_input_is_a_file_too() {
 }
 
 #[test]
-fn what_cannot_be_judged_is_told_with_its_place() {
+fn uncheckable_input_is_reported_with_its_location() {
     let shell = shell();
     for (line, code, words) in [
         ("check none.edn", 66, &["none.edn"][..]),
@@ -283,7 +283,7 @@ fn what_cannot_be_judged_is_told_with_its_place() {
 }
 
 #[test]
-fn a_single_file_that_cannot_be_judged_has_its_line_too() {
+fn single_unreadable_file_gets_a_json_line() {
     let ended = shell().run("check none.edn --json");
     ended.assert_code(66);
     assert_eq!(ended.json()[0]["file"], "none.edn");
@@ -294,7 +294,7 @@ fn a_single_file_that_cannot_be_judged_has_its_line_too() {
 const FRACTURED: &str = "w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n";
 
 #[test]
-fn transactions_are_judged_for_the_models_that_were_promised() {
+fn transactions_are_checked_against_the_requested_models() {
     let shell = shell();
     fs::write(shell.path("good.plume"), "w(1,7,0,0)\nr(1,7,1,3)\n").unwrap();
     fs::write(shell.path("fractured.plume"), FRACTURED).unwrap();
@@ -367,7 +367,7 @@ fn transactions_are_judged_for_the_models_that_were_promised() {
 
 /// The format that elle-cli accepts: no invocations and no function names.
 #[test]
-fn transactions_of_which_only_the_end_is_known() {
+fn transactions_without_invocations_are_checked() {
     let shell = shell();
     let event = |index: u8, value: &str| {
         format!(r#"{{"index":{index},"type":"ok","process":{index},"value":[{value}]}}"#)
@@ -387,7 +387,7 @@ fn transactions_of_which_only_the_end_is_known() {
 
 /// The order of three writes is unknown, and only one of them is read.
 #[test]
-fn how_much_of_a_history_was_judged_is_told() {
+fn coverage_is_reported() {
     let shell = shell();
     let few = "w(1,7,0,0)\nw(1,8,1,1)\nw(1,9,2,2)\nr(1,7,3,3)\nr(2,0,3,3)\n";
     fs::write(shell.path("few.plume"), few).unwrap();
@@ -404,7 +404,7 @@ fn how_much_of_a_history_was_judged_is_told() {
 }
 
 #[test]
-fn the_history_of_a_kept_run_is_judged_as_the_run_was() {
+fn history_of_a_saved_run_gets_a_consistent_verdict() {
     let shell = Shell::new();
     let workloads = [
         "broadcast",
@@ -460,7 +460,7 @@ fn histories() -> Option<PathBuf> {
 }
 
 #[test]
-fn real_histories_get_their_verdicts() {
+fn real_histories_get_the_expected_verdicts() {
     let Some(folder) = histories() else { return };
     let shell = Shell::new();
     let verdicts = fs::read_to_string(folder.join("etcd-register/VERDICTS.tsv")).unwrap();
@@ -519,7 +519,7 @@ fn events(lines: &[&str], key: Option<u8>) -> String {
 /// The checker never guesses when the verdict depends on it. It asks the user, naming the flag that
 /// resolves the ambiguity.
 #[test]
-fn what_a_file_does_not_say_is_asked() {
+fn ambiguous_history_asks_for_a_flag() {
     let shell = Shell::new();
     let swapped =
         ["0 invoke write [6,6]", "0 ok write [6,6]", "0 invoke cas [6,[6,7]]", "0 ok cas null"];
@@ -589,7 +589,7 @@ fn what_a_file_does_not_say_is_asked() {
 }
 
 #[test]
-fn registers_may_start_with_a_value() {
+fn registers_can_have_an_initial_value() {
     let shell = Shell::new();
     for (value, shown) in [("0", "--initial 0"), ("\"\"", "--initial '\"\"'")] {
         let flag = &format!("--initial {value}");
@@ -625,7 +625,7 @@ fn registers_may_start_with_a_value() {
 }
 
 #[test]
-fn numbers_are_equal_if_they_are_and_a_text_is_named() {
+fn numbers_compare_by_value_and_type_mismatches_are_noted() {
     let shell = Shell::new();
     let lines = |read: &str| {
         let read = format!("1 ok read {read}");
@@ -642,7 +642,7 @@ fn numbers_are_equal_if_they_are_and_a_text_is_named() {
 /// This applies even if the write is still pending, so that only a read shows that the value
 /// existed.
 #[test]
-fn a_value_that_is_gone_is_noted() {
+fn nil_read_after_a_value_is_noted() {
     let shell = Shell::new();
     let lines = [
         "0 invoke write 4",

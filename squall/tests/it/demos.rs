@@ -3,7 +3,7 @@
 use crate::shell::Shell;
 
 #[test]
-fn every_demo_breaks_and_can_be_mended() {
+fn every_demo_fails_until_it_is_fixed() {
     let shell = Shell::new();
     let list = shell.run("demo --list");
     let names: Vec<&str> = list.out.lines().collect();

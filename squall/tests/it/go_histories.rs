@@ -39,7 +39,7 @@ fn porcupine_operations_with_a_read_that_never_returned() {
 }
 
 #[test]
-fn numbered_functions_are_refused_until_they_are_named() {
+fn numeric_functions_require_op_names() {
     let history = NESTED.replace("PUT", "1").replace("GET", "0").replace("END", "-1");
     let ended = check("h.jsonl", &history, "");
     assert!(ended.assert_code(65).err.contains("--op-names"), "{ended:#?}");
@@ -47,7 +47,7 @@ fn numbered_functions_are_refused_until_they_are_named() {
 }
 
 #[test]
-fn an_empty_string_is_no_value_after_a_delete() {
+fn empty_string_means_absent_after_a_delete() {
     let history = r#"
 {"ClientId":0,"Op":"put","Key":"k","Value":"a","Output":"","Call":1,"Return":2}
 {"ClientId":0,"Op":"delete","Key":"k","Value":"","Output":"","Call":3,"Return":4}
@@ -57,7 +57,7 @@ fn an_empty_string_is_no_value_after_a_delete() {
 }
 
 #[test]
-fn a_report_of_the_robustness_tests_of_etcd() {
+fn etcd_robustness_report_is_checked() {
     let put = |value: &str, at: u32| {
         serde_json::json!({
             "ClientId": 1, "Call": at, "Return": at + 1,
@@ -76,7 +76,7 @@ fn a_report_of_the_robustness_tests_of_etcd() {
 }
 
 #[test]
-fn a_compare_and_set_with_its_key_in_the_same_list() {
+fn cas_can_have_its_key_in_the_value_list() {
     let history = "
 {:process 0 :type :invoke :f :write :value [:k 4]}
 {:process 0 :type :ok :f :write :value [:k 4]}
@@ -89,7 +89,7 @@ fn a_compare_and_set_with_its_key_in_the_same_list() {
 }
 
 #[test]
-fn an_element_that_only_the_completion_names() {
+fn added_element_can_appear_only_in_the_completion() {
     let history = "
 {:process 0 :type :invoke :f :add :value nil}
 {:process 0 :type :ok :f :add :value 7}

@@ -32,7 +32,7 @@ fn every_run_is_a_test_case() {
 }
 
 #[test]
-fn a_file_that_cannot_be_made_is_told_before_anything_runs() {
+fn unwritable_report_fails_before_the_run_starts() {
     let shell = Shell::new();
     shell.run("test echo --junit none/out.xml").assert_code(73);
     assert!(!shell.path("store").exists());

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use crate::shell::Shell;
 
 #[test]
-fn the_map_says_what_comes_next() {
+fn course_map_shows_the_next_lesson() {
     let shell = Shell::new();
     shell.run("learn").assert_code(0).assert_says("next  squall learn 0");
     fs::write(shell.path("squall-progress.txt"), "00-first-picture 3\n01-echo 2").unwrap();
@@ -30,7 +30,7 @@ fn a_path_is_remembered_until_another_is_chosen() {
 }
 
 #[test]
-fn what_a_lesson_hides_is_shown_by_its_number() {
+fn hidden_sections_are_opened_by_number() {
     let shell = Shell::new();
     let hidden = "It passes on only what is new to it.";
     let ended = shell.run("learn 7");
@@ -41,7 +41,7 @@ fn what_a_lesson_hides_is_shown_by_its_number() {
 }
 
 #[test]
-fn a_lesson_begins_in_a_folder_of_its_own() {
+fn lesson_starts_in_its_own_directory() {
     let shell = Shell::new();
     shell.run("learn start 7 --lang ts").assert_code(0).assert_says("cd 07-partitions");
     assert!(shell.read("07-partitions/README.md").contains("squall learn check"));
@@ -55,7 +55,7 @@ fn a_lesson_begins_in_a_folder_of_its_own() {
 }
 
 #[test]
-fn a_solution_waits_until_the_lesson_is_done() {
+fn solution_is_locked_until_the_lesson_is_done() {
     let shell = Shell::new();
     let early = shell.run("learn solution 7");
     assert!(early.assert_code(64).err.contains("--anyway"), "{early:?}");

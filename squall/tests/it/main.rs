@@ -7,25 +7,25 @@
 #[allow(dead_code, reason = "the other binary of tests uses the rest")]
 mod shell;
 
-mod analyzed;
+mod analyze;
 mod bad_files;
 mod benches;
 mod checks;
 mod demos;
-mod documents;
-mod explained;
+mod documentation;
+mod explanations;
 mod go_histories;
 mod junit;
-mod keeping;
+mod saved_runs;
 mod lessons;
-mod needed;
+mod shrinking;
 mod plays;
 mod replays;
 mod rules;
-mod starting;
-mod stories;
+mod starters;
+mod reports;
 mod sweeps;
-mod unclear;
-mod upstream;
+mod ambiguous_input;
+mod maelstrom_flags;
 mod usage;
 mod verdicts;

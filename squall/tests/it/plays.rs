@@ -28,7 +28,7 @@ fn play(shell: &Shell, script: &str) -> Ended {
 }
 
 #[test]
-fn words_are_answered_and_the_run_can_be_repeated() {
+fn scripted_sessions_match_their_output_and_replay() {
     let scripts = fs::read_dir(repository("testscripts/play")).unwrap().map(|f| f.unwrap().path());
     let mut count = 0;
     for script in scripts {
@@ -51,7 +51,7 @@ fn words_are_answered_and_the_run_can_be_repeated() {
 }
 
 #[test]
-fn the_manual_shows_what_is_answered() {
+fn manual_transcript_matches_the_output() {
     let manual = fs::read_to_string(repository("docs/play.md")).unwrap();
     let (_, script) = manual.split_once("```text\n$ squall play").unwrap();
     let script = format!("$ squall play{}", script.split_once("```").unwrap().0);
@@ -62,7 +62,7 @@ fn the_manual_shows_what_is_answered() {
 }
 
 #[test]
-fn what_was_done_is_kept_if_nobody_says_finish() {
+fn session_is_saved_without_finish() {
     let shell = Shell::new();
     play(&shell, "$ squall play echo --seed 1\n> wait 1s\n").assert_code(0);
     assert!(!shell.path("store").exists(), "nobody has done anything");
@@ -73,7 +73,7 @@ fn what_was_done_is_kept_if_nobody_says_finish() {
 }
 
 #[test]
-fn a_run_that_cannot_be_kept_is_a_failure_that_is_told() {
+fn failure_to_save_a_session_is_reported() {
     let shell = Shell::new();
     fs::write(shell.path("store"), "no folder").unwrap();
     for last in ["> finish\n", ""] {
@@ -83,7 +83,7 @@ fn a_run_that_cannot_be_kept_is_a_failure_that_is_told() {
 }
 
 #[test]
-fn a_promise_that_breaks_by_itself_is_a_failure() {
+fn violation_without_user_action_fails_the_session() {
     let line = "$ squall play lin-kv --nemesis partition --nemesis-interval 2 --seed 4 --rate 20";
     let script = |rule: &str| format!("{line}{rule}\n> wait 10s\n");
     let broken = play(&Shell::new(), &script(" -- --without ask"));

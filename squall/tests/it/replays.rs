@@ -5,7 +5,7 @@ use std::fs;
 use crate::shell::{Shell, repository};
 
 #[test]
-fn a_run_is_repeated_however_it_is_named() {
+fn replay_accepts_every_way_of_naming_a_run() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     shell.run("test -w broadcast --time-limit 30 --nemesis kill --seed 2").assert_code(0);
@@ -35,7 +35,7 @@ fn a_run_is_repeated_however_it_is_named() {
 }
 
 #[test]
-fn a_plan_that_cannot_be_run_leaves_nothing() {
+fn invalid_plan_leaves_no_files() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1 --store one").assert_code(0);
     let plan = shell.read("one/latest/plan.json");
@@ -48,7 +48,7 @@ fn a_plan_that_cannot_be_run_leaves_nothing() {
 }
 
 #[test]
-fn a_fault_waits_for_its_trigger_and_what_never_comes_is_told() {
+fn fault_waits_for_its_trigger_and_unmet_triggers_are_reported() {
     let shell = Shell::new();
     shell.run("test -w lin-kv --impl abd --time-limit 2 --rate 20 --seed 1").assert_code(0);
     let mut plan: serde_json::Value =
@@ -76,7 +76,7 @@ fn a_fault_waits_for_its_trigger_and_what_never_comes_is_told() {
 }
 
 #[test]
-fn a_run_that_is_not_the_same_is_told() {
+fn diverging_replay_is_reported() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     let edit = |file: &str, old: &str, new: &str| {
@@ -104,7 +104,7 @@ fn a_run_that_is_not_the_same_is_told() {
 }
 
 #[test]
-fn a_plan_that_was_changed_is_a_run_of_its_own() {
+fn edited_plan_is_a_new_run() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     let plan = shell.read("store/latest/plan.json");
@@ -122,7 +122,7 @@ fn a_plan_that_was_changed_is_a_run_of_its_own() {
 }
 
 #[test]
-fn a_damaged_plan_is_told_by_its_field() {
+fn invalid_plan_is_reported_with_the_field() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     let plan = shell.read("store/latest/plan.json");
@@ -166,7 +166,7 @@ fn a_plan_with_too_many_nodes_is_refused() {
 
 /// This run was saved by commit ac70c69. The messages of `raft-txn` have changed since then.
 #[test]
-fn a_run_of_a_built_in_node_that_has_changed_replays_to_its_verdict() {
+fn run_of_a_changed_built_in_node_replays_to_the_same_verdict() {
     let shell = Shell::new();
     fs::create_dir(shell.path("old")).unwrap();
     for file in fs::read_dir(repository("squall/tests/data/raft-txn-run")).unwrap().flatten() {

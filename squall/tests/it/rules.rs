@@ -18,7 +18,7 @@ fn shown(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
 }
 
 #[test]
-fn each_rule_keeps_an_anomaly_away() {
+fn each_rule_prevents_an_anomaly() {
     let all: Vec<_> = rules().collect();
     assert!(all.len() >= 40, "{}", all.len());
     let judge = |(workload, node, rule): (&str, &str, &'static Rule)| {
@@ -43,7 +43,7 @@ fn each_rule_keeps_an_anomaly_away() {
 
 /// Groups are moved constantly, except at level `r2w2`, whose guarantee is weaker during a move.
 #[test]
-fn each_level_of_the_store_keeps_its_promise_and_breaks_the_next_stronger_one() {
+fn each_store_level_meets_its_guarantee_but_not_the_next_stronger_one() {
     const STORM: &str = "--rate 50 --time-limit 10 --nemesis-interval 1 --seeds 0..20 --nemesis";
     let shell = Shell::new();
     for (level, stronger) in [

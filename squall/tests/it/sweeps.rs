@@ -6,7 +6,7 @@ const SWEEP: &str = "test -w broadcast --node-count 5 --rate 20 --time-limit 10 
     --nemesis partition,kill --nemesis-interval 1 --seeds 10..30";
 
 #[test]
-fn a_sweep_writes_a_line_for_each_seed_whatever_the_number_of_jobs() {
+fn sweep_writes_one_line_per_seed_regardless_of_jobs() {
     let shell = Shell::new();
     let mut sweeps = Vec::new();
     for jobs in [1, 2] {
@@ -27,7 +27,7 @@ fn a_sweep_writes_a_line_for_each_seed_whatever_the_number_of_jobs() {
 }
 
 #[test]
-fn a_sweep_tells_its_counts() {
+fn sweep_reports_its_counts() {
     let shell = Shell::new();
     let ended = shell.run(&format!("{SWEEP} --assert msgs-per-op<100"));
     ended.assert_code(0).assert_closing(HELD).assert_says("20 seeds: held 20");
@@ -44,7 +44,7 @@ fn a_sweep_tells_its_counts() {
 }
 
 #[test]
-fn the_last_seeds_there_are_end_a_sweep() {
+fn sweep_handles_the_largest_seeds() {
     let shell = Shell::new();
     let ended = shell.run(
         "test -w echo --time-limit 1 --jobs 2 --json \
@@ -57,7 +57,7 @@ fn the_last_seeds_there_are_end_a_sweep() {
 }
 
 #[test]
-fn a_sweep_that_cannot_be_run_leaves_nothing() {
+fn invalid_sweep_leaves_no_files() {
     let shell = Shell::new();
     shell.run("test -w broadcast --seeds 0..3 -- --junk").assert_code(64);
     let left: Vec<_> = std::fs::read_dir(shell.path("store/broadcast")).unwrap().collect();
@@ -65,7 +65,7 @@ fn a_sweep_that_cannot_be_run_leaves_nothing() {
 }
 
 #[test]
-fn a_seed_of_a_sweep_is_the_same_run_alone() {
+fn sweep_seed_gives_the_same_run_on_its_own() {
     let shell = Shell::new();
     let verdict = shell.run(&format!("{SWEEP} --json")).verdict();
     let sweep = shell.read(verdict["paths"]["sweep"].as_str().unwrap());

@@ -107,7 +107,7 @@ const WRONG: &[(&str, i32, &[&str])] = &[
 ];
 
 #[test]
-fn wrong_words_get_one_line_and_their_code() {
+fn usage_errors_print_one_line_and_the_right_exit_code() {
     let shell = Shell::new();
     fs::write(shell.path("plain.py"), "print()\n").unwrap();
     fs::create_dir(shell.path("folder")).unwrap();
@@ -133,7 +133,7 @@ fn wrong_words_get_one_line_and_their_code() {
 /// Each node's name is used for a directory that gets emptied, so names must not allow path
 /// traversal.
 #[test]
-fn a_node_cannot_be_called_like_a_folder_of_others() {
+fn node_names_cannot_point_to_other_directories() {
     let shell = Shell::new();
     program(&shell, "node", "#!/bin/sh\n");
     fs::create_dir(shell.path("precious")).unwrap();
@@ -172,7 +172,7 @@ fn program(shell: &Shell, name: &str, text: &str) {
 }
 
 #[test]
-fn a_program_with_words_is_told_how_to_be_written() {
+fn bin_with_arguments_suggests_the_correct_syntax() {
     let shell = Shell::new();
     fs::write(shell.path("node.py"), "print()\n").unwrap();
     let mut command = shell.command("test -w echo --bin");
@@ -202,7 +202,7 @@ fn help_opens_with_examples() {
 }
 
 #[test]
-fn a_dash_from_a_copied_text_is_read_as_the_flag() {
+fn pasted_en_dash_is_accepted_in_a_flag() {
     let shell = Shell::new();
     let ended = shell.run("test -w broadcast \u{2013}-nemesis partition --time-limit 30 --json");
     ended.assert_code(0);
@@ -212,7 +212,7 @@ fn a_dash_from_a_copied_text_is_read_as_the_flag() {
 }
 
 #[test]
-fn faults_with_blanks_between_them_are_refused() {
+fn space_separated_faults_are_rejected() {
     let shell = Shell::new();
     let ended = shell.run("test echo --bin cat --nemesis partition kill --time-limit 1");
     ended.assert_code(64);
@@ -221,7 +221,7 @@ fn faults_with_blanks_between_them_are_refused() {
 }
 
 #[test]
-fn blanks_around_the_commas_of_a_list_mean_nothing() {
+fn spaces_around_list_commas_are_ignored() {
     let shell = Shell::new();
     for list in ["partition, kill", "partition ,kill", "partition , kill", "=partition, kill"] {
         let line = "test echo --time-limit 9 --nemesis-interval 1 --seed 1 --json --nemesis";
@@ -236,7 +236,7 @@ fn blanks_around_the_commas_of_a_list_mean_nothing() {
 }
 
 #[test]
-fn a_duration_can_have_its_unit() {
+fn durations_accept_units() {
     let shell = Shell::new();
     let plan = |flags: &str| {
         shell.run(&format!("test echo --seed 1 {flags}")).assert_code(0);
@@ -247,7 +247,7 @@ fn a_duration_can_have_its_unit() {
 }
 
 #[test]
-fn models_are_known_by_name_and_judged_together() {
+fn consistency_models_are_validated_and_can_be_combined() {
     let shell = Shell::new();
     let test = "test -w txn-list-append --time-limit 2 --rate 20 --consistency-models";
     let ended = shell.run(&format!("{test} serial"));
@@ -258,7 +258,7 @@ fn models_are_known_by_name_and_judged_together() {
 }
 
 #[test]
-fn other_spellings_are_understood() {
+fn alternative_spellings_are_accepted() {
     let shell = Shell::new();
     for line in [
         "test echo --time-limit 2",

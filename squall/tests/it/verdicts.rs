@@ -3,7 +3,7 @@
 use crate::shell::{BROKEN, HELD, Shell, UNKNOWN};
 
 #[test]
-fn what_held_ends_with_0() {
+fn held_exits_with_0() {
     let shell = Shell::new();
     let ended = shell.run("test -w broadcast --time-limit 10 --nemesis partition --seed 1");
     ended.assert_code(0).assert_closing(HELD);
@@ -14,7 +14,7 @@ fn what_held_ends_with_0() {
 }
 
 #[test]
-fn what_is_broken_ends_with_1_and_says_what_the_clients_saw() {
+fn broken_exits_with_1_and_shows_what_clients_observed() {
     let shell = Shell::new();
     let sweep = shell.run(&format!("{BROKEN_LAW} --seeds 0..100 --json"));
     let path = sweep.assert_code(1).verdict()["paths"]["sweep"].as_str().unwrap().to_owned();
@@ -33,7 +33,7 @@ const BROKEN_LAW: &str = "test -w broadcast --node-count 1 --rate 400 --time-lim
     --nemesis kill --nemesis-interval 0.25 --law-breaker release-before-sync";
 
 #[test]
-fn where_nothing_happened_nothing_is_claimed() {
+fn run_without_operations_is_not_exercised() {
     let shell = Shell::new();
     for line in ["test -w echo --rate 0", "test -w broadcast --rate 0", "test -w lin-kv --rate 0"] {
         let ended = shell.run(line);
@@ -49,7 +49,7 @@ fn where_nothing_happened_nothing_is_claimed() {
 }
 
 #[test]
-fn an_assertion_is_a_promise() {
+fn assertions_affect_the_verdict() {
     let shell = Shell::new();
     let line = "test -w broadcast --time-limit 10 --seed 1 --latency 10";
     let ended = shell.run(&format!("{line} --assert msgs-per-op<30 --assert stable-max<=1s"));
@@ -74,7 +74,7 @@ fn an_assertion_is_a_promise() {
 }
 
 #[test]
-fn json_is_json_lines_and_the_verdict_is_the_last() {
+fn json_output_ends_with_the_verdict() {
     let shell = Shell::new();
     let ended = shell.run("test -w lin-kv --time-limit 5 --rate 20 --seed 3 --json");
     let lines = ended.assert_code(0).json();
@@ -89,7 +89,7 @@ fn json_is_json_lines_and_the_verdict_is_the_last() {
 }
 
 #[test]
-fn json_has_an_end_also_where_there_is_no_run() {
+fn json_output_has_a_verdict_even_without_a_run() {
     let shell = Shell::new();
     std::fs::write(shell.path("plain"), "").unwrap();
     // The cases: a usage error, a program that cannot be started, an unwritable run directory and a

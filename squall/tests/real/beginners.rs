@@ -47,7 +47,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
-fn the_mistakes_of_first_programs_are_named() {
+fn beginner_mistakes_are_diagnosed() {
     let Some(bin) = python("testscripts/nodes/beginner.py") else { return };
     each(CASES, |(mistake, flags, code, finding, says)| {
         let shell = Shell::new();

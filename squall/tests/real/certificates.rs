@@ -20,7 +20,7 @@ sys.exit(member.recv(99) != b"+OK\r\n")
 "#;
 
 #[test]
-fn members_with_certificates_for_servers_only_use_a_second_one_among_themselves() {
+fn members_with_server_only_certificates_use_a_second_one_for_peers() {
     let shell = Shell::new();
     sign(&shell.path("own"));
     sign(&shell.path("public"));

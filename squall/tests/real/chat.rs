@@ -105,7 +105,7 @@ setTimeout(() => process.exit(1), 20000);
 "#;
 
 #[test]
-fn clients_of_others_chat_at_any_member() {
+fn third_party_clients_can_chat_through_any_member() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let folder = cluster.shell.path("");
@@ -146,7 +146,7 @@ fn curl(arguments: &[&str]) -> (String, Value) {
 }
 
 #[test]
-fn programs_that_only_write_need_no_websocket() {
+fn messages_can_be_posted_without_a_websocket() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let addresses = cluster.addresses();
@@ -193,7 +193,7 @@ fn programs_that_only_write_need_no_websocket() {
 
 /// In a container, a member's listening address differs from the address that clients use.
 #[test]
-fn a_member_tells_where_clients_reach_it() {
+fn member_announces_its_client_address() {
     let mut cluster = Cluster::of("chat", 1);
     let [announced, foreign] = [free_port(), free_port()];
     cluster.start(0, &format!("--announce 127.0.0.1:{announced}"));
@@ -301,7 +301,7 @@ asyncio.run(main(sys.argv[1]))
 "#;
 
 #[test]
-fn clients_of_every_step_are_understood() {
+fn clients_from_every_course_step_work() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
         return println!("skipped: websockets is not installed");
     }
@@ -412,7 +412,7 @@ asyncio.run(main(sys.argv[1]))
 "#;
 
 #[test]
-fn nonsense_is_answered_or_ended_and_others_chat_on() {
+fn invalid_input_is_rejected_without_affecting_other_clients() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
         return println!("skipped: websockets is not installed");
     }
@@ -429,7 +429,7 @@ fn nonsense_is_answered_or_ended_and_others_chat_on() {
 
 /// The server crashes between two lines of input. Each line must be stored exactly once.
 #[test]
-fn the_clients_that_come_with_it_go_on_at_another_server() {
+fn bundled_clients_fail_over_to_another_server() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let folder = cluster.shell.path("");
@@ -521,7 +521,7 @@ asyncio.run(main(*sys.argv[1:]))
 "#;
 
 #[test]
-fn a_member_alone_does_later_what_it_was_asked_for() {
+fn member_without_a_quorum_completes_requests_later() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
         return println!("skipped: websockets is not installed");
     }

@@ -14,7 +14,7 @@ const PARTED: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 3 --rec
     --nemesis partition --nemesis-interval 1 --seed 1";
 
 #[test]
-fn python_nodes_hold() {
+fn python_nodes_pass() {
     let (Some(echo), Some(broadcast)) =
         (python("nodes/python/echo.py"), python("nodes/python/broadcast.py"))
     else {
@@ -29,7 +29,7 @@ fn python_nodes_hold() {
 }
 
 #[test]
-fn our_nodes_hold_as_processes() {
+fn built_in_nodes_pass_as_processes() {
     let lines = [
         format!("test {WHOLE} --bin squall -- node broadcast"),
         format!("test {PARTED} --bin squall -- node broadcast"),
@@ -47,7 +47,7 @@ fn our_nodes_hold_as_processes() {
 
 /// Arguments after `--` go to external programs, not to in-process nodes.
 #[test]
-fn python_nodes_and_ours_hold_together() {
+fn python_and_built_in_nodes_interoperate() {
     let Some(broadcast) = python("nodes/python/broadcast.py") else { return };
     let lines = [
         format!("test {PARTED} {broadcast} --bin n0=squall --bin n3=squall -- node broadcast"),
@@ -62,7 +62,7 @@ fn python_nodes_and_ours_hold_together() {
 /// A handler whose response cannot be serialized as JSON fails, and the client gets an error
 /// immediately.
 #[test]
-fn python_nodes_answer_with_an_error_what_they_cannot_write() {
+fn python_nodes_return_an_error_for_unserializable_responses() {
     let Some(node) = python("testscripts/nodes/unwritable.py") else { return };
     let shell = Shell::new();
     let line = format!("test -w echo {node} --node-count 1 --rate 10 --time-limit 1 --recovery 1");
@@ -74,7 +74,7 @@ fn python_nodes_answer_with_an_error_what_they_cannot_write() {
 /// The node is killed faster than it can start. An incarnation must not be blamed for responses
 /// that the previous one never sent.
 #[test]
-fn a_node_that_starts_slowly_holds_under_kills() {
+fn slow_starting_node_passes_under_kills() {
     let Some(echo) = python("nodes/python/echo.py") else { return };
     let shell = Shell::new();
     let echo = echo.trim_start_matches("--bin ");
@@ -99,7 +99,7 @@ fn hold(line: &str) {
 }
 
 #[test]
-fn a_run_of_processes_is_repeated_by_its_schedule() {
+fn wall_clock_run_is_replayed_from_its_schedule() {
     let shell = Shell::new();
     let line = "test -w echo --node-count 1 --rate 20 --time-limit 1 --clock wall \
                 --bin squall -- node echo";
@@ -122,7 +122,7 @@ fn latest(shell: &Shell) -> PathBuf {
 }
 
 #[test]
-fn seeds_of_programs_run_one_after_another_until_one_breaks() {
+fn wall_clock_seeds_run_sequentially_until_one_fails() {
     let shell = Shell::new();
     let line = "--node-count 1 --rate 20 --time-limit 0.5 --recovery 0 --clock wall \
                 --bin squall -- node";
@@ -135,7 +135,7 @@ fn seeds_of_programs_run_one_after_another_until_one_breaks() {
 }
 
 #[test]
-fn what_nodes_print_to_stderr_is_shown_if_asked_for() {
+fn log_stderr_shows_node_output() {
     let Some(bin) = python("testscripts/nodes/switch.py") else { return };
     let shell = Shell::new();
     let line = format!("test -w echo {bin} --node-count 1 --rate 20 --time-limit 1 --log-stderr");
@@ -147,7 +147,7 @@ fn what_nodes_print_to_stderr_is_shown_if_asked_for() {
 
 /// Programs that use a third-party library, installed by `.ci/foreign-node.sh`.
 #[test]
-fn foreign_nodes_hold() {
+fn third_party_nodes_pass() {
     let Some(folder) = std::env::var_os("FOREIGN_NODES").map(PathBuf::from) else {
         println!("skipped: FOREIGN_NODES names no folder of .ci/foreign-node.sh");
         return;

@@ -3,7 +3,7 @@
 use crate::shell::{Ended, Shell};
 
 #[test]
-fn a_machine_that_has_all_is_told_so() {
+fn working_machine_is_reported_as_ok() {
     let ended = Shell::new().run("doctor");
     ended
         .assert_code(0)
@@ -12,7 +12,7 @@ fn a_machine_that_has_all_is_told_so() {
 }
 
 #[test]
-fn what_is_missing_is_told_with_what_to_do() {
+fn missing_prerequisite_is_reported_with_a_fix() {
     let shell = Shell::new();
     let ended = shell.run("doctor --store /proc/store");
     ended

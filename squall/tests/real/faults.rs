@@ -325,7 +325,7 @@ fn writes_are_refused_while_most_disks_are_full() {
 /// A value that does not fit even in the followers' reserved space blocks all later entries until
 /// the leader changes.
 #[test]
-fn a_long_value_that_few_can_store_keeps_nobody_from_making_space() {
+fn oversized_value_does_not_prevent_freeing_space() {
     let Some(stage) = Stage::new() else { return };
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
@@ -342,7 +342,7 @@ fn a_long_value_that_few_can_store_keeps_nobody_from_making_space() {
 
 /// A leader that loses its followers fails requests promptly instead of letting them time out.
 #[test]
-fn a_leader_that_is_cut_off_steps_down_and_says_so() {
+fn isolated_leader_steps_down_and_returns_an_error() {
     let Some(stage) = Stage::new() else { return };
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
@@ -364,7 +364,7 @@ fn a_leader_that_is_cut_off_steps_down_and_says_so() {
 /// A follower has the wrong address for the leader, so it receives the leader's messages but cannot
 /// reply.
 #[test]
-fn a_member_that_cannot_connect_to_the_leader_says_so() {
+fn member_reports_that_it_cannot_reach_the_leader() {
     let Some(mut stage) = Stage::new() else { return };
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
@@ -394,7 +394,7 @@ fn a_member_that_cannot_connect_to_the_leader_says_so() {
 /// A copy of a member's files is started elsewhere. The other members see a newer incarnation and
 /// reject the original from then on.
 #[test]
-fn a_member_whose_files_were_started_elsewhere_says_so() {
+fn member_reports_that_its_files_were_used_elsewhere() {
     let Some(mut stage) = Stage::new() else { return };
     (0..COUNT).for_each(|at| drop(stage.cluster.ask(at, &[b"SET", b"k", b"v"])));
     let at = (stage.leader() + 1) % COUNT;

@@ -46,7 +46,7 @@ fn hostile_nodes_do_no_harm() {
 }
 
 #[test]
-fn a_flood_of_bad_lines_is_not_counted_as_what_is_shown_of_it() {
+fn flood_of_bad_lines_is_counted_as_a_lower_bound() {
     let shell = Shell::new();
     let line = "test -w echo --bin yes --node-count 1 --time-limit 1 --recovery 0 --init-timeout 1";
     let ended = Running::start(&shell, line).finish(16 + 10).ended;
@@ -55,7 +55,7 @@ fn a_flood_of_bad_lines_is_not_counted_as_what_is_shown_of_it() {
 
 /// A program may depend on the name under which it was invoked.
 #[test]
-fn a_symbolic_link_stays_as_it_is() {
+fn symlinked_program_is_not_resolved() {
     let shell = Shell::new();
     std::os::unix::fs::symlink("/bin/sh", shell.path("the-link")).unwrap();
     let line = "test -w echo --bin ./the-link --node-count 1 --time-limit 1 --recovery 0 -- -c";

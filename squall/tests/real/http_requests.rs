@@ -88,7 +88,7 @@ fn an_idempotency_key_covers_every_option_of_its_task() {
 }
 
 #[test]
-fn obvious_spellings_work_and_other_fields_are_named_in_warnings() {
+fn field_aliases_work_and_unknown_fields_cause_warnings() {
     let (_cluster, queue) = single("queue", "/stats");
     let ask = |request: &str| send(queue, request, "").unwrap();
     let later = ask(r#"POST /task {"type":"a","payload":1,"execute_at":4e12,"colour":"red"}"#).1;

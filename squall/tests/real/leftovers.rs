@@ -42,7 +42,7 @@ fn ctrl_c_ends_the_run_with_the_verdict_so_far() {
 }
 
 #[test]
-fn a_squall_that_is_killed_leaves_nothing() {
+fn killing_squall_leaves_nothing_behind() {
     let Some(line) = long_run() else { return };
     let shell = Shell::new();
     let running = Running::start(&shell, &line);
@@ -55,7 +55,7 @@ fn a_squall_that_is_killed_leaves_nothing() {
 }
 
 #[test]
-fn a_panic_of_ours_is_told_as_ours_and_leaves_nothing() {
+fn panic_is_reported_as_a_squall_bug_and_leaves_only_a_report() {
     // The World's thread panics at the time limit, while all nodes are still running.
     let Some(line) = with_children("--time-limit 6 --law-breaker panic") else { return };
     let shell = Shell::new();
@@ -82,7 +82,7 @@ fn a_panic_of_ours_is_told_as_ours_and_leaves_nothing() {
 }
 
 #[test]
-fn a_panic_of_ours_in_virtual_time_is_told_the_same_way() {
+fn panic_in_virtual_time_is_reported_as_a_squall_bug() {
     let shell = Shell::new();
     for line in ["test echo --law-breaker panic", "test echo --law-breaker panic --seeds 0..9"] {
         let ended = shell.run(&format!("{line} --jobs 1"));

@@ -7,7 +7,7 @@ use crate::running::{Running, python};
 use crate::shell::Shell;
 
 #[test]
-fn a_program_gets_stars_and_a_hint_that_fits() {
+fn program_gets_stars_and_a_relevant_hint() {
     if python("testscripts/nodes/beginner.py").is_none() {
         return;
     }
@@ -43,7 +43,7 @@ for line in sys.stdin:
 "#;
 
 #[test]
-fn watching_drops_the_verdict_of_a_program_that_was_saved_meanwhile() {
+fn watch_discards_the_verdict_if_the_program_changes() {
     if python("testscripts/nodes/beginner.py").is_none() {
         return;
     }
@@ -60,7 +60,7 @@ fn watching_drops_the_verdict_of_a_program_that_was_saved_meanwhile() {
 }
 
 #[test]
-fn what_is_missing_is_named_first() {
+fn missing_lesson_or_program_is_reported() {
     let shell = Shell::new();
     let lost = shell.run("learn check");
     assert!(lost.assert_code(64).err.contains("squall learn check 1"), "{lost:?}");
@@ -69,7 +69,7 @@ fn what_is_missing_is_named_first() {
 }
 
 #[test]
-fn the_storm_that_exposed_a_node_judges_the_learners_program() {
+fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
     if python("testscripts/nodes/beginner.py").is_none() {
         return;
     }

@@ -118,7 +118,7 @@ impl Drop for Live {
 }
 
 #[test]
-fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
+fn killing_the_leader_from_the_page_loses_no_writes() {
     let mut live = Live::start();
     live.types("load 100");
     live.awaits_writes();
@@ -158,7 +158,7 @@ fn a_click_kills_the_leader_and_the_load_goes_on_without_a_loss() {
 }
 
 #[test]
-fn a_script_goes_on_only_after_its_wait() {
+fn script_pauses_during_wait() {
     let mut live = Live::start();
     let (at, begun) = (live.leader.clone(), Instant::now());
     live.types(&format!("wait 300ms\nget x at {at}"));
@@ -167,7 +167,7 @@ fn a_script_goes_on_only_after_its_wait() {
 }
 
 #[test]
-fn opening_the_page_begins_a_load_that_leaves_other_keys_alone() {
+fn opening_the_page_starts_a_load_that_leaves_other_keys_alone() {
     let mut live = Live::start();
     let at = live.leader.clone();
     live.types(&format!("set load:3 mine at {at}"));
@@ -184,7 +184,7 @@ fn opening_the_page_begins_a_load_that_leaves_other_keys_alone() {
 }
 
 #[test]
-fn a_member_that_is_cut_off_serves_nobody_until_it_is_healed() {
+fn isolated_member_refuses_requests_until_healed() {
     let mut live = Live::start();
     let (leader, follower) = (live.leader.clone(), live.follower());
     live.types(&format!("set x 1 at {leader}\nisolate {leader}"));
@@ -206,7 +206,7 @@ fn a_member_that_is_cut_off_serves_nobody_until_it_is_healed() {
 /// Linux never assigns a bound port to a socket that requests an ephemeral one.
 #[cfg(target_os = "linux")]
 #[test]
-fn the_port_of_a_killed_member_stays_reserved_for_it() {
+fn port_of_a_killed_member_stays_reserved() {
     let mut live = Live::begin("raft-kv");
     let listed = live.hears("  n1  ");
     let port = listed.split_whitespace().find_map(|word| word.parse::<u16>().ok()).unwrap();
@@ -222,7 +222,7 @@ fn the_port_of_a_killed_member_stays_reserved_for_it() {
 }
 
 #[test]
-fn a_member_that_ends_by_itself_says_why() {
+fn member_that_exits_reports_the_reason() {
     let mut live = Live::start();
     live.types("kill n1");
     live.hears("n1 was killed");
@@ -239,7 +239,7 @@ fn a_member_that_ends_by_itself_says_why() {
 
 /// The load generator detects lost data through its own reads, without assuming any outcome.
 #[test]
-fn acknowledged_writes_that_are_gone_are_counted_as_lost() {
+fn missing_acknowledged_writes_are_counted_as_lost() {
     let mut live = Live::start();
     live.types("load 200");
     live.awaits_writes();
@@ -258,7 +258,7 @@ fn acknowledged_writes_that_are_gone_are_counted_as_lost() {
 }
 
 #[test]
-fn what_is_typed_is_said_in_a_room_of_the_chat() {
+fn typed_messages_are_posted_to_a_chat_room() {
     let mut live = Live::of("chat");
     live.types("say lobby hello there at n1");
     assert_eq!(live.hears("You "), "You said hello there in lobby, as message 1 at n1.");
@@ -277,7 +277,7 @@ fn what_is_typed_is_said_in_a_room_of_the_chat() {
 }
 
 #[test]
-fn a_chat_whose_members_are_killed_under_load_loses_no_message() {
+fn chat_loses_no_messages_when_killed_under_load() {
     let mut live = Live::of("chat");
     live.types("load 100");
     live.awaits_writes();
@@ -294,7 +294,7 @@ fn a_chat_whose_members_are_killed_under_load_loses_no_message() {
 }
 
 #[test]
-fn messages_that_are_gone_are_counted_as_lost() {
+fn missing_messages_are_counted_as_lost() {
     let mut live = Live::of("chat");
     live.types("load 100");
     live.awaits_writes();
@@ -308,7 +308,7 @@ fn messages_that_are_gone_are_counted_as_lost() {
 }
 
 #[test]
-fn a_newcomer_gets_its_part_of_the_keys_while_clients_write() {
+fn new_member_gets_its_share_of_keys_under_load() {
     let mut live = Live::begin("store --node-count 4 --founders 3");
     live.hears("n1 4, n2 4, n3 4");
     live.types("load 100");

@@ -160,7 +160,7 @@ pub(crate) fn assert_held(history: &History) {
 }
 
 #[test]
-fn members_that_are_killed_under_load_lose_nothing() {
+fn members_killed_under_load_lose_nothing() {
     let mut cluster = Cluster::started(3);
     let load = cluster.load(6, 1);
     let mut random = Random::new(draw_key(1, 0, 0, 0));
@@ -181,7 +181,7 @@ fn members_that_are_killed_under_load_lose_nothing() {
 
 /// Negative control: the load generator and the checker detect the loss of acknowledged writes.
 #[test]
-fn clients_notice_data_that_is_gone() {
+fn clients_detect_lost_data() {
     let mut cluster = Cluster::started(3);
     let load = cluster.load(3, 2);
     until("writes", || load.writes() > 100);
@@ -193,7 +193,7 @@ fn clients_notice_data_that_is_gone() {
 
 /// A single member is its own majority, so everything that it acknowledges must be on its disk.
 #[test]
-fn nothing_is_acknowledged_after_a_sync_that_failed() {
+fn nothing_is_acknowledged_after_a_failed_sync() {
     for number in 1..=rounds(5) {
         let mut cluster = Cluster::new(1);
         cluster.start(0, &format!("--fail-sync {number}"));
@@ -209,7 +209,7 @@ fn nothing_is_acknowledged_after_a_sync_that_failed() {
 /// One member's disk fails, at a different sync each round. The others continue, and the member
 /// rejoins.
 #[test]
-fn a_member_whose_disk_fails_leaves_and_returns() {
+fn member_exits_and_rejoins_after_a_disk_failure() {
     let mut cluster = Cluster::new(3);
     (0..2).for_each(|at| cluster.start(at, ""));
     let load = cluster.load(4, 7);

@@ -16,7 +16,7 @@ for family in text_string_to_metric_families(text):
 ";
 
 #[test]
-fn prometheus_reads_who_leads_and_how_far_the_log_is() {
+fn prometheus_parses_member_and_log_metrics() {
     if !is_there("python3 -c 'import prometheus_client'") {
         return;
     }

@@ -18,7 +18,7 @@ const COLUMNS: usize = 80;
 const NEEDED: &str = "  needed     …\n";
 
 #[test]
-fn every_mistake_is_answered_with_what_to_do() {
+fn every_mistake_gets_actionable_advice() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testscripts/report/mistakes");
     let scripts: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());

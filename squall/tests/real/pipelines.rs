@@ -151,7 +151,7 @@ impl Drop for Stop<'_> {
 }
 
 #[test]
-fn pipelining_clients_read_nothing_stale() {
+fn pipelining_clients_see_no_stale_reads() {
     const FLAGS: &str = "--founders 5";
     let mut cluster = Cluster::of("store", 6);
     (0..5).for_each(|at| cluster.start(at, FLAGS));

@@ -37,7 +37,7 @@ fn a_value_is_missing_at_the_other_node() {
 
 /// The node library signals the end of each step, so external programs can be rewound too.
 #[test]
-fn programs_in_virtual_time_can_be_turned_back() {
+fn programs_in_virtual_time_can_be_rewound() {
     let shell = Shell::new();
     shell.run("new python broadcast").assert_code(0);
     let line = "play broadcast --bin broadcast/node.py --node-count 2 --rate 0 --no-page";
@@ -51,7 +51,7 @@ fn programs_in_virtual_time_can_be_turned_back() {
 }
 
 #[test]
-fn whoever_types_and_waits_stops_neither_the_page_nor_ctrl_c() {
+fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
     let shell = Shell::new();
     shell.run("new python broadcast").assert_code(0);
     let line =
@@ -78,7 +78,7 @@ fn whoever_types_and_waits_stops_neither_the_page_nor_ctrl_c() {
 }
 
 #[test]
-fn a_program_that_has_ended_by_itself_can_be_started_again() {
+fn exited_program_can_be_restarted() {
     let shell = Shell::new();
     shell.run("new python echo").assert_code(0);
     let node = shell.read("echo/node.py");

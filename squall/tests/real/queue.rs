@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use squall_queue::client::{Client, Reply};
 
 use crate::members::{free_port, until};
-use crate::recipes::piece;
+use crate::doc_examples::piece;
 use crate::shell::Shell;
 use crate::starters::succeeds;
 
@@ -123,7 +123,7 @@ pub(crate) fn is_there(version: &str) -> bool {
 /// The example from the README. Each task appends a line to a file, and `worker-1` is killed before
 /// it completes any task.
 #[test]
-fn a_hundred_tasks_are_done_once_though_a_worker_and_the_leader_are_killed() {
+fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
     if !is_there("curl --version") || !is_there("python3 --version") {
         return;
     }
@@ -173,7 +173,7 @@ fn a_hundred_tasks_are_done_once_though_a_worker_and_the_leader_are_killed() {
 }
 
 #[test]
-fn the_workers_that_come_with_it_do_every_task_at_once() {
+fn bundled_workers_process_tasks_immediately() {
     let mut queue = Queue::start("", &[]);
     queue.types("help");
     queue.hears("put 100, kill worker-2");
@@ -229,7 +229,7 @@ fn node_and_python_need_only_their_standard_library() {
 /// Jobs from beanstalk clients have no retry backoff. One that always fails must not starve the
 /// others.
 #[test]
-fn a_job_that_fails_again_and_again_lets_others_pass() {
+fn repeatedly_failing_job_does_not_starve_others() {
     let queue = Queue::start("--no-workers", &[]);
     let mut client = TcpStream::connect(format!("127.0.0.1:{}", queue.beanstalk[0])).unwrap();
     client.write_all(b"put 0 0 10 6\r\npoison\r\n").unwrap();
@@ -249,7 +249,7 @@ fn a_job_that_fails_again_and_again_lets_others_pass() {
 
 /// Uses unmodified third-party beanstalkd clients. CI installs both.
 #[test]
-fn clients_of_beanstalkd_find_the_same_tasks() {
+fn beanstalkd_clients_see_the_same_tasks() {
     let queue = Queue::start("--no-workers", &[]);
     let port = &queue.beanstalk[1];
     queue.ask("/task", Some(json!({ "type": "a", "payload": { "to": "you" } })));
@@ -278,7 +278,7 @@ fn clients_of_beanstalkd_find_the_same_tasks() {
 }
 
 #[test]
-fn whoever_asks_for_what_cannot_be_gets_an_answer_and_loses_nothing() {
+fn invalid_requests_get_errors_and_lose_no_tasks() {
     let settings = [("MAX_PENDING", "2"), ("REQUIRE_LEASE", "1")];
     let queue = Queue::start("--no-workers", &settings);
     let task = || Some(json!({ "type": "a", "payload": 1 }));
@@ -379,7 +379,7 @@ impl Guarded {
 }
 
 #[test]
-fn whoever_knows_no_password_hears_nothing_of_the_queue() {
+fn queue_rejects_requests_without_the_password() {
     let Some(member) = Guarded::start("queue") else { return };
     let curl = |flags: &str| {
         let url = format!("https://localhost:{}/stats", member.port);
@@ -393,7 +393,7 @@ fn whoever_knows_no_password_hears_nothing_of_the_queue() {
 }
 
 #[test]
-fn redis_clients_say_a_password_over_tls() {
+fn redis_clients_authenticate_over_tls() {
     let Some(member) = Guarded::start("raft-kv") else { return };
     let talk = |words: &str| {
         let port = member.port;
@@ -413,7 +413,7 @@ fn redis_clients_say_a_password_over_tls() {
 }
 
 #[test]
-fn a_member_that_others_can_reach_needs_protection() {
+fn publicly_reachable_member_requires_authentication() {
     let shell = Shell::new();
     let run = |own: &str, door: &str, flags: &str| {
         let (own, door) = (format!("{own}:{}", free_port()), format!("{door}:{}", free_port()));
@@ -439,7 +439,7 @@ pub(crate) fn sign(folder: &Path) {
 }
 
 #[test]
-fn members_speak_only_with_those_who_show_a_certificate() {
+fn members_accept_only_peers_with_a_trusted_certificate() {
     if !is_there("openssl version") {
         return;
     }

@@ -80,7 +80,7 @@ impl Seen {
 }
 
 #[test]
-fn a_queue_whose_members_are_killed_under_load_loses_no_task() {
+fn queue_loses_no_tasks_when_killed_under_load() {
     let mut cluster = Cluster::of("queue", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let addresses: Vec<_> = cluster.addresses().iter().map(|at| format!("http://{at}")).collect();
@@ -125,7 +125,7 @@ fn a_half_closed_beanstalk_client_is_answered_at_every_member() {
     for (address, port) in cluster.addresses().into_iter().zip(&ports) {
         crate::http_requests::ready(address, "/stats");
         let say = |text: &str| {
-            let heard = crate::doors::talk(port.parse().unwrap(), text.as_bytes(), true);
+            let heard = crate::robustness::talk(port.parse().unwrap(), text.as_bytes(), true);
             String::from_utf8(heard).unwrap()
         };
         for _ in 0..10 {

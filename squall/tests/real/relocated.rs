@@ -14,7 +14,7 @@ node.run()
 "#;
 
 #[test]
-fn a_copied_plan_runs_the_program_beside_it_unless_another_is_named() {
+fn copied_plan_runs_the_adjacent_program_unless_overridden() {
     let shell = Shell::new();
     shell.run("new python echo --dir first").assert_code(0);
     fs::write(shell.path("first/node.py"), ECHO.replace("ANSWER", "7")).unwrap();

@@ -57,7 +57,7 @@ fn code(answer: &str) -> &str {
 }
 
 #[test]
-fn runs_their_folders_and_files_are_shown() {
+fn runs_directories_and_files_are_served() {
     let shell = Shell::new();
     let server = Server::start(&shell, "serve -p 0");
     assert!(server.get("/").contains("There are no runs"), "the store need not exist yet");
@@ -79,7 +79,7 @@ fn runs_their_folders_and_files_are_shown() {
 }
 
 #[test]
-fn many_runs_take_several_pages() {
+fn long_run_lists_are_paginated() {
     let shell = Shell::new();
     for at in 0..130 {
         let run = shell.path(&format!("store/echo/run {at}"));
@@ -95,7 +95,7 @@ fn many_runs_take_several_pages() {
 }
 
 #[test]
-fn no_path_leads_out_of_the_store() {
+fn paths_cannot_escape_the_run_directory() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     fs::write(shell.path("secret"), "nobody may read this").unwrap();
@@ -133,7 +133,7 @@ fn no_path_leads_out_of_the_store() {
 }
 
 #[test]
-fn only_who_names_the_address_is_answered() {
+fn unknown_host_headers_are_rejected() {
     let shell = Shell::new();
     let server = Server::start(&shell, "serve -p 0");
     for (host, expected) in [
@@ -151,7 +151,7 @@ fn only_who_names_the_address_is_answered() {
 }
 
 #[test]
-fn what_nodes_have_printed_is_text() {
+fn node_output_is_shown_as_plain_text() {
     let shell = Shell::new();
     shell.run("test -w echo --time-limit 2 --seed 1").assert_code(0);
     let hostile = "<script>alert(1)</script><img src=x onerror=alert(1)>";
@@ -168,7 +168,7 @@ fn what_nodes_have_printed_is_text() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_told() {
+fn port_in_use_is_reported() {
     let shell = Shell::new();
     let server = Server::start(&shell, "serve -p 0");
     let line = format!("serve -p {}", server.address.port());

@@ -58,7 +58,7 @@ pub(crate) fn installed() -> Vec<&'static Language> {
 }
 
 #[test]
-fn every_starter_holds_as_it_is() {
+fn every_starter_passes_unmodified() {
     let languages = installed();
     let pairs = languages.iter().flat_map(|it| WORKLOADS.iter().map(move |to| (*it, to.name)));
     each(&pairs.collect::<Vec<_>>(), |(language, workload)| {
@@ -75,7 +75,7 @@ fn every_starter_holds_as_it_is() {
 
 /// For a misspelled field in a handler, both the error response and the log give the line number.
 #[test]
-fn a_field_that_is_missing_is_named_with_the_line_that_reads_it() {
+fn missing_field_is_reported_with_its_source_line() {
     each(&installed(), |language| {
         let Language { name, build, program, .. } = language;
         let main = if *name == "go" { "main.go" } else { program };
@@ -98,7 +98,7 @@ fn a_field_that_is_missing_is_named_with_the_line_that_reads_it() {
 /// As documented, the starters keep their state in memory. After a kill, `lin-kv` reports a written
 /// key as missing, and `lock` grants a lock that is already held.
 #[test]
-fn what_forgets_when_it_is_killed_is_broken() {
+fn in_memory_starters_fail_under_kills() {
     if !succeeds("python3 --version", Path::new(".")) {
         println!("skipped: python is not installed");
         return;
@@ -125,7 +125,7 @@ fn what_forgets_when_it_is_killed_is_broken() {
 /// The TypeScript starters are the JavaScript ones with types. All of them are type-checked
 /// together, and one is built with the documented commands.
 #[test]
-fn every_starter_in_typescript_compiles_and_runs() {
+fn every_typescript_starter_compiles_and_runs() {
     let shell = Shell::new();
     for workload in WORKLOADS {
         shell.run(&format!("new typescript {}", workload.name)).assert_code(0);
@@ -152,7 +152,7 @@ fn every_starter_in_typescript_compiles_and_runs() {
 /// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
 /// that compiles it.
 #[test]
-fn typescript_runs_where_node_can_and_else_is_explained() {
+fn typescript_runs_directly_or_suggests_compiling() {
     let shell = Shell::new();
     if !succeeds("node --version", &shell.path("")) {
         println!("skipped: node is not installed");
@@ -175,7 +175,7 @@ fn typescript_runs_where_node_can_and_else_is_explained() {
 
 /// The Rust starters are examples of this package, so the test does not have to build them.
 #[test]
-fn every_starter_in_rust_holds_as_it_is() {
+fn every_rust_starter_passes_unmodified() {
     let examples = Path::new(SQUALL).with_file_name("examples");
     if !examples.join("starter-echo").exists() {
         println!("skipped: the starters in Rust are not built; cargo test -p squall builds them");
@@ -196,7 +196,7 @@ fn every_starter_in_rust_holds_as_it_is() {
 }
 
 #[test]
-fn a_starter_in_rust_names_crates_that_are_there() {
+fn rust_starter_dependencies_resolve() {
     let shell = Shell::new();
     shell.run("new rust lock --dir mine").assert_code(0);
     // Reuse the workspace's lock file. Those versions are available offline, but newer ones and

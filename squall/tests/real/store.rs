@@ -133,7 +133,7 @@ fn members_join_and_leave_while_clients_write() {
 }
 
 #[test]
-fn clients_of_clusters_find_their_keys() {
+fn cluster_clients_find_their_keys() {
     let mut cluster = Cluster::of("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
@@ -176,7 +176,7 @@ fn clients_of_clusters_find_their_keys() {
 
 /// With two of three members down, the survivor refuses reads unless the client accepts stale ones.
 #[test]
-fn a_member_without_the_others_refuses_unless_an_old_answer_will_do() {
+fn member_without_a_quorum_serves_only_stale_reads() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::of(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
@@ -234,7 +234,7 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
 /// With two of three members down, the survivor accepts writes whose consistency level needs no
 /// quorum.
 #[test]
-fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
+fn write_without_a_majority_survives_a_restart_and_replicates() {
     const FLAGS: &str = "--level cart:=r1w1 --level pair:=r2w2";
     let mut cluster = Cluster::of("store", 3);
     (0..3).for_each(|at| cluster.start(at, FLAGS));
@@ -269,7 +269,7 @@ fn a_write_without_a_majority_outlives_its_member_and_reaches_the_others() {
 
 /// A backup taken from one store under load can be restored into another.
 #[test]
-fn a_backup_brings_all_keys_into_another_store() {
+fn backup_restores_all_keys_into_another_store() {
     let [mut old, mut new] =
         [("store", 3), ("raft-kv", 1)].map(|(it, count)| Cluster::of(it, count));
     for cluster in [&mut old, &mut new] {
@@ -309,7 +309,7 @@ fn a_backup_brings_all_keys_into_another_store() {
 /// The member's groups have changed since the cluster was founded, so it must learn them from the
 /// other members.
 #[test]
-fn a_member_without_its_files_learns_its_groups_again() {
+fn member_recovers_its_groups_after_losing_its_files() {
     let mut cluster = Cluster::of("store", 4);
     (0..4).for_each(|at| cluster.start(at, "--founders 3"));
     until("all members lead", || leaders(&cluster, 0).len() == 4);

@@ -30,7 +30,7 @@ fn ms(line: &Value) -> u64 {
 }
 
 #[test]
-fn a_program_can_wait_by_the_timer_service_alone() {
+fn program_can_sleep_using_only_the_timer_service() {
     let Some(node) = python(NODE) else { return };
     let shell = Shell::new();
     // Timer messages have no latency and are excluded from the message counts.
@@ -68,7 +68,7 @@ fn a_program_can_wait_by_the_timer_service_alone() {
 
 /// `n0` is killed and `n1` is paused while each is in a 1.5 s sleep.
 #[test]
-fn a_killed_node_forgets_its_timers_and_a_paused_one_hears_of_them_later() {
+fn kill_cancels_timers_and_pause_delays_them() {
     let Some(node) = python(NODE) else { return };
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 5 --time-limit 0.1 {node}"));
@@ -104,7 +104,7 @@ fn a_killed_node_forgets_its_timers_and_a_paused_one_hears_of_them_later() {
 
 /// The clock of `n0` runs 50% fast.
 #[test]
-fn a_program_that_waits_by_the_service_has_a_clock_that_can_be_wrong() {
+fn clock_skew_applies_to_the_timer_service() {
     let Some(node) = python(NODE) else { return };
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 20 --time-limit 0.1 {node}"));
@@ -153,7 +153,7 @@ fn with_each_library(test: impl Fn(&Shell, &str)) {
 
 /// The node libraries for other languages use the timer service when it is advertised.
 #[test]
-fn every_library_waits_by_the_timer_service() {
+fn every_library_uses_the_timer_service() {
     with_each_library(|shell, program| {
         let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
         run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
@@ -188,7 +188,7 @@ fn a_late_tick_does_not_delay_the_next_one() {
 }
 
 #[test]
-fn an_embedded_node_that_is_a_process_waits_by_the_timer_service() {
+fn built_in_node_uses_the_timer_service_as_a_process() {
     let shell = Shell::new();
     let load = "-w broadcast --node-count 3 --rate 20 --time-limit 1 --recovery 1";
     let ended = run(&shell, &format!("test {load} --bin {SQUALL} -- node broadcast"));

@@ -114,7 +114,7 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn there_is_always_an_answer(events in prop::collection::vec(event(), 0..24)) {
+    fn every_checker_returns_a_verdict(events in prop::collection::vec(event(), 0..24)) {
         let history = History::new(events);
         let outcomes = all(&history);
         for outcome in &outcomes {

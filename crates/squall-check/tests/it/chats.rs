@@ -147,7 +147,7 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 #[test]
-fn a_right_chat_holds() {
+fn correct_chat_passes() {
     for seed in seeds(1_000) {
         let history = history(seed, None);
         let outcome = chat::check(&history);
@@ -157,7 +157,7 @@ fn a_right_chat_holds() {
 }
 
 #[test]
-fn every_mistake_is_named() {
+fn every_injected_bug_is_reported() {
     for &(mistake, class) in MISTAKES {
         // The bug has no visible effect in some runs, because the request was lost or no client
         // read at the time.
@@ -172,7 +172,7 @@ fn every_mistake_is_named() {
 
 /// A client reads a message that is missing from the final read.
 #[test]
-fn a_message_that_was_read_may_be_lost_later() {
+fn message_lost_after_being_read_is_detected() {
     let say = |text: &str, sequence: i64| {
         [
             format!("0 invoke say {{:room \"r\" :user \"a\" :text \"{text}\"}}"),
@@ -189,7 +189,7 @@ fn a_message_that_was_read_may_be_lost_later() {
     let judge = |last: &[String]| {
         let lines = [&begun, last].concat();
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        crate::strangers::judged(Some("chat"), crate::strangers::history(&lines), Reading::usual())
+        crate::external_histories::judged(Some("chat"), crate::external_histories::history(&lines), Reading::usual())
             .0
     };
     let lost = [read("history!", 0, one), read("history!", 1, "")].concat();

@@ -110,7 +110,7 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 #[test]
-fn stamps_are_judged_by_the_definition() {
+fn timestamp_verdicts_match_the_definition() {
     let mut counts = [0, 0];
     for seed in seeds(4_000) {
         let has_vectors = seed % 4 > 1;
@@ -129,7 +129,7 @@ fn stamps_are_judged_by_the_definition() {
 }
 
 #[test]
-fn only_vectors_tell_what_is_concurrent() {
+fn only_vector_clocks_detect_concurrency() {
     let count = |seed: u64| {
         let outcome = clocks::check(&any(seed));
         outcome.result.get("concurrent-count").and_then(Value::as_int).unwrap()
@@ -139,7 +139,7 @@ fn only_vectors_tell_what_is_concurrent() {
 }
 
 #[test]
-fn a_letter_must_be_in_a_diary_and_come_from_somebody() {
+fn message_must_be_logged_and_have_a_sender() {
     let judged = |diary: &str| {
         let lines = [
             "0 invoke post {:to \"n1\" :letter 7}",
@@ -149,8 +149,8 @@ fn a_letter_must_be_in_a_diary_and_come_from_somebody() {
             "1 invoke diary! nil",
             "1 ok diary! [[\"got\" 7 5]]",
         ];
-        let history = crate::strangers::history(&lines);
-        crate::strangers::judged(Some("clocks"), history, crate::metamorphic::reading()).0
+        let history = crate::external_histories::history(&lines);
+        crate::external_histories::judged(Some("clocks"), history, crate::metamorphic::reading()).0
     };
     assert_eq!(judged("[\"sent\" 7 4]"), "clocks held");
     assert_eq!(judged("[\"sent\" 7 5]"), "clocks broken effect-before-cause");

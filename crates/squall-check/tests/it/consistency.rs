@@ -48,7 +48,7 @@ fn weakest_models_ruled_out() {
 }
 
 #[test]
-fn what_read_committed_prohibits() {
+fn anomalies_prohibited_by_read_committed() {
     let expected: BTreeSet<&str> = "G0 G1 G1a G1b G1c dirty-update future-read incompatible-order \
          duplicate-elements cyclic-versions PL-1-cycle-exists PL-2-cycle-exists thin-air-read"
         .split_whitespace()
@@ -58,7 +58,7 @@ fn what_read_committed_prohibits() {
 }
 
 #[test]
-fn the_strongest_that_are_left() {
+fn strongest_models_not_ruled_out() {
     let told = |anomalies: &[&str]| {
         let (models, others) = not_ruled_out(anomalies.iter().copied());
         (models.iter().map(|model| model.friendly()).collect::<Vec<_>>(), others)
@@ -72,7 +72,7 @@ fn the_strongest_that_are_left() {
 }
 
 #[test]
-fn the_relations_are_orders() {
+fn relations_are_partial_orders() {
     for a in Model::all() {
         assert_eq!(Model::named(a.canonical()), Some(a));
         assert_eq!(Model::named(a.friendly()), Some(a));
@@ -95,7 +95,7 @@ fn the_relations_are_orders() {
 
 /// Evidence for a model also supports all weaker models, whichever anomalies were found.
 #[test]
-fn what_backs_a_model_backs_weaker_ones() {
+fn evidence_for_a_model_supports_weaker_models() {
     let mut doubtful_count = 0;
     for class in ANOMALIES {
         let out = ruled_out([class.name]);

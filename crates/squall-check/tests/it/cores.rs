@@ -11,7 +11,7 @@ use crate::generate::{Shape, register};
 use crate::logs;
 use crate::metamorphic::{choices, families, reading, serial};
 use crate::simulated::{Chance, owner_mutex};
-use crate::told::one_by_one;
+use crate::diagnostics::one_by_one;
 
 /// Number of histories per family.
 const HISTORIES: u64 = 1_000;
@@ -85,7 +85,7 @@ fn breaks(checker: &Checker, history: &History) -> Vec<Anomaly> {
 }
 
 #[test]
-fn a_right_history_stays_right_without_what_belongs_together() {
+fn removing_dependent_groups_keeps_a_history_valid() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);
         let mut left_count = 0;
@@ -109,7 +109,7 @@ fn a_right_history_stays_right_without_what_belongs_together() {
 }
 
 #[test]
-fn a_core_is_broken_in_the_same_way_and_nothing_can_be_left_out() {
+fn core_is_minimal_and_shows_the_same_anomaly() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);
         let mut cores_count = 0;
@@ -183,7 +183,7 @@ fn a_long_history_takes_few_trials() {
 /// No read is needed to prove that a compare-and-set failed although its expected value was
 /// present.
 #[test]
-fn a_wrong_refusal_needs_two_operations() {
+fn wrongly_failed_cas_needs_two_operations() {
     let text = "{:process 0 :type :invoke :f :write :value 1}
          {:process 0 :type :ok :f :write :value 1}
          {:process 1 :type :invoke :f :read :value nil}
@@ -202,7 +202,7 @@ fn a_wrong_refusal_needs_two_operations() {
 /// An operation with an unknown outcome may have found the value that it expected, even if the only
 /// recorded attempt to write that value failed.
 #[test]
-fn what_was_refused_says_nothing_of_what_is_unknown() {
+fn failed_cas_does_not_constrain_unknown_operations() {
     let text = "{:process 0 :type :invoke :f :cas :value [2 0]}
          {:process 0 :type :fail :f :cas :value [2 0]}
          {:process 1 :type :invoke :f :cas :value [0 1]}
@@ -218,7 +218,7 @@ fn what_was_refused_says_nothing_of_what_is_unknown() {
 
 /// A poll may skip messages only in a history with a subscription.
 #[test]
-fn polls_leave_with_the_last_subscription() {
+fn polls_are_removed_with_the_last_subscription() {
     let history = one_by_one(&[
         "0 send [[:send :k 1]] -> [[:send :k [0 1]]]",
         "0 send [[:send :k 2]] -> [[:send :k [1 2]]]",
@@ -239,7 +239,7 @@ fn polls_leave_with_the_last_subscription() {
 
 /// The core of a read of a value that was never written needs at most two operations.
 #[test]
-fn no_part_of_a_core_of_an_impossible_read_is_as_broken() {
+fn core_of_an_impossible_read_is_minimal() {
     let checker = checkers::find("register").expect("a name");
     let mut counts = [0, 0];
     for (seed, failed_cas) in (0..10_000).zip([FailedCas::Drop, FailedCas::Observe].iter().cycle())

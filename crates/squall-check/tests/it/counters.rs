@@ -126,7 +126,7 @@ proptest! {
     })]
 
     #[test]
-    fn counters_are_judged_as_the_rules_say(mut ops in ops(), is_right in any::<bool>()) {
+    fn counters_are_checked_according_to_the_rules(mut ops in ops(), is_right in any::<bool>()) {
         if is_right {
             // Half of the histories end with a read of the correct sum.
             let sum = *acceptable(&ops, u8::MAX).last().expect("there is one");
@@ -174,7 +174,7 @@ fn adds(deltas: &[(i64, Kind)], last: i64) -> Outcome {
 }
 
 #[test]
-fn the_example_of_the_documentation_of_maelstrom() {
+fn maelstrom_documentation_example() {
     let uncertain = [5, -1, -1].map(|delta| (delta, Kind::Info));
     let deltas = [&[(10, Kind::Ok)][..], &uncertain].concat();
     let acceptable = |last| adds(&deltas, last).result.get("acceptable").map(Value::to_edn);
@@ -225,7 +225,7 @@ fn balances(reads: &[&str], options: &bank::Options) -> Outcome {
 }
 
 #[test]
-fn the_total_of_a_bank_stays() {
+fn bank_total_must_stay_constant() {
     let usual = bank::Options::default();
     for (reads, class) in [
         (&["{0 5, 1 5}", "{0 3, 1 7}"][..], None),
@@ -251,7 +251,7 @@ fn the_total_of_a_bank_stays() {
 
 /// Hundreds of distinct large amounts have too many subset sums to enumerate quickly.
 #[test]
-fn too_many_sums_are_not_worked_out() {
+fn too_many_sums_are_not_enumerated() {
     let uncertain: Vec<(i64, Kind)> = (1..200).map(|at| (at * 5_000, Kind::Info)).collect();
     assert_eq!(adds(&uncertain, 50_000).verdict, Verdict::Unknown);
     assert_eq!(adds(&uncertain, 50_001).verdict, Verdict::Broken);

@@ -4,7 +4,7 @@ use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::simulated::Chance;
-use crate::strangers;
+use crate::external_histories;
 
 /// Generates a history in which two nodes follow a series of leaders. With an odd seed, some
 /// responses may be wrong.
@@ -30,7 +30,7 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 #[test]
-fn each_promise_of_an_election_is_judged() {
+fn each_election_guarantee_is_checked() {
     for (told, verdict) in [
         ("0 3 a, 1 3 a, 0! 3 a, 1! 3 a", "held"),
         // A lagging node may still follow the previous leader.
@@ -54,7 +54,7 @@ fn each_promise_of_an_election_is_judged() {
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         let judged =
-            strangers::judged(Some("election"), strangers::history(&lines), Reading::usual());
+            external_histories::judged(Some("election"), external_histories::history(&lines), Reading::usual());
         assert_eq!(judged.0, format!("election {verdict}"), "{told}");
     }
 }

@@ -86,12 +86,12 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn right_stores_are_not_blamed(steps in steps(14)) {
+    fn correct_stores_are_accepted(steps in steps(14)) {
         agrees(&steps, true)?;
     }
 
     #[test]
-    fn wrong_histories_are_found(steps in steps(14)) {
+    fn invalid_histories_are_rejected(steps in steps(14)) {
         agrees(&steps, false)?;
     }
 
@@ -107,7 +107,7 @@ proptest! {
     }
 
     #[test]
-    fn classes_are_those_of_all_cycles(steps in steps(18)) {
+    fn classes_are_confirmed_by_enumerating_all_cycles(steps in steps(18)) {
         classes_agree(&history(&steps, 8, false))?;
     }
 }
@@ -138,7 +138,7 @@ proptest! {
     #![proptest_config(cases(100))]
 
     #[test]
-    fn a_small_budget_is_never_wrong(steps in steps(18), steps_max in 0..40_u64) {
+    fn small_budget_never_gives_a_wrong_verdict(steps in steps(18), steps_max in 0..40_u64) {
         let history = history(&steps, 8, false);
         for name in ["strict-serializable", "consistent-view", "snapshot-isolation"] {
             let whole = Options::models([model(name)]);

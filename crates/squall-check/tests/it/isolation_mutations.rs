@@ -180,7 +180,7 @@ fn orders<T: Copy>(all: &[T]) -> Vec<Vec<T>> {
 }
 
 #[test]
-fn each_class_is_named() {
+fn each_anomaly_class_is_reported() {
     let in_all_orders = |(txns, named, weakest): &Case| {
         orders(txns).into_iter().map(move |txns| (txns, *named, *weakest)).collect::<Vec<_>>()
     };
@@ -202,7 +202,7 @@ fn tainted(anomalies: &Value, name: &str) -> bool {
 }
 
 #[test]
-fn what_failed_must_not_be_seen() {
+fn failed_appends_must_not_be_visible() {
     let history = serial(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 2]]"),
@@ -226,7 +226,7 @@ fn what_failed_must_not_be_seen() {
 }
 
 #[test]
-fn older_snapshots_by_process_and_by_time() {
+fn stale_snapshots_violate_session_and_real_time_order() {
     for (reader, model, class, title) in [
         (
             0,
@@ -272,7 +272,7 @@ fn older_snapshots_by_process_and_by_time() {
 
 /// Each explanation must also be accurate for read-only transactions.
 #[test]
-fn what_is_said_of_a_circle() {
+fn cycle_explanations_are_accurate() {
     let one_by_one = |txns: &[&str]| {
         serial(&(0..).zip(txns).map(|(client, txn)| (client, Kind::Ok, *txn)).collect::<Vec<_>>())
     };
@@ -331,7 +331,7 @@ fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
 
 /// A client reads an element that it appends later, in a transaction with an unknown outcome.
 #[test]
-fn a_session_that_reads_its_own_future() {
+fn session_reading_its_own_future_is_detected() {
     let history = serial(&[
         (0, Kind::Ok, "[[:r :x [1]]]"),
         (0, Kind::Info, "[[:append :x 1]]"),
@@ -343,7 +343,7 @@ fn a_session_that_reads_its_own_future() {
 }
 
 #[test]
-fn what_cannot_be_decided() {
+fn undecidable_histories() {
     // No real-time order explains the read, but the missing element has no unique writer.
     let twice = serial(&[
         (0, Kind::Ok, "[[:append :x 1]]"),
@@ -412,7 +412,7 @@ fn malformed_transactions() {
 /// A cycle that depends on a key with contradictory reads is reported, but is not a violation on
 /// its own.
 #[test]
-fn tainted_cycles_are_no_proof() {
+fn tainted_cycles_are_not_violations() {
     let history = together(&[
         "[[:append :x 1] [:append :y 1]]",
         "[[:append :x 2] [:append :y 2]]",
@@ -427,7 +427,7 @@ fn tainted_cycles_are_no_proof() {
 
 /// Mutates one read in an otherwise valid history.
 #[test]
-fn random_reads_that_miss_their_last_element() {
+fn dropping_the_last_element_of_a_read_is_detected() {
     let mut runner = TestRunner::deterministic();
     let (mut changed_count, mut lucky_count) = (0, 0);
     for _ in 0..600 {
@@ -463,7 +463,7 @@ fn random_reads_that_miss_their_last_element() {
 
 /// Elle's examples record each transaction's completion, but not its invocation.
 #[test]
-fn histories_of_completions_only() {
+fn histories_without_invocations() {
     let good = [(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")];
     let failed = [(0, Kind::Fail, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")];
     let circle = [
@@ -531,7 +531,7 @@ const DOUBTFUL: &[Doubtful] = &[
 /// If a model prohibits more than the checker detects, a possible violation is never reported as
 /// `held`. The models suggested instead must be decidable.
 #[test]
-fn what_nobody_looks_for_is_not_held() {
+fn unchecked_anomalies_prevent_a_held_verdict() {
     for (txns, doubtful, held) in DOUBTFUL {
         let history = together(txns);
         for model in held.split_whitespace() {
@@ -563,7 +563,7 @@ fn what_nobody_looks_for_is_not_held() {
 
 /// Without a model, there is no guarantee to violate or to uphold.
 #[test]
-fn without_a_model_nothing_is_held() {
+fn verdict_is_never_held_without_a_model() {
     let history = serial(&[(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")]);
     let outcome = list_append(&history, &Options::models([]));
     assert_eq!(outcome.verdict, Verdict::NotExercised);
@@ -575,7 +575,7 @@ fn without_a_model_nothing_is_held() {
 }
 
 #[test]
-fn what_the_result_has() {
+fn result_has_the_expected_fields() {
     let keys = |txns: &[Txn<'_>]| {
         let outcome = judge(&serial(txns), "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Held);
@@ -599,7 +599,7 @@ fn what_the_result_has() {
 
 /// A cycle of three transactions comes first, but one of them forms a shorter cycle with a fourth.
 #[test]
-fn the_shortest_circle_is_told() {
+fn shortest_cycle_is_reported() {
     let outcome = judge(
         &together(&[
             "[[:append :x 1] [:r :z [1]]]",
@@ -615,7 +615,7 @@ fn the_shortest_circle_is_told() {
 
 /// Reading a failed transaction's appends is an anomaly, whatever their order.
 #[test]
-fn the_order_of_what_failed_says_nothing() {
+fn order_of_failed_appends_is_ignored() {
     let history = serial(&[
         (0, Kind::Fail, "[[:append :x 1] [:append :x 2]]"),
         (1, Kind::Ok, "[[:r :x [2 1]]]"),

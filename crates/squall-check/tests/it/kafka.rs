@@ -352,7 +352,7 @@ fn polls_of(calls: &mut [Call]) -> impl Iterator<Item = &mut Vec<Move>> {
 }
 
 #[test]
-fn a_message_removed_from_all_polls() {
+fn message_missing_from_all_polls_is_a_lost_write() {
     is_named("lost-write", |calls, chance| {
         // Avoid the key's last message, whose loss would be undetectable.
         let last = |key: i64| {
@@ -373,7 +373,7 @@ fn a_message_removed_from_all_polls() {
 }
 
 #[test]
-fn an_offset_that_moved() {
+fn changed_offset_is_a_duplicate() {
     is_named("duplicate", |calls, chance| {
         let message = polled(calls, chance)?;
         let mop = polls_of(calls).find(|mop| mop.iter().any(|step| is(step, &message)))?;
@@ -384,7 +384,7 @@ fn an_offset_that_moved() {
 }
 
 #[test]
-fn an_offset_used_again() {
+fn reused_offset_is_inconsistent() {
     is_named("inconsistent-offsets", |calls, chance| {
         let (one, other) = (0..20).find_map(|_| {
             let (one, other) = (polled(calls, chance)?, polled(calls, chance)?);
@@ -398,7 +398,7 @@ fn an_offset_used_again() {
 }
 
 #[test]
-fn a_poll_repeated() {
+fn repeated_poll_is_nonmonotonic() {
     is_named("nonmonotonic-poll", |calls, chance| {
         // Repeat a polled message in the process's next poll of the same key.
         let polls: Vec<(usize, Move)> = (0..calls.len())
@@ -425,7 +425,7 @@ fn a_poll_repeated() {
 }
 
 #[test]
-fn a_poll_in_another_order() {
+fn reordered_poll_is_internally_nonmonotonic() {
     is_named("int-nonmonotonic-poll", |calls, chance| {
         let pairs = |mop: &Vec<Move>| mop.windows(2).any(|pair| pair[0].key == pair[1].key);
         let mut mops: Vec<_> = polls_of(calls).filter(|mop| pairs(mop)).collect();
@@ -438,7 +438,7 @@ fn a_poll_in_another_order() {
 }
 
 #[test]
-fn a_send_that_failed_and_was_polled() {
+fn polling_a_failed_send_is_g1a() {
     is_named("G1a", |calls, chance| {
         let message = polled(calls, chance)?;
         let writer = calls.iter_mut().find(|call| call.sends().any(|step| is(step, &message)))?;
@@ -448,7 +448,7 @@ fn a_send_that_failed_and_was_polled() {
 }
 
 #[test]
-fn two_sends_of_a_process_reversed() {
+fn reversed_sends_are_nonmonotonic() {
     is_named("nonmonotonic-send", |calls, _| {
         let is_send = |at: &usize| calls[*at].kind == Kind::Ok && calls[*at].sends().count() == 1;
         let sends: Vec<usize> = (0..calls.len()).filter(is_send).collect();

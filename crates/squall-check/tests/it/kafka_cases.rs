@@ -175,7 +175,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
-fn each_class_is_told_with_client_key_offset_and_value() {
+fn each_class_is_reported_with_client_key_offset_and_value() {
     for (rows, class, title) in CASES {
         let outcome = with(rows);
         assert_eq!(outcome.verdict, Verdict::Broken, "{class}");
@@ -189,7 +189,7 @@ fn each_class_is_told_with_client_key_offset_and_value() {
 
 /// Operations still in flight may have polled the missing message or committed a lower offset.
 #[test]
-fn a_run_that_was_cut_off_may_have_gone_on() {
+fn truncated_run_excuses_missing_messages() {
     for (rows, class, _) in CASES {
         let mut history = serial(&[&SENT[..], rows].concat());
         history.cut_off();
@@ -202,7 +202,7 @@ fn a_run_that_was_cut_off_may_have_gone_on() {
 }
 
 #[test]
-fn two_that_polled_each_others_messages() {
+fn transactions_polling_each_other_form_a_cycle() {
     let mut history = History::default();
     for (kind, rows) in [
         (Kind::Invoke, ["[[:send :x 1] [:poll]]", "[[:send :y 2] [:poll]]"]),
@@ -232,7 +232,7 @@ fn two_that_polled_each_others_messages() {
 }
 
 #[test]
-fn what_is_told_and_not_broken() {
+fn allowed_anomalies_are_reported_but_not_violations() {
     // Another client's send falls between the two sends of a transaction.
     let outcome = with(&[
         (1, Kind::Ok, "txn", "[[:send :x 4] [:send :x 6]]", "[[:send :x [7 4]] [:send :x [9 6]]]"),
@@ -270,7 +270,7 @@ fn what_is_told_and_not_broken() {
 }
 
 #[test]
-fn what_breaks_the_promise_is_told_first() {
+fn violations_are_listed_first() {
     let outcome = with(&[(0, Kind::Ok, "send", "[[:send :x 4]]", "[[:send :x [2 4]]]")]);
     // Without a final phase, an unpolled message is not a violation.
     assert_eq!(names(&outcome), ["nonmonotonic-send", "unseen"]);
@@ -279,7 +279,7 @@ fn what_breaks_the_promise_is_told_first() {
 }
 
 #[test]
-fn who_goes_back_to_the_beginning_or_changes_keys_begins_again() {
+fn seek_or_reassignment_resets_the_position() {
     let again = "[[:poll {:x [[0 1] [5 2]]}]]";
     for (assign, answered, seeks, is_right) in [
         ("[:x]", again, true, true),
@@ -360,7 +360,7 @@ fn the_last_commit_is_blamed() {
 }
 
 #[test]
-fn what_nobody_polled_counts_if_there_is_a_final_phase() {
+fn unpolled_messages_count_only_with_a_final_phase() {
     let rows = [&SENT[..], &[poll(1, "[[:poll {:x [[0 1]]}]]")]].concat();
     let mut history = serial(&rows);
     let outcome = check(&history, &Options::default());
@@ -377,7 +377,7 @@ fn what_nobody_polled_counts_if_there_is_a_final_phase() {
 }
 
 #[test]
-fn figures_and_histories_that_do_not_decide() {
+fn metrics_and_inconclusive_histories() {
     // The consumer lags by 2 seconds: from the completion of the second send to the start of its
     // poll.
     let rows = [
@@ -428,7 +428,7 @@ fn a_log_is_recognised() {
 }
 
 #[test]
-fn steps_of_another_shape_are_told() {
+fn malformed_micro_operations_are_reported() {
     for text in ["[[:frob :x 1]]", "[[:frob {:x [[0 1]]}]]", "[[:frob]]", "[[:poll 3]]", "7"] {
         let outcome = with(&[poll(1, ALL), (1, Kind::Ok, "txn", text, text)]);
         let codes: Vec<_> = outcome.problems.iter().map(|problem| problem.code).collect();
@@ -438,7 +438,7 @@ fn steps_of_another_shape_are_told() {
 }
 
 #[test]
-fn what_was_skipped_is_listed() {
+fn skipped_messages_are_listed() {
     let outcome =
         with(&[poll(1, ALL), poll(2, "[[:poll {:x [[0 1]]}]]"), poll(2, "[[:poll {:x [[6 3]]}]]")]);
     let skip = outcome.anomalies.iter().find(|found| found.class.name == "poll-skip");

@@ -28,7 +28,7 @@ fn assert_judged(events: &str, name: &str, verdict: Verdict) {
 }
 
 #[test]
-fn keys_are_seen_although_some_events_have_none() {
+fn keys_are_detected_even_if_some_events_omit_them() {
     let two = "0 invoke write [1 5]; 0 ok write [1 5]; 0 invoke write [2 6]; 0 ok write [2 6];
                1 invoke read [1 nil]; 1 ok read [1 5]";
     for last in [
@@ -57,7 +57,7 @@ fn a_lock_may_be_named_by_the_whole_value() {
 }
 
 #[test]
-fn each_key_has_a_set_a_counter_and_a_bank_of_its_own() {
+fn each_key_has_its_own_set_counter_or_bank() {
     let set = |last| {
         format!(
             "0 invoke add [1 5]; 0 ok add [1 5]; 0 invoke add [2 6]; 0 ok add [2 6];
@@ -93,7 +93,7 @@ fn each_key_has_a_set_a_counter_and_a_bank_of_its_own() {
 }
 
 #[test]
-fn without_any_key_there_is_a_reason() {
+fn empty_keyed_history_gives_a_reason() {
     let keyed = Reading { is_keyed: Some(true), ..Reading::usual() };
     for name in ["set-full", "counter", "g-counter", "bank"] {
         let checker = checkers::find(name).expect("a name");
@@ -103,7 +103,7 @@ fn without_any_key_there_is_a_reason() {
 }
 
 #[test]
-fn a_completion_without_a_value_repeats_what_was_asked() {
+fn completion_without_a_value_inherits_the_argument() {
     for (f, asked, reads, name) in [
         ("write", "5", "1 invoke read nil; 1 ok read 5", "register"),
         ("cas", "[nil 5]", "1 invoke read nil; 1 ok read 5", "register"),
@@ -118,7 +118,7 @@ fn a_completion_without_a_value_repeats_what_was_asked() {
 }
 
 #[test]
-fn an_add_beside_the_last_reads_may_come_after_them() {
+fn add_concurrent_with_final_reads_may_follow_them() {
     let reads = |first, second| {
         format!(
             "0 invoke add 5; 1 invoke read! nil; 1 ok read! {first}; 2 invoke read! nil;
@@ -130,13 +130,13 @@ fn an_add_beside_the_last_reads_may_come_after_them() {
 }
 
 #[test]
-fn one_read_of_a_bank_is_compared_with_nothing() {
+fn single_bank_read_is_not_exercised() {
     let read = "0 invoke transfer {}; 0 ok transfer {}; 0 invoke read nil; 0 ok read {0 10, 1 90}";
     assert_judged(read, "bank", Verdict::NotExercised);
 }
 
 #[test]
-fn every_object_is_recognised_by_what_only_it_can_do() {
+fn every_object_is_recognised_by_its_unique_functions() {
     for (events, name) in [
         ("0 invoke remove 1; 0 ok remove [1 false]", "set"),
         ("0 invoke delete [x nil]; 0 ok delete [x false]", "kv-delete"),
@@ -150,7 +150,7 @@ fn every_object_is_recognised_by_what_only_it_can_do() {
 
 /// Uses enough operations to be checked on several threads.
 #[test]
-fn what_is_said_of_many_keys_does_not_depend_on_threads() {
+fn multi_key_result_does_not_depend_on_threads() {
     let mut history = History::default();
     for round in 0..600 {
         for key in 0..80 {

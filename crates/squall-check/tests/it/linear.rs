@@ -186,7 +186,7 @@ proptest! {
 
     /// Uses only two processes, with more operations each.
     #[test]
-    fn agrees_with_brute_force_on_longer_ones(steps in steps(2, 40), lies in any::<bool>()) {
+    fn agrees_with_brute_force_on_longer_histories(steps in steps(2, 40), lies in any::<bool>()) {
         let shape = Shape { unique: false, keys: 1, ops_max: 14, lies };
         agree(&register(&steps, shape), false)?;
     }
@@ -254,7 +254,7 @@ fn judged(text: &str, options: &Options) -> Outcome {
 /// Thirty writes have unknown outcomes. Each value is read later, so its write must precede that
 /// read.
 #[test]
-fn unknown_writes_that_were_read_cost_little() {
+fn observed_unknown_writes_are_cheap() {
     let mut text = String::new();
     for value in 0..30 {
         text.push_str(&format!("{{:process {value} :type :invoke :f :write :value {value}}}"));
@@ -273,7 +273,7 @@ fn unknown_writes_that_were_read_cost_little() {
 
 /// A write without a key may have affected any key, unless it failed.
 #[test]
-fn a_write_without_a_key() {
+fn write_without_a_key_may_affect_any_key() {
     let with = |last: &str| {
         let text = format!(
             "{{:process 0 :type :invoke :f :write :value [1 5]}}

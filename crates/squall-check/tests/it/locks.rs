@@ -129,7 +129,7 @@ fn is_named(class: &str, change: impl Fn(&mut History, &mut Chance) -> Option<()
 }
 
 #[test]
-fn holds_that_overlap_and_tokens_that_fall() {
+fn overlapping_holds_and_decreasing_tokens_are_detected() {
     is_named("mutual-exclusion", |history, _| {
         // Make the release between two acquisitions fail.
         let ops = history.operations().list;
@@ -172,7 +172,7 @@ fn serial(rows: &[(i64, Kind, &'static str, Value)]) -> History {
 }
 
 #[test]
-fn what_each_case_is_called() {
+fn each_violation_has_the_expected_class_and_title() {
     let (ok, info) = (Kind::Ok, Kind::Info);
     let acquire = |client, token: i64| (client, ok, "acquire", Value::Int(token));
     let release = |client, kind| (client, kind, "release", Value::Nil);

@@ -36,7 +36,7 @@ fn each_that_held(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event
 }
 
 #[test]
-fn a_log_that_was_cut_at_its_front_is_not_broken() {
+fn truncated_start_does_not_break_a_history() {
     each_that_held(|_, whole, judge| {
         for begin in 1..whole.events.len() {
             judge(&whole.events[begin..], &format!("from event {begin} on"));
@@ -45,7 +45,7 @@ fn a_log_that_was_cut_at_its_front_is_not_broken() {
 }
 
 #[test]
-fn a_log_without_one_of_its_invocations_is_not_broken() {
+fn missing_invocation_does_not_break_a_history() {
     each_that_held(|_, whole, judge| {
         for lost in 0..whole.events.len() {
             if whole.events[lost].kind == Kind::Invoke {
@@ -58,7 +58,7 @@ fn a_log_without_one_of_its_invocations_is_not_broken() {
 }
 
 #[test]
-fn clients_under_one_name_do_not_make_a_run_broken() {
+fn shared_client_name_does_not_break_a_history() {
     each_that_held(|name, whole, judge| {
         // The other checkers depend on which client performed each operation.
         if !["register", "kv", "fifo", "list-append", "rw-register", "counter"].contains(&name) {
@@ -79,7 +79,7 @@ fn outcome(checker: &str, text: &str) -> squall_check::Outcome {
 }
 
 #[test]
-fn what_was_answered_is_enough_to_explain_a_read() {
+fn completion_alone_can_explain_a_read() {
     let read = "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value ";
     for (checker, stray, read, value) in [
         ("register", ":f :write :value 3", read, "3"),
@@ -107,7 +107,7 @@ fn what_was_answered_is_enough_to_explain_a_read() {
 
 /// A self-contradictory history is broken even if its beginning is missing.
 #[test]
-fn a_log_that_was_cut_may_still_be_broken() {
+fn truncated_history_may_still_be_broken() {
     let id = |process| format!("{{:process {process} :type :ok :f :generate :value 7}}");
     let twice = outcome("unique-ids", &(id(0) + &id(1)));
     assert_eq!((twice.verdict, twice.anomalies[0].class.name), (Verdict::Broken, "duplicate-id"));

@@ -2,27 +2,27 @@
 
 mod arbitrary;
 
-mod changed;
+mod injected_anomalies;
 
 mod clocks;
-mod coarse;
+mod coarse_clocks;
 mod consistency;
 mod cores;
 
 mod elections;
 mod every;
 
-mod explained;
+mod explanations;
 
-mod forms;
+mod formats;
 
-mod guesses;
+mod inference;
 
 mod counters;
 
 mod generate;
 
-mod inside;
+mod internals;
 
 #[allow(dead_code, reason = "the tests need less than the checkers")]
 #[path = "../../src/intern.rs"]
@@ -32,7 +32,7 @@ mod isolation;
 
 mod isolation_mutations;
 
-mod isolation_unchanged;
+mod isolation_metamorphic;
 mod kafka;
 
 mod kafka_cases;
@@ -53,18 +53,18 @@ mod mutations;
 
 mod objects;
 
-mod open_orders;
+mod ambiguous_orders;
 
-mod people;
-mod people_answers;
-mod people_fields;
+mod user_histories;
+mod user_responses;
+mod user_fields;
 
 mod chats;
 mod placements;
 mod presences;
 mod queues;
 
-mod real;
+mod real_histories;
 
 mod register_mutations;
 
@@ -75,19 +75,19 @@ mod rules;
 mod sessions;
 
 mod sets;
-mod shapes;
+mod malformed;
 
 mod simulated;
 
-mod small;
+mod simple_checkers;
 
 mod special;
 
 mod stores;
-mod strangers;
+mod external_histories;
 
-mod told;
+mod diagnostics;
 
-mod transaction_forms;
+mod transaction_formats;
 
 mod transactions;

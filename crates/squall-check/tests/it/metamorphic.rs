@@ -627,7 +627,7 @@ fn judge(family: &Family) {
 }
 
 #[test]
-fn what_must_not_change_the_verdict_and_what_may_only_help() {
+fn every_checker_satisfies_the_metamorphic_relations() {
     let families = families();
     for checker in CHECKERS {
         let family = families.iter().find(|family| family.name == checker.name);

@@ -80,7 +80,7 @@ fn stale_reads() {
 }
 
 #[test]
-fn reads_before_the_write() {
+fn future_reads() {
     each_is_named("future-read", |history| {
         let ops = history.operations().list;
         let early = ops.iter().filter(is_ok("read")).find_map(|read| {
@@ -94,7 +94,7 @@ fn reads_before_the_write() {
 }
 
 #[test]
-fn reads_of_nothing_and_of_what_was_refused() {
+fn thin_air_and_aborted_reads() {
     each_is_named("thin-air-read", |history| {
         let place =
             history.operations().list.iter().find(is_ok("read")).and_then(|read| read.end)?;
@@ -110,7 +110,7 @@ fn reads_of_nothing_and_of_what_was_refused() {
 }
 
 #[test]
-fn compare_and_sets_that_must_not_win() {
+fn impossible_cas_successes() {
     // The compare-and-set expects a value that was never written.
     each_is_named("thin-air-read", |history| {
         let ops = history.operations().list;
@@ -141,7 +141,7 @@ fn compare_and_sets_that_must_not_win() {
 }
 
 #[test]
-fn the_first_impossible_read_is_named() {
+fn first_impossible_read_is_reported() {
     let text = "{:type :invoke :process 0 :f :read} {:type :invoke :process 1 :f :read}
                 {:type :ok :process 1 :f :read :value 8} {:type :ok :process 0 :f :read :value 9}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
@@ -150,7 +150,7 @@ fn the_first_impossible_read_is_named() {
 }
 
 #[test]
-fn a_refusal_explains_reads_of_its_key_only() {
+fn failed_write_explains_only_reads_of_its_key() {
     let text = "{:type :invoke :process 0 :f :write :value [nil 8]}
         {:type :fail :process 0 :f :write :value [nil 8]}
         {:type :invoke :process 1 :f :read :value [nil nil]}
@@ -167,7 +167,7 @@ fn a_refusal_explains_reads_of_its_key_only() {
 }
 
 #[test]
-fn a_reply_to_another_request() {
+fn mismatched_response_is_a_violation() {
     let text =
         "{:type :invoke :process 0 :f :write :value 1} {:type :ok :process 0 :f :write :value 2}
                 {:type :invoke :process 0 :f :read} {:type :ok :process 0 :f :read :value 2}";
@@ -240,7 +240,7 @@ proptest! {
     #![proptest_config(cases(100))]
 
     #[test]
-    fn what_must_not_change_the_verdict(steps in steps(4, 40), unique in any::<bool>()) {
+    fn equivalent_histories_get_the_same_verdict(steps in steps(4, 40), unique in any::<bool>()) {
         let shape = Shape { unique, keys: 1, ops_max: 16, lies: true };
         let history = register(&steps, shape);
         let verdict = check(&history, &options()).verdict;
@@ -263,7 +263,7 @@ proptest! {
 
     /// Making an outcome unknown never breaks a valid history.
     #[test]
-    fn unknown_results_only_help(steps in steps(4, 40), which in any::<prop::sample::Index>()) {
+    fn unknown_outcomes_never_break_a_history(steps in steps(4, 40), which in any::<prop::sample::Index>()) {
         let shape = Shape { unique: false, keys: 1, ops_max: 16, lies: true };
         let history = register(&steps, shape);
         prop_assume!(!history.events.is_empty());
@@ -300,7 +300,7 @@ fn hard(writes: i64) -> History {
 }
 
 #[test]
-fn a_budget_that_is_used_up() {
+fn exhausted_budget_gives_unknown() {
     for (steps_max, memo_bytes_max, code) in
         [(1000, 512 << 20, "budget-steps"), (u64::MAX, 1 << 20, "budget-memory")]
     {
@@ -319,7 +319,7 @@ fn a_budget_that_is_used_up() {
 }
 
 #[test]
-fn events_that_do_not_fit_together() {
+fn inconsistent_events_give_unknown() {
     let read = |text: &str| edn::read(text.as_bytes()).expect("a history").history;
     let open_twice = read(
         "{:type :invoke :process 0 :f :write :value 1} {:type :invoke :process 0 :f :read}
@@ -374,7 +374,7 @@ fn the_result_of_a_broken_key() {
 
 /// Checks which clients are reported when too many compare-and-sets replace the same value.
 #[test]
-fn clients_that_take_one_value_are_named() {
+fn clients_replacing_the_same_value_are_reported() {
     let write =
         "{:process 0 :type :invoke :f :write :value 2} {:process 0 :type :ok :f :write :value 2}";
     let cas = |process: i64, new: i64, end: &str| {

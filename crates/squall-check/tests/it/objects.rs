@@ -107,18 +107,18 @@ fn multi_registers() {
 }
 
 #[test]
-fn texts_by_key() {
+fn kv_stores() {
     agree("kv", &specs::Kv::default(), &simulated::kv());
 }
 
 #[test]
-fn texts_whose_words_tell_who_wrote_them() {
+fn kv_stores_with_unique_words() {
     agree("kv", &specs::Kv::default(), &simulated::kv_of_unique_words());
 }
 
 /// Equal strings are the same state, regardless of how they were built or hashed.
 #[test]
-fn a_text_is_one_state() {
+fn equal_strings_are_the_same_state() {
     let kv = specs::Kv::default();
     let process = Process::Client(0);
     let after = |state: u32, f: &str, text: &str| {
@@ -143,7 +143,7 @@ fn a_text_is_one_state() {
 }
 
 #[test]
-fn values_by_key_that_come_and_go() {
+fn kv_stores_with_deletes() {
     agree("kv-delete", &specs::KvDelete, &simulated::kv_delete());
 }
 
@@ -153,7 +153,7 @@ fn sets() {
 }
 
 #[test]
-fn sets_that_grow() {
+fn grow_only_sets() {
     agree("set", &specs::Set, &simulated::grow_only_set());
 }
 
@@ -168,7 +168,7 @@ fn queues() {
 }
 
 #[test]
-fn queues_of_different_values() {
+fn queues_with_unique_values() {
     agree("fifo", &specs::Fifo, &simulated::fifo(true));
 }
 
@@ -183,22 +183,22 @@ fn mutexes_with_an_owner() {
 }
 
 #[test]
-fn mutexes_that_are_taken_twice() {
+fn reentrant_mutexes() {
     agree("reentrant", &specs::Reentrant { limit: 2 }, &simulated::owner_mutex(2));
 }
 
 #[test]
-fn mutexes_with_tokens() {
+fn fenced_mutexes() {
     agree("fenced", &specs::Fenced, &simulated::fenced());
 }
 
 #[test]
-fn sources_of_ids() {
+fn id_generators() {
     agree("id-gen", &specs::IdGen, &simulated::ids());
 }
 
 #[test]
-fn sources_of_growing_numbers() {
+fn timestamp_oracles() {
     agree("tso", &specs::Tso, &simulated::numbers());
 }
 
@@ -214,7 +214,7 @@ fn transactions_on_a_map() {
 
 /// For a key that was never written, nil and the empty list are equivalent.
 #[test]
-fn a_map_that_nobody_wrote() {
+fn unwritten_key_reads_as_nil_or_empty() {
     for (txns, verdict) in [
         (["[[:r :x []] [:r :y nil]]", "[[:append :x 1] [:r :x [1]]]"], Verdict::Held),
         (["[[:w :x nil]]", "[[:r :x []]]"], Verdict::Held),
@@ -229,7 +229,7 @@ fn a_map_that_nobody_wrote() {
 
 /// An unknown name has no specification, and a history with only nemesis events exercises none.
 #[test]
-fn a_name_that_nobody_has() {
+fn unknown_spec_name_and_nemesis_only_history() {
     assert!(named("stack of pancakes").is_none());
     let nemesis = Event::new(Kind::Info, Process::NEMESIS, "start", Value::Nil);
     let history = History::new([nemesis]);
@@ -245,7 +245,7 @@ type Asked<'a> = dyn Fn(i64) -> (&'static str, Value) + 'a;
 /// Each state of a grow-only object is larger than the last. Their total size must stay within the
 /// memory limit.
 #[test]
-fn large_states_use_up_the_memory() {
+fn large_states_exhaust_the_memory_budget() {
     const CALLS: i64 = 700;
     let pair = |a: i64, b: i64| Value::list([a.into(), b.into()]);
     let both = |at: i64, f: Option<&str>| {
@@ -288,7 +288,7 @@ fn large_states_use_up_the_memory() {
 }
 
 #[test]
-fn an_answer_to_another_transaction() {
+fn mismatched_transaction_response() {
     let answered = |answer: &str| {
         let text = format!(
             "{{:type :invoke :process 0 :f :txn :value [[:w 0 1] [:r 1 nil]]}}
@@ -306,7 +306,7 @@ fn an_answer_to_another_transaction() {
 
 /// An operation with a mismatched response may not have taken effect.
 #[test]
-fn a_wrong_answer_ends_nothing() {
+fn mismatched_response_leaves_the_operation_pending() {
     let text = "{:process 0 :type :invoke :f :put :value [x 1]}
         {:process 0 :type :ok :f :put :value [x 2]}
         {:process 0 :type :invoke :f :get :value [x nil]}
@@ -318,7 +318,7 @@ fn a_wrong_answer_ends_nothing() {
 }
 
 #[test]
-fn both_who_got_an_id_are_named() {
+fn duplicate_id_report_names_both_clients() {
     let id = |process, id| {
         format!(
             "{{:process {process} :type :invoke :f :next}}

@@ -4,7 +4,7 @@ use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::simulated::Chance;
-use crate::strangers;
+use crate::external_histories;
 
 /// Places `keys` keys on three servers, then four, then three again. `place` maps a key and a
 /// server count to a server.
@@ -42,11 +42,11 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 fn said(history: History) -> String {
-    strangers::judged(Some("placement"), history, Reading::usual()).0
+    external_histories::judged(Some("placement"), history, Reading::usual()).0
 }
 
 #[test]
-fn each_promise_of_a_placement_is_judged() {
+fn each_placement_guarantee_is_checked() {
     let mut chance = Chance(1);
     let remainder = |key, count| Chance(key).below(count);
     assert_eq!(said(history(400, remainder)), "placement broken too-many-moved");
@@ -56,7 +56,7 @@ fn each_promise_of_a_placement_is_judged() {
 }
 
 #[test]
-fn a_small_sample_of_a_right_placement_is_never_broken() {
+fn small_sample_of_a_correct_placement_is_never_broken() {
     for seed in 0..500 {
         let judged = said(history(1 + seed % 40, |key, count| highest(seed * 40 + key, count)));
         assert_eq!(judged, "placement held", "seed {seed}");

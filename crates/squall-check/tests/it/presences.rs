@@ -37,7 +37,7 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 #[test]
-fn who_is_there_is_shown_and_nobody_else() {
+fn only_present_users_are_listed() {
     for (asked_at, shown, says) in [
         // Updates may take a while to propagate.
         (1, &[][..], "not exercised "),
@@ -58,7 +58,7 @@ fn who_is_there_is_shown_and_nobody_else() {
 }
 
 #[test]
-fn what_a_fault_may_have_disturbed_is_not_judged() {
+fn reads_affected_by_a_fault_are_not_checked() {
     let judged = |begin: u64, end: u64| {
         let faults =
             vec![FaultSpan { begin_ns: begin * 1_000_000_000, end_ns: end * 1_000_000_000 }];

@@ -357,7 +357,7 @@ pub(crate) fn any(seed: u64) -> History {
 }
 
 #[test]
-fn a_right_queue_is_never_called_broken() {
+fn correct_queue_is_never_broken() {
     let mut held = 0_u64;
     for seed in seeds(3_000) {
         let history = history(seed, None);
@@ -370,7 +370,7 @@ fn a_right_queue_is_never_called_broken() {
 }
 
 #[test]
-fn every_mistake_is_named() {
+fn every_injected_bug_is_reported() {
     for &(mistake, class) in MISTAKES {
         let mut named = 0;
         let mut found = BTreeSet::new();

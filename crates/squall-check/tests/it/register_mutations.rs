@@ -98,7 +98,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
-fn each_class_is_named() {
+fn each_anomaly_class_is_reported() {
     for (txns, named, weakest) in CASES {
         let outcome = usual(&together(txns), "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Broken, "{txns:?}");
@@ -108,7 +108,7 @@ fn each_class_is_named() {
 }
 
 #[test]
-fn how_a_cycle_is_told() {
+fn cycle_explanations() {
     for (txns, title, why) in [
         (
             ["[[:w :x 1] [:w :y 1]]", "[[:r :x 1] [:r :y nil]]"].as_slice(),
@@ -138,7 +138,7 @@ fn how_a_cycle_is_told() {
 }
 
 #[test]
-fn what_failed_must_not_be_seen() {
+fn failed_writes_must_not_be_visible() {
     let history = serial(&[(0, Kind::Fail, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
     let outcome = usual(&history, "read-committed");
     assert_eq!(names(&outcome), ["G1a"]);
@@ -150,7 +150,7 @@ fn what_failed_must_not_be_seen() {
 }
 
 #[test]
-fn no_session_goes_back_to_a_version_that_was_replaced() {
+fn session_must_not_read_an_overwritten_version() {
     let writes = [(0, Kind::Ok, "[[:w :x 1]]"), (0, Kind::Ok, "[[:w :x 2]]")];
     let own = [(0, Kind::Ok, "[[:r :x 1]]")];
     let other = [(1, Kind::Ok, "[[:r :x 2]]"), (1, Kind::Ok, "[[:r :x 1]]")];
@@ -168,7 +168,7 @@ fn no_session_goes_back_to_a_version_that_was_replaced() {
 }
 
 #[test]
-fn older_versions_by_process_and_by_time() {
+fn stale_versions_violate_session_and_real_time_order() {
     let txns = |reader| -> [Txn<'static>; 2] {
         [(0, Kind::Ok, "[[:w :x 1]]"), (reader, Kind::Ok, "[[:r :x nil]]")]
     };
@@ -212,7 +212,7 @@ fn older_versions_by_process_and_by_time() {
 /// If a value was written twice, a user-supplied version order does not identify which write it
 /// refers to.
 #[test]
-fn a_given_order_of_values_that_come_twice() {
+fn given_version_order_with_duplicate_values() {
     let judged = |other: &str| {
         let history = together(&["[[:r :y 1] [:w :x 5]]", "[[:w :x 6] [:w :y 1]]", other]);
         let order = vec![(value(":x"), vec![value("5"), value("6")])];
@@ -225,7 +225,7 @@ fn a_given_order_of_values_that_come_twice() {
 
 /// The inference that writes follow reads does not apply to models weaker than read committed.
 #[test]
-fn read_uncommitted_is_not_judged_by_what_it_does_not_promise() {
+fn read_uncommitted_is_checked_only_for_its_own_guarantees() {
     let history = together(CASES[1].0);
     let outcome = usual(&history, "read-uncommitted");
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec![]));
@@ -241,7 +241,7 @@ fn read_uncommitted_is_not_judged_by_what_it_does_not_promise() {
 }
 
 #[test]
-fn what_was_there_at_first() {
+fn initial_values() {
     let history = serial(&[(0, Kind::Ok, "[[:r :x 3]]"), (1, Kind::Ok, "[[:w :x 4] [:r :x 4]]")]);
     assert_eq!(names(&usual(&history, "read-committed")), ["thin-air-read"]);
     let lenient = Registers { thin_air: ThinAir::Initial, ..Registers::usual() };
@@ -257,7 +257,7 @@ fn what_was_there_at_first() {
 
 /// Keys and values of different types are distinct, and the checker handles them all.
 #[test]
-fn keys_and_values_of_any_kind() {
+fn keys_and_values_of_any_type() {
     for [a, b] in [["1", "\"1\""], [":x", "\"x\""], ["9223372036854775807", "9223372036854775808"]]
     {
         let (of_keys, of_values) = (
@@ -273,7 +273,7 @@ fn keys_and_values_of_any_kind() {
 
 /// A response that covers only part of the transaction is a mismatch.
 #[test]
-fn a_truncated_transaction_is_no_answer() {
+fn truncated_transaction_is_a_mismatch() {
     let mut history = serial(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
     for (kind, text) in [(Kind::Invoke, "[[:w :x 2] [:r :x nil]]"), (Kind::Ok, "[[:w :x 2]]")] {
         let process = squall_history::Process::Client(9);
@@ -283,7 +283,7 @@ fn a_truncated_transaction_is_no_answer() {
 }
 
 #[test]
-fn what_cannot_be_decided() {
+fn undecidable_histories() {
     // No real-time order explains the read, but the missing value has no unique writer.
     let twice = serial(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
@@ -388,7 +388,7 @@ fn histories_without_real_time() {
 /// The write of 2 is blind: its transaction did not read the previous value. With few transactions,
 /// all orders are tried; with many, a note reports what remains undecided.
 #[test]
-fn blind_writes_are_ordered_or_told() {
+fn blind_writes_are_ordered_or_noted() {
     let judge = |txns: &[&str]| {
         let outcome = usual(&together(txns), "strict-serializable");
         let note = outcome.result.get("note").and_then(Value::as_text).map(str::to_owned);
@@ -410,7 +410,7 @@ fn blind_writes_are_ordered_or_told() {
 
 /// Changes one read in a valid history to a wrong value.
 #[test]
-fn random_reads_that_are_changed() {
+fn mutated_reads_are_detected() {
     let mut runner = TestRunner::deterministic();
     let mut counts = [(); 5].map(|()| Changed::default());
     for _ in 0..2000 {

@@ -358,17 +358,17 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn right_stores_are_not_blamed(steps in steps(14)) {
+    fn correct_stores_are_accepted(steps in steps(14)) {
         is_sound(&steps, true)?;
     }
 
     #[test]
-    fn who_is_blamed_has_no_explanation(steps in steps(14)) {
+    fn rejected_histories_have_no_valid_order(steps in steps(14)) {
         is_sound(&steps, false)?;
     }
 
     #[test]
-    fn where_all_versions_are_known_all_is_found(steps in steps(14)) {
+    fn checker_is_complete_when_all_versions_are_known(steps in steps(14)) {
         let steps = careful(&steps);
         for is_right in [true, false] {
             let history = history(Family::RwRegister, &steps, 5, is_right);
@@ -385,12 +385,12 @@ proptest! {
     }
 
     #[test]
-    fn anomalies_are_those_of_the_definitions(steps in steps(16), assumed in 0..4_usize) {
+    fn anomalies_are_reported_as_defined(steps in steps(16), assumed in 0..4_usize) {
         agrees(&history(Family::RwRegister, &steps, 6, false), ASSUMPTIONS[assumed])?;
     }
 
     #[test]
-    fn snapshot_isolation_is_snapshot_isolation(steps in steps(18)) {
+    fn snapshot_store_satisfies_snapshot_isolation(steps in steps(18)) {
         let model = Model::named("snapshot-isolation").expect("a model");
         for family in Family::BOTH {
             let history = snapshots(family, &steps);

@@ -55,7 +55,7 @@ fn int(op: &Operation<'_>) -> i64 {
 }
 
 #[test]
-fn ids_that_grow_without_gaps() {
+fn increasing_and_gapless_ids() {
     let mut counts = [0; 3];
     for seed in seeds(2_500) {
         let chance = &mut Chance(seed);
@@ -101,7 +101,7 @@ fn ids_that_grow_without_gaps() {
 }
 
 #[test]
-fn ids_that_are_no_integers_have_no_gaps() {
+fn gap_check_on_non_integer_ids_gives_unknown() {
     let mut history = History::default();
     for (kind, value) in [(Kind::Invoke, Value::Nil), (Kind::Ok, "a".into())] {
         history.push(Event::new(kind, Process::Client(0), "generate", value));
@@ -130,7 +130,7 @@ fn growing(seed: u64, lies: bool) -> History {
 }
 
 #[test]
-fn counters_that_only_grow() {
+fn grow_only_counters() {
     let mut broken_count = 0;
     for seed in seeds(2_500) {
         let history = growing(seed, seed % 2 == 1);
@@ -166,7 +166,7 @@ fn counters_that_only_grow() {
 }
 
 #[test]
-fn a_delta_added_to_a_final_read() {
+fn wrong_final_read_is_detected() {
     let mut changed = Changed::default();
     for seed in 0..400 {
         let chance = &mut Chance(seed);
@@ -196,7 +196,7 @@ fn a_delta_added_to_a_final_read() {
 }
 
 #[test]
-fn commits_that_are_forgotten() {
+fn lost_commits_are_detected() {
     let offsets = |offset: i64| Value::map([("x".into(), Value::Int(offset))]);
     let offset = |value: &Value| value.get("x").and_then(Value::as_int);
     let mut broken_count = 0;
@@ -251,7 +251,7 @@ fn commits_that_are_forgotten() {
 }
 
 #[test]
-fn an_answer_to_another_request() {
+fn mismatched_responses_are_detected() {
     let history = |f: &'static str, asked: &str, answered: &str| {
         let rows = [(Kind::Invoke, asked), (Kind::Ok, answered)];
         let value = |text| Value::from_edn(text).expect("EDN");

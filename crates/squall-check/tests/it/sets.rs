@@ -303,7 +303,7 @@ proptest! {
 
     /// Nodes that exchange all their elements before the final reads must converge.
     #[test]
-    fn right_nodes_converge(steps in steps(4, 40)) {
+    fn correct_nodes_converge(steps in steps(4, 40)) {
         let outcome = check(&history(&steps, false, true), &Options::broadcast());
         let not_converged = outcome.result.get("not-converged-count").and_then(Value::as_int);
         prop_assert_eq!(not_converged, Some(0));
@@ -346,7 +346,7 @@ fn classes(history: &History) -> Vec<&'static str> {
 }
 
 #[test]
-fn mutations_are_named() {
+fn mutations_are_detected() {
     let right = right();
     assert_eq!(check(&right, &Options::broadcast()).verdict, Verdict::Held);
     let reads: Vec<usize> = (0..right.events.len())
@@ -386,7 +386,7 @@ fn mutations_are_named() {
 }
 
 #[test]
-fn too_little_happened() {
+fn too_little_activity_is_not_exercised() {
     let mut history = right();
     history.events.retain(|event| event.f != "read");
     let outcome = check(&history, &Options::broadcast());
@@ -456,7 +456,7 @@ fn with_a_late_element(begin: usize, (end, how): (usize, Kind)) -> History {
 }
 
 #[test]
-fn what_is_added_in_the_final_phase_may_be_missed() {
+fn adds_during_the_final_phase_may_be_missed() {
     // The final phase starts at position 24, and n0 responds at position 25.
     let during = with_a_late_element(25, (26, Kind::Ok));
     assert_eq!(during.events[24].value, Value::Nil);
@@ -475,7 +475,7 @@ fn what_is_added_in_the_final_phase_may_be_missed() {
 }
 
 #[test]
-fn the_greatest_multiplicity_counts() {
+fn highest_multiplicity_is_reported() {
     let mut history = right();
     change(&mut history, 3, |items| items.extend([Value::Int(0)]));
     change(&mut history, 7, |items| items.extend([Value::Int(0), Value::Int(0)]));

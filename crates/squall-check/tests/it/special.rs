@@ -50,7 +50,7 @@ proptest! {
 /// Two clients write 1, and the first finishes last. Two earlier writes must be reordered, so the
 /// search does not find an order immediately.
 #[test]
-fn a_value_that_somebody_may_still_set_is_not_gone() {
+fn value_with_a_pending_write_may_reappear() {
     let text = "{:process 0 :type :invoke :f :write :value 3}
          {:process 1 :type :invoke :f :write :value 4}
          {:process 0 :type :ok :f :write :value 3}
@@ -72,7 +72,7 @@ fn a_value_that_somebody_may_still_set_is_not_gone() {
 /// Two registers that never synchronize produce stale reads and duplicate compare-and-set
 /// successes, even if each is correct on its own.
 #[test]
-fn registers_that_do_not_talk() {
+fn unsynchronized_registers() {
     let mut doubles = 0;
     let mut broken_count = 0;
     for seed in 0..3000 {
@@ -112,7 +112,7 @@ fn queues() {
 }
 
 #[test]
-fn sets_that_grow() {
+fn grow_only_sets() {
     let classes = same_verdict(&specs::Set, &simulated::grow_only_set());
     for class in ["incomparable-reads", "order"] {
         assert!(classes.contains(&class), "{class} of {classes:?}");
@@ -120,13 +120,13 @@ fn sets_that_grow() {
 }
 
 #[test]
-fn growing_numbers() {
+fn timestamp_oracles() {
     assert_eq!(same_verdict(&specs::Tso, &simulated::numbers()), ["duplicate", "order"]);
 }
 
 /// Each specification has three invalid histories, labelled with the expected anomaly class.
 #[test]
-fn what_each_specification_rejects() {
+fn each_specification_rejects_its_bad_histories() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/linear");
     for spec in SPECS {
         let path = format!("{folder}/{}.edn", spec.name);
@@ -150,7 +150,7 @@ fn what_each_specification_rejects() {
 }
 
 #[test]
-fn what_is_said_about_an_object() {
+fn object_violation_is_explained() {
     let text = "{:process 0 :type :invoke :f :enqueue :value 1}
         {:process 0 :type :ok :f :enqueue :value 1}
         {:process 1 :type :invoke :f :peek} {:process 1 :type :ok :f :peek :value 2}";
@@ -187,7 +187,7 @@ fn values_of_the_wrong_shape() {
 /// Adds of powers of two have unknown outcomes, and a read returns a sum that no subset of them
 /// produces.
 #[test]
-fn a_budget_that_is_used_up() {
+fn exhausted_budget_gives_unknown() {
     let mut text = String::new();
     for client in 0..40 {
         let add = 2_i64 << client;
@@ -222,7 +222,7 @@ fn ends(text: &str, open: usize) -> Verdict {
 }
 
 #[test]
-fn thirty_writes_at_once_of_which_nobody_knows_what_became() {
+fn thirty_concurrent_writes_with_unknown_outcomes() {
     let write =
         |client, value| format!("{{:process {client} :type :invoke :f :write :value {value}}}");
     let read = |value| {
@@ -239,7 +239,7 @@ fn thirty_writes_at_once_of_which_nobody_knows_what_became() {
 }
 
 #[test]
-fn ten_thousand_writes_of_one_key_at_once() {
+fn ten_thousand_concurrent_writes_to_one_key() {
     let event = |client: i64, kind, value| {
         format!("{{:process {client} :type {kind} :f :write :value {value}}}")
     };
@@ -291,7 +291,7 @@ fn long_histories_are_decided() {
 }
 
 #[test]
-fn an_element_that_was_added_is_there() {
+fn added_element_must_be_present() {
     for (answer, verdict) in [("true", Verdict::Held), ("false", Verdict::Broken)] {
         let text = format!(
             "{{:type :invoke :process 0 :f :add :value 1}} {{:type :ok :process 0 :f :add :value 1}}

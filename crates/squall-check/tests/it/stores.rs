@@ -8,7 +8,7 @@ use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
 use crate::simulated::Chance;
-use crate::strangers;
+use crate::external_histories;
 
 /// Generates a history of three clients on two keys, with two final reads per key. With an odd
 /// seed, a read may be stale and a key may revert to an older value.
@@ -77,7 +77,7 @@ fn has_stale_read(history: &History) -> bool {
 }
 
 #[test]
-fn what_keeps_a_promise_keeps_all_weaker_ones_and_fresh_is_as_defined() {
+fn guarantees_imply_weaker_ones_and_fresh_matches_its_definition() {
     let mut strongest = [0; 5];
     for seed in 0..4_000 {
         let history = any(seed);
@@ -93,7 +93,7 @@ fn what_keeps_a_promise_keeps_all_weaker_ones_and_fresh_is_as_defined() {
 }
 
 #[test]
-fn each_promise_of_a_store_allows_what_it_says_and_no_more() {
+fn each_store_guarantee_allows_exactly_what_it_specifies() {
     let [stale, lost] = ["broken stale-read", "broken forgotten-write"];
     for (told, verdicts) in [
         ("write 1, read 1, delete nil, read! nil", ["held"; 4]),
@@ -118,7 +118,7 @@ fn each_promise_of_a_store_allows_what_it_says_and_no_more() {
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         for (name, verdict) in Promise::ALL.map(Promise::checker).into_iter().zip(verdicts) {
             let judged =
-                strangers::judged(Some(name), strangers::history(&lines), Reading::usual());
+                external_histories::judged(Some(name), external_histories::history(&lines), Reading::usual());
             assert_eq!(judged.0, format!("{name} {verdict}"), "{told}");
         }
     }

@@ -29,7 +29,7 @@ fn log_of_ten() -> Store<MemoryDevice> {
 }
 
 #[test]
-fn a_damaged_middle_is_corrupt_and_says_which_record() {
+fn corruption_in_the_middle_of_a_log_identifies_the_record() {
     let store = log_of_ten();
     let record = |n: usize| 72 + (n - 1) * 56;
     // Skip the last record, because no later record proves that it was durable.
@@ -68,7 +68,7 @@ fn a_missing_old_segment_is_corrupt() {
 }
 
 #[test]
-fn damage_that_comes_later_is_found_by_the_read() {
+fn corruption_after_opening_is_detected_on_read() {
     let mut store = log_of_ten();
     store.device_mut().damage("log.00000001.log", 72 + 4 * 56 + 50, &[9]);
     let mut seen = Vec::new();
@@ -78,7 +78,7 @@ fn damage_that_comes_later_is_found_by_the_read() {
 }
 
 #[test]
-fn one_damaged_copy_of_a_cell_costs_nothing_two_are_corrupt() {
+fn cell_survives_one_damaged_copy_but_not_two() {
     for puts in 1..6_u8 {
         let mut store = Store::new(MemoryDevice::new());
         for n in 1..=puts {
@@ -104,7 +104,7 @@ fn one_damaged_copy_of_a_cell_costs_nothing_two_are_corrupt() {
 }
 
 #[test]
-fn a_cell_of_which_nothing_is_left_is_not_fresh() {
+fn completely_damaged_cell_is_corrupt_rather_than_empty() {
     let mut store = Store::new(MemoryDevice::new());
     for n in 0..3_u8 {
         store.put("vote", &[n; 100]).unwrap();

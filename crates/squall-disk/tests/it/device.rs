@@ -21,7 +21,7 @@ fn sync(device: &mut MemoryDevice) {
 }
 
 #[test]
-fn a_loss_of_power_keeps_any_subset_of_sectors_and_tears_the_last() {
+fn power_loss_keeps_any_subset_of_sectors_and_tears_the_last() {
     let (mut holes, mut torn, mut whole, mut nothing) = (0, 0, 0, 0);
     for key in 0..400 {
         let mut device = MemoryDevice::new();
@@ -43,7 +43,7 @@ fn a_loss_of_power_keeps_any_subset_of_sectors_and_tears_the_last() {
 }
 
 #[test]
-fn a_crash_in_the_middle_of_a_sync_loses_what_it_would_have_covered() {
+fn crash_during_a_sync_may_lose_its_writes() {
     let (mut kept, mut lost) = (0, 0);
     for key in 0..100 {
         let mut device = MemoryDevice::new();
@@ -66,7 +66,7 @@ fn a_crash_in_the_middle_of_a_sync_loses_what_it_would_have_covered() {
 }
 
 #[test]
-fn names_wait_for_a_sync_as_bytes_do() {
+fn file_creation_and_removal_need_a_sync() {
     let (mut created, mut removed) = (0, 0);
     for key in 0..100 {
         let mut device = MemoryDevice::new();

@@ -34,7 +34,7 @@ pub(crate) fn sync(store: &mut Store<FileDevice>) {
 }
 
 #[test]
-fn what_one_life_wrote_the_next_one_reads() {
+fn data_survives_reopening() {
     let directory = Directory::new("lives");
     let mut store = directory.store();
     assert!(!store.is_dirty());
@@ -64,7 +64,7 @@ fn what_one_life_wrote_the_next_one_reads() {
 }
 
 #[test]
-fn segments_come_and_go() {
+fn segments_are_created_and_deleted() {
     let directory = Directory::new("segments");
     let mut store = directory.store();
     for _ in 0..40 {
@@ -82,7 +82,7 @@ fn segments_come_and_go() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_made_is_an_error() {
+fn failure_to_create_the_directory_is_an_error() {
     let directory = Directory::new("refused");
     std::fs::create_dir_all(&directory.0).unwrap();
     let file = directory.0.join("file");
@@ -91,7 +91,7 @@ fn a_directory_that_cannot_be_made_is_an_error() {
 }
 
 #[test]
-fn a_file_whose_name_was_being_renewed_gets_it_back() {
+fn interrupted_rename_is_recovered() {
     let directory = Directory::new("renewed");
     let mut store = directory.store();
     store.append("log", 1, 0, b"kept").unwrap();
@@ -106,7 +106,7 @@ fn a_file_whose_name_was_being_renewed_gets_it_back() {
 }
 
 #[test]
-fn a_cell_does_not_grow_with_every_life() {
+fn cell_does_not_grow_with_each_restart() {
     let directory = Directory::new("grown");
     for life in 0..40 {
         let mut store = directory.store();
@@ -119,7 +119,7 @@ fn a_cell_does_not_grow_with_every_life() {
 }
 
 #[test]
-fn what_was_only_written_outlasts_the_process() {
+fn data_written_without_fsync_survives_the_process() {
     let directory = Directory::new("only-written");
     let mut store = Store::new(FileDevice::open(&directory.0).unwrap().only_writing());
     store.put("vote", b"n1").unwrap();

@@ -47,7 +47,7 @@ fn marks(directory: &Directory) -> Vec<u8> {
 }
 
 #[test]
-fn what_only_the_journal_has_comes_back_unless_its_record_is_torn() {
+fn journal_is_replayed_up_to_a_torn_record() {
     for is_torn in [false, true] {
         let directory = Directory::new("journal");
         let mut store = directory.store();
@@ -73,7 +73,7 @@ fn what_only_the_journal_has_comes_back_unless_its_record_is_torn() {
 }
 
 #[test]
-fn a_full_journal_begins_again_after_the_logs_are_synced() {
+fn full_journal_is_reused_after_a_checkpoint() {
     let directory = Directory::new("laps");
     let mut store = directory.store();
     // The first sync creates the journal. Ten records fill it, so the next sync is a checkpoint.

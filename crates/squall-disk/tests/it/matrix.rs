@@ -321,7 +321,7 @@ fn naive() -> Naive {
 }
 
 #[test]
-fn the_matrix_of_faults() {
+fn fault_matrix() {
     let keys = 300;
     let mut wrong = Vec::new();
     println!(" #  {:<16} {:<44} this one", "fault", format!("a naive log (of {keys} runs)"));

@@ -190,7 +190,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1500, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_was_synced_stays_and_nothing_else_appears(
+    fn synced_data_survives_and_nothing_else_appears(
         ops in prop::collection::vec(op(), 0..80)
     ) {
         let mut model = Model::new();
@@ -204,7 +204,7 @@ proptest! {
 }
 
 #[test]
-fn the_same_key_on_the_same_disk_leaves_the_same_bytes() {
+fn power_loss_is_deterministic_for_a_given_key() {
     let mut model = Model::new();
     for size in [10, 5000, 600, 90] {
         model.apply(&Op::Append { log: 0, size });

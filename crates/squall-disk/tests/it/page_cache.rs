@@ -51,7 +51,7 @@ fn write(store: &mut Store<MemoryDevice>, random: &mut Random, number: u64) {
 /// Runs several incarnations whose syncs may fail, and which may be killed before or after a sync.
 /// All data covered by the last successful sync must survive a power loss.
 #[test]
-fn what_a_failed_sync_has_lost_is_written_again_by_the_next_life() {
+fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
     let mut failures = 0;
     for seed in 0..150 {
         let mut random = Random::new(draw_key(seed, 0, 0, 0));
@@ -93,7 +93,7 @@ fn what_a_failed_sync_has_lost_is_written_again_by_the_next_life() {
 
 /// After a clean shutdown the data is known to be durable, so it is not rewritten.
 #[test]
-fn a_start_after_a_clean_end_writes_next_to_nothing() {
+fn restart_after_a_clean_shutdown_writes_almost_nothing() {
     let mut device = MemoryDevice::new();
     device.cache_lost();
     let mut store = Store::new(device);

@@ -29,7 +29,7 @@ fn a_fresh_store_is_empty_and_clean() {
 }
 
 #[test]
-fn a_read_is_bounded_but_hands_out_one_record_at_least() {
+fn read_is_bounded_but_returns_at_least_one_record() {
     let mut store = Store::new(MemoryDevice::new());
     let big = vec![1; READ_BYTES_MAX / 3];
     for _ in 0..5 {
@@ -46,7 +46,7 @@ fn a_read_is_bounded_but_hands_out_one_record_at_least() {
 }
 
 #[test]
-fn full_changes_nothing() {
+fn write_to_a_full_disk_changes_nothing() {
     let mut store = Store::new(MemoryDevice::with_capacity(40_000));
     store.put("vote", b"one").unwrap();
     store.append("log", 1, 0, b"one").unwrap();
@@ -65,7 +65,7 @@ fn full_changes_nothing() {
 }
 
 #[test]
-fn compaction_gives_space_back_once_it_is_durable() {
+fn compaction_frees_space_once_it_is_durable() {
     let mut store = Store::new(MemoryDevice::new());
     let record = vec![5; 100_000];
     for _ in 0..50 {
@@ -87,7 +87,7 @@ fn compaction_gives_space_back_once_it_is_durable() {
 }
 
 #[test]
-fn a_cell_takes_turns_between_two_generations() {
+fn cell_alternates_between_two_generations() {
     let mut store = Store::new(MemoryDevice::new());
     for round in 0..100_u32 {
         store.put("vote", &round.to_le_bytes()).unwrap();
@@ -105,7 +105,7 @@ fn a_cell_takes_turns_between_two_generations() {
 }
 
 #[test]
-fn the_bytes_of_a_tail_that_was_cut_are_never_records_again() {
+fn records_of_a_truncated_tail_never_reappear() {
     for key in 0..300 {
         let mut store = Store::new(MemoryDevice::new());
         store.append("log", 1, 0, b"durable").unwrap();
@@ -127,7 +127,7 @@ fn the_bytes_of_a_tail_that_was_cut_are_never_records_again() {
 }
 
 #[test]
-fn a_segment_that_continues_a_lost_one_is_lost_with_it() {
+fn segments_after_a_lost_one_are_discarded() {
     let (mut shorter, mut whole) = (0, 0);
     for key in 0..200 {
         let mut store = Store::new(MemoryDevice::new());
@@ -149,7 +149,7 @@ fn a_segment_that_continues_a_lost_one_is_lost_with_it() {
 }
 
 #[test]
-fn a_value_that_was_lost_does_not_come_back() {
+fn lost_value_never_reappears() {
     // The values differ only in their first sector, so remnants of one could complete the other.
     let value = |n: u8| [&[n][..], &[7; 20_000]].concat();
     for key in 0..3000 {

@@ -61,7 +61,7 @@ const SAME: &[&[&str]] = &[
 ];
 
 #[test]
-fn equal_data_are_equal_however_they_are_spelled() {
+fn equal_values_are_equal_in_every_spelling() {
     let rows: Vec<Vec<Value>> =
         SAME.iter().map(|row| row.iter().map(|text| value(text)).collect()).collect();
     for (at, row) in rows.iter().enumerate() {
@@ -77,7 +77,7 @@ fn equal_data_are_equal_however_they_are_spelled() {
 }
 
 #[test]
-fn what_clojure_refuses_is_refused_with_its_reason() {
+fn invalid_edn_is_rejected_with_a_reason() {
     for (text, reason) in [
         ("08", "octal"),
         ("37r0", "from 2 to 36"),
@@ -104,7 +104,7 @@ fn what_clojure_refuses_is_refused_with_its_reason() {
 }
 
 #[test]
-fn a_key_that_occurs_twice_is_told_once() {
+fn duplicate_key_is_reported_once() {
     let event = |value: &str| format!("{{:type :ok, :process 0, :f :read, :value {value}}}\n");
     let text = [event("1"), event("{:a 1, :b 2, :a 3}"), event("{:a 1, :a 3}")].concat();
     let read = edn::read(text.as_bytes()).expect("a history");

@@ -85,7 +85,7 @@ fn stays_itself(history: &History, write: Write, read: Read, shown: &dyn Fn() ->
 }
 
 #[test]
-fn no_damage_is_more_than_a_problem_with_a_place() {
+fn corrupt_input_gives_a_history_or_a_located_problem() {
     let asked = std::env::var("SQUALL_FUZZ_TEXTS").ok().and_then(|text| text.parse().ok());
     let texts_count = asked.unwrap_or(TEXTS_USUAL);
     for format in FORMATS {

@@ -39,7 +39,7 @@ pub(crate) const TEXTS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn every_form_is_recognised_and_no_other_is() {
+fn only_known_formats_are_detected() {
     for (name, text) in TEXTS {
         let format = formats::detect(text.as_bytes());
         assert_eq!(format.map(|format| format.name), Some(*name), "{text}");
@@ -90,7 +90,7 @@ fn sessions_become_processes_and_their_transactions_operations() {
 }
 
 #[test]
-fn a_key_value_store_has_pairs() {
+fn porcupine_kv_values_become_pairs() {
     let log = "{:process 3, :type :invoke, :f :get, :key \"a b\", :value nil}
 {:process 3, :type :ok, :f :get, :key \"a b\", :value \"x 1 y\"}";
     let expected = [
@@ -107,7 +107,7 @@ fn a_key_value_store_has_pairs() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_place() {
+fn parse_errors_have_a_location() {
     for (name, text, code, place, hint) in [
         ("plume", "w(1,7,0,0)\nw(1,x,0,0)", ProblemCode::E01, (2, 5), "integer"),
         ("plume", "w(1,7,0)", ProblemCode::E01, (1, 8), "four integers"),
@@ -138,7 +138,7 @@ fn what_is_wrong_is_told_with_its_place() {
 
 /// JSON with a different schema is still detected as JSON, and the error names the missing field.
 #[test]
-fn json_of_another_shape_is_told_what_it_lacks() {
+fn json_with_another_schema_reports_missing_fields() {
     for text in [
         r#"{"op":"write","client":0,"value":3}"#,
         r#"{"op":"write","client":0,"data":[3]}"#,
@@ -156,7 +156,7 @@ fn json_of_another_shape_is_told_what_it_lacks() {
 }
 
 #[test]
-fn an_event_that_is_not_closed_is_told_where_it_begins() {
+fn unclosed_event_is_reported_at_its_start() {
     let whole = "{:type :ok, :process 0, :f :read}\n";
     let spread = "{:type :ok,\n  :process 0,\n  :f :read}\n";
     let text = format!("{whole}{spread}{}{whole}{spread}{whole}", whole.replace('}', ""));
@@ -179,7 +179,7 @@ fn an_event_that_is_not_closed_is_told_where_it_begins() {
 }
 
 #[test]
-fn lines_before_a_history_do_not_hide_its_form() {
+fn leading_junk_does_not_prevent_format_detection() {
     let has_events = |(name, text): &&(&str, &str)| {
         let read = formats::find(name).map(|format| (format.read)(text.as_bytes()));
         read.is_some_and(|read| read.is_ok_and(|read| !read.history.events.is_empty()))
@@ -195,7 +195,7 @@ fn lines_before_a_history_do_not_hide_its_form() {
 }
 
 #[test]
-fn what_is_written_for_people_can_be_read() {
+fn text_format_round_trip() {
     let mut fail = Event::new(Kind::Fail, Process::Client(3), "cas", Value::from(vec![1, 2]));
     fail.error = Some(Value::list([Value::keyword("abort"), "no".into()]));
     let start = Event::new(Kind::Info, Process::NEMESIS, "start", Value::keyword("majority"));
@@ -209,7 +209,7 @@ fn what_is_written_for_people_can_be_read() {
 
 /// The cost of a bad line must not grow with the number of lines before it.
 #[test]
-fn a_large_file_with_many_bad_lines_is_read_soon() {
+fn large_file_with_many_bad_lines_is_read_quickly() {
     const LINES: usize = 100_000;
     let is_bad = |line: &usize| line % 100 == 50;
     for (name, right) in [

@@ -120,7 +120,7 @@ fn edn_forms_of_a_history() {
 }
 
 #[test]
-fn texts_for_people() {
+fn human_readable_text() {
     let mut fail = Event::new(Kind::Fail, Process::Client(3), "cas", Value::from(vec![1, 2]));
     fail.error = Some(Value::list(["abort".into(), "no".into()]));
     let mut last = Event::new(Kind::Invoke, Process::Client(0), "read", Value::Nil);
@@ -180,7 +180,7 @@ fn read_as(name: &str, text: &[u8]) -> jsonl::Read {
 
 /// Windows files may start with a byte order mark and use CRLF line endings.
 #[test]
-fn marks_and_line_ends_say_nothing() {
+fn bom_and_crlf_are_ignored() {
     let json = "[{\"type\":\"invoke\",\"process\":0,\"f\":\"read\"}\n]".to_owned();
     let dbcop =
         "{\"data\":[[{\"events\":[{\"Write\":{\"variable\":0,\"version\":1}}]}]]}\n".to_owned();
@@ -196,7 +196,7 @@ fn marks_and_line_ends_say_nothing() {
 /// Truncates the last line at every length. The remainder is used if it parses, and a problem is
 /// reported unless the line must be complete.
 #[test]
-fn a_last_line_without_its_end_counts_or_is_told() {
+fn unterminated_last_line_is_parsed_or_reported() {
     for (name, [first, last]) in LOGS {
         let whole = read_as(name, format!("{first}\n{last}\n").as_bytes()).history;
         let left = read_as(name, format!("{first}\n").as_bytes()).history;
@@ -229,7 +229,7 @@ fn a_last_line_without_its_end_counts_or_is_told() {
 }
 
 #[test]
-fn problems_of_events_tell_where_the_event_begins() {
+fn event_problems_point_to_the_start_of_the_event() {
     let located = |name: &str, text: &str| {
         let read = read_as(name, text.as_bytes());
         let mut problems = read.history.operations().problems;
@@ -265,7 +265,7 @@ fn problems_of_events_tell_where_the_event_begins() {
 }
 
 #[test]
-fn an_error_of_nil_is_none() {
+fn nil_error_means_no_error() {
     let text = b"0\t:invoke\t:read\tnil\tnil\n0\t:fail\t:read\tnil\t:net-timeout\n";
     let events = text::read(text).expect("a history").history.events;
     assert_eq!([events[0].error.is_some(), events[1].error.is_some()], [false, true]);
@@ -283,7 +283,7 @@ fn a_log_may_have_keywords_as_values() {
 
 /// A value that starts with the key is still treated as a plain value.
 #[test]
-fn a_key_in_a_field_of_its_own_is_never_guessed() {
+fn separate_key_field_disables_key_guessing() {
     let json = br#"{"type":"invoke","process":0,"f":"cas","key":4,"value":[4,9]}
 {"type":"ok","process":0,"f":"cas","key":4}"#;
     let edn = b"{:type :invoke, :process 0, :f :cas, :key 4, :value [4 9]}

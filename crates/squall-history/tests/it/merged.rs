@@ -37,21 +37,21 @@ fn parts(texts: &[&str]) -> Vec<Box<dyn BufRead>> {
 }
 
 #[test]
-fn what_follows_from_another_member_comes_later() {
+fn merge_preserves_causal_order() {
     let mut out = Vec::new();
     assert_eq!(merge(parts(&[AHEAD, BEHIND]), &mut out).unwrap(), 6);
     assert_eq!(String::from_utf8(out).unwrap(), format!("{HEADER}{WHOLE}"));
 }
 
 #[test]
-fn a_last_line_counts_without_a_newline_unless_it_is_cut_off() {
+fn last_line_needs_no_newline_unless_truncated() {
     let merged = |text: &str| merge(parts(&[text]), &mut Vec::new()).unwrap();
     assert_eq!(merged(BEHIND.trim_end()), merged(BEHIND));
     assert_eq!(merged(BEHIND.trim_end().trim_end_matches('}')), merged(BEHIND) - 1);
 }
 
 #[test]
-fn a_part_that_is_none_is_named() {
+fn invalid_part_is_named_in_the_error() {
     for (text, place) in [("\nGET /\n", "part 2, line 1"), (WHOLE.trim_end(), "")] {
         let merged = merge(parts(&[AHEAD, text]), &mut Vec::new());
         assert_eq!(merged.is_err(), !place.is_empty(), "{merged:?}");

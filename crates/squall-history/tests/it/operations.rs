@@ -57,7 +57,7 @@ fn malformed_orders() {
 
 /// A reported event number must identify the event in the order that was checked.
 #[test]
-fn events_are_numbered_in_the_order_that_counts() {
+fn events_are_numbered_in_checked_order() {
     let mut history = History::new((0..4).map(|value| event(Kind::Invoke, value, value)));
     assert_eq!(history.index_by_place(), None);
     for (event, index) in history.events.iter_mut().zip([3, 7, 5, 9]) {
@@ -106,7 +106,7 @@ fn an_operation_without_invocation_may_have_begun_long_before() {
 }
 
 #[test]
-fn an_answer_ends_what_it_fits() {
+fn response_completes_the_matching_invocation() {
     let of = |events: &[(Kind, i64)]| {
         let events = events.iter().map(|&(kind, value)| event(kind, 0, value));
         seen(&History::new(events))
@@ -129,7 +129,7 @@ fn an_answer_ends_what_it_fits() {
 }
 
 #[test]
-fn problems_name_the_place() {
+fn problems_have_a_location() {
     for (text, code, line, column) in [
         ("{\"type\":\"invoke\"}\n{\"type\":}\n", ProblemCode::E01, 2, 9),
         ("{\"type\":\"maybe\"}\n", ProblemCode::E02, 1, 1),
@@ -152,7 +152,7 @@ fn problems_name_the_place() {
 }
 
 #[test]
-fn a_growing_file() {
+fn partially_written_file_is_readable() {
     let read =
         jsonl::read(b"{\"type\":\"invoke\",\"process\":0}\n{\"type\":\"o").expect("a history");
     assert_eq!(read.history.events.len(), 1);
@@ -161,7 +161,7 @@ fn a_growing_file() {
 }
 
 #[test]
-fn calls_become_events_in_order_of_time() {
+fn calls_become_events_in_time_order() {
     let call = |process, from_ns, to_ns, answered: Option<i64>| Called {
         process,
         f: "read",

@@ -96,7 +96,7 @@ proptest! {
     }
 
     #[test]
-    fn readers_are_total_on_likely_text(
+    fn readers_are_total_on_plausible_input(
         text in "[\\[\\](){}#_:;,\\\\\"a-z0-9.\\-/MNe \nué]{0,40}",
     ) {
         let _either = (Value::from_json(&text), Value::from_edn(&text));
@@ -187,7 +187,7 @@ fn json_bounds_and_errors() {
 }
 
 #[test]
-fn json_errors_have_a_place() {
+fn json_errors_have_a_location() {
     let deep = |inner: &str| format!("\n{}{inner}{}", "[".repeat(128), "]".repeat(128));
     assert!(Value::from_json(deep("0.5")).is_ok());
     for (text, place) in [
@@ -234,7 +234,7 @@ fn numbers_keep_their_text_wherever_they_are() {
 }
 
 #[test]
-fn a_value_equals_itself_after_it_was_written() {
+fn edge_case_values_round_trip() {
     for text in ["12345e99999999999", "-0.00123e-99999999999", "#:a{:_/ 1}", "#:a{:_/:b 1}"] {
         let value = Value::from_edn(text).expect("EDN");
         let written = value.to_edn();
@@ -272,7 +272,7 @@ fn edn_reads() {
 }
 
 #[test]
-fn results_are_pretty() {
+fn results_are_pretty_printed() {
     let number = |n: i64| Value::Int(n);
     let counts = [("count", number(1200)), ("ok-count", number(1100)), ("fail-count", number(100))];
     let stats = Value::record([

@@ -24,7 +24,7 @@ fn read(bytes: &[u8]) -> Result<Fields, WireError> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_again(fields: Fields) {
+    fn fields_round_trip(fields: Fields) {
         let bytes = write(&fields);
         prop_assert_eq!(read(&bytes), Ok(fields));
         for end in 0..bytes.len() {

@@ -48,7 +48,7 @@ fn patient() -> Policy {
 }
 
 #[test]
-fn an_answer_ends_a_call_and_another_one_is_late() {
+fn first_response_completes_a_call_and_later_ones_are_late() {
     let mut rig = caller(|| ONCE);
     assert_eq!(rig.driver.calls_count(), 1);
     assert_eq!(rig.answer(N2, 2, ("ok", 4)), ["late @2 re=2"], "that id was never used");
@@ -60,7 +60,7 @@ fn an_answer_ends_a_call_and_another_one_is_late() {
 }
 
 #[test]
-fn errors_and_bytes_that_are_no_word_end_a_call() {
+fn error_or_undecodable_response_completes_a_call() {
     for (name, expected) in [("error", "@3 refused 20"), ("gibberish", "@3 malformed 0")] {
         let effects = caller(|| ONCE).answer(N1, 1, (name, 20));
         assert_eq!(effects.last().unwrap(), expected);
@@ -75,7 +75,7 @@ fn a_call_without_an_answer_times_out() {
 }
 
 #[test]
-fn retries_pause_longer_and_longer_and_have_fresh_ids() {
+fn retries_back_off_and_use_fresh_ids() {
     let mut rig = caller(patient);
     let pause = |lines: Vec<String>, from: u64, upto: u64| {
         let [line] = &lines[..] else { panic!("{lines:?}") };
@@ -97,7 +97,7 @@ fn retries_pause_longer_and_longer_and_have_fresh_ids() {
 }
 
 #[test]
-fn a_retry_waits_for_what_the_first_attempt_waited_for_and_no_longer() {
+fn retry_waits_only_for_the_writes_before_the_first_attempt() {
     let mut rig = caller(|| ONCE);
     rig.answer(N1, 1, ("ok", 0));
     assert_eq!(rig.hear(CLIENT, None, ("forever", 1)), ["arm 2 10ms"], "the request is held");
@@ -111,7 +111,7 @@ fn a_retry_waits_for_what_the_first_attempt_waited_for_and_no_longer() {
 }
 
 #[test]
-fn a_hedge_is_a_second_copy_beside_the_first() {
+fn hedged_request_runs_alongside_the_original() {
     let mut rig = caller(|| ONCE);
     rig.timer(1);
     assert_eq!(rig.hear(CLIENT, None, ("hedge", 0)), ["@1 ask 0 id=2", "arm 2 10ms", "arm 3 2ms"]);
@@ -124,7 +124,7 @@ fn a_hedge_is_a_second_copy_beside_the_first() {
 }
 
 #[test]
-fn an_answer_to_an_earlier_life_never_matches() {
+fn response_to_a_previous_incarnation_never_matches() {
     for incarnation in [0, 1, 7] {
         let act = caller(|| ONCE).driver.node().clone();
         let mut rig = Rig::new(act, incarnation, Rules::default());
@@ -138,7 +138,7 @@ fn an_answer_to_an_earlier_life_never_matches() {
 }
 
 #[test]
-fn calls_without_end_stay_bounded() {
+fn endless_retries_use_bounded_memory() {
     let mut rig = caller(|| ONCE);
     rig.timer(1);
     rig.hear(CLIENT, None, ("forever", 0));

@@ -63,7 +63,7 @@ proptest! {
     /// Checks the clock condition (Lamport 1978), its converse for vector clocks (Fidge 1988,
     /// Mattern 1989), and requirement 1 of Kulkarni et al. 2014.
     #[test]
-    fn clocks_follow_cause_and_effect(steps in steps()) {
+    fn clocks_respect_causality(steps in steps()) {
         let events = run(&steps);
         for (at, b) in events.iter().enumerate() {
             for (place, a) in events[..at].iter().enumerate() {

@@ -11,7 +11,7 @@ fn spliced(body: &str, msg_id: Option<u64>, in_reply_to: Option<u64>) -> String 
 }
 
 #[test]
-fn ids_come_first_and_nothing_else_moves() {
+fn ids_are_prepended_and_the_rest_is_unchanged() {
     assert_eq!(spliced(r#"{"type":"r"}"#, Some(7), None), r#"{"msg_id":7,"type":"r"}"#);
     assert_eq!(spliced(r#"{"type":"r"}"#, None, Some(0)), r#"{"in_reply_to":0,"type":"r"}"#);
     assert_eq!(
@@ -33,7 +33,7 @@ fn scan_by_parser(body: &Value) -> Refusal {
 }
 
 #[test]
-fn strange_error_bodies_have_a_code_all_the_same() {
+fn unusual_error_bodies_still_yield_a_code() {
     for body in [
         r#"{"type":"error","code":20,"text":"no"}"#,
         r#"{"code":1.5}"#,
@@ -75,7 +75,7 @@ fn json() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn an_error_body_is_read_as_a_parser_reads_it(
+    fn error_scan_agrees_with_a_full_parser(
         code in json(),
         text in json(),
         extra in json(),
@@ -90,7 +90,7 @@ proptest! {
     }
 
     #[test]
-    fn an_error_body_comes_back(code: u64, text: String) {
+    fn error_body_round_trips(code: u64, text: String) {
         let refusal = Refusal { code, text };
         let mut body = Vec::new();
         error_body(&refusal, &mut body);
@@ -100,7 +100,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_it_panic(
+    fn arbitrary_bytes_never_panic(
         bytes in prop::collection::vec(
             prop::sample::select(&b"{}[]\",:\\u0-9etx\xff code"[..]),
             0..60
@@ -111,7 +111,7 @@ proptest! {
     }
 
     #[test]
-    fn a_string_is_escaped_as_json_wants_it(text: String) {
+    fn escaped_strings_are_valid_json(text: String) {
         let mut out = String::new();
         escape_into(&text, &mut out);
         prop_assert_eq!(serde_json::from_str::<String>(&out).unwrap(), text);

@@ -27,7 +27,7 @@ fn hear(rig: &mut Rig<Puppet>, name: &str, lineage: u64) -> Vec<(String, Lineage
 }
 
 #[test]
-fn a_message_draws_by_what_caused_it_and_not_by_what_else_happened() {
+fn draws_depend_only_on_the_cause_of_a_message() {
     let mut all = puppet(forwarder);
     let first = hear(&mut all, "go", 100);
     let second = hear(&mut all, "go", 200);
@@ -37,7 +37,7 @@ fn a_message_draws_by_what_caused_it_and_not_by_what_else_happened() {
 }
 
 #[test]
-fn siblings_are_told_apart_by_receiver_name_and_ordinal() {
+fn siblings_are_distinguished_by_receiver_name_and_ordinal() {
     let mut rig = puppet(forwarder);
     let plain = hear(&mut rig, "go", 100);
     let mut distinct: Vec<_> = plain.iter().map(|it| it.1).collect();

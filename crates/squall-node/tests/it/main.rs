@@ -9,11 +9,11 @@ mod binary;
 mod calls;
 mod quorum;
 mod release;
-mod shown;
+mod views;
 mod tasks;
 mod timers;
 
-mod chance;
+mod randomness;
 mod clocks;
 mod json;
 mod lineage;

@@ -51,7 +51,7 @@ fn ask(kind: &'static str, writes: u64) -> (Rig<Puppet>, Vec<String>) {
 const BOTH: [&str; 3] = ["@1 ask 0 id=1", "@2 ask 0 id=2", "arm 1 10ms"];
 
 #[test]
-fn peers_are_asked_by_ascending_id_and_the_caller_never() {
+fn requests_go_to_peers_in_id_order_and_never_to_the_caller() {
     for kind in ["majority", "count", "others", "joint"] {
         assert_eq!(ask(kind, 0).1, BOTH);
     }
@@ -79,7 +79,7 @@ fn the_caller_counts_when_its_writes_are_durable() {
 }
 
 #[test]
-fn only_peers_that_were_asked_are_counted_and_once() {
+fn only_requested_peers_count_and_each_counts_once() {
     let (mut rig, _) = ask("others", 0);
     assert!(rig.answer(N1, 1, ("ok", 0)).is_empty());
     assert_eq!(rig.answer(N1, 1, ("ok", 0)), ["late @1 re=1"]);
@@ -88,7 +88,7 @@ fn only_peers_that_were_asked_are_counted_and_once() {
 }
 
 #[test]
-fn too_many_refusals_make_it_impossible() {
+fn too_many_refusals_make_the_quorum_impossible() {
     let (mut rig, _) = ask("majority", 0);
     assert!(rig.answer(N1, 1, ("error", 11)).is_empty());
     assert_eq!(rig.answer(N2, 2, ("error", 11)), ["@3 impossible 2"]);
@@ -97,7 +97,7 @@ fn too_many_refusals_make_it_impossible() {
 }
 
 #[test]
-fn an_answer_that_does_not_count_is_a_refusal() {
+fn response_that_fails_the_filter_is_a_refusal() {
     let (mut rig, _) = ask("even", 0);
     assert!(rig.answer(N1, 1, ("ok", 3)).is_empty());
     assert_eq!(rig.answer(N2, 2, ("ok", 4)), ["@3 reached 11"]);
@@ -113,7 +113,7 @@ fn a_joint_quorum_needs_both_majorities() {
 }
 
 #[test]
-fn it_times_out_with_the_answers_so_far() {
+fn timeout_returns_the_responses_so_far() {
     let (mut rig, _) = ask("others", 0);
     rig.answer(N1, 1, ("ok", 0));
     assert_eq!(rig.timer(1), ["@3 timed-out 10"]);
@@ -137,7 +137,7 @@ proptest! {
     /// By definition, a quorum is reached if the yes votes suffice, and impossible if the yes votes
     /// and all outstanding votes together would not.
     #[test]
-    fn the_arithmetic_is_its_definition(
+    fn quorum_arithmetic_matches_its_definition(
         kind in 0..3_u8,
         (count, old, new) in (0..8_usize, members(), members()),
         words in prop::collection::vec((0..7_u32, any::<bool>()), 0..12),

@@ -33,14 +33,14 @@ fn a_repeated_vote_does_not_overtake_the_sync_of_the_vote() {
 }
 
 #[test]
-fn with_the_rule_off_it_does() {
+fn repeated_vote_overtakes_the_sync_with_the_rule_disabled() {
     let (early, then) = asked_twice(Rules { release_before_sync: true, ..Rules::default() });
     assert_eq!(early, ["@1 voted 5 re=7", "@1 voted 5 re=8"]);
     assert!(then.is_empty());
 }
 
 #[test]
-fn without_writes_everything_leaves_at_once() {
+fn without_writes_messages_are_sent_immediately() {
     let mut rig = puppet(|ctx, input| {
         if let Input::Message { from, .. } = input {
             ctx.reply(*from, &word("a", 1));
@@ -72,7 +72,7 @@ fn writes_during_a_sync_wait_for_the_next_one() {
 }
 
 #[test]
-fn what_is_sent_after_a_position_waits_for_that_position_only() {
+fn send_after_waits_only_for_the_given_position() {
     let mut rig = puppet(|ctx, input| match input {
         Input::Message { body, .. } if body.0 == "write" => {
             ctx.disk().append("log", 0, 0, b"x").unwrap();
@@ -116,7 +116,7 @@ fn what_is_sent_after_a_position_waits_for_that_position_only() {
 }
 
 #[test]
-fn what_is_sent_early_waits_for_nothing_and_durability_is_told() {
+fn send_early_does_not_wait_and_durability_is_notified() {
     let mut rig = puppet(|ctx, input| match input {
         Input::Message { body, .. } if body.0 == "append" => {
             ctx.send(N1, &word("held", 1));
@@ -140,7 +140,7 @@ fn what_is_sent_early_waits_for_nothing_and_durability_is_told() {
 }
 
 #[test]
-fn a_life_that_inherits_unsynced_writes_answers_after_a_sync() {
+fn incarnation_with_inherited_unsynced_writes_syncs_before_responding() {
     fn echo(ctx: &mut Ctx<'_, Puppet>, input: &Input<Puppet>) {
         if let Input::Message { from, .. } = input {
             let vote = ctx.disk().get("vote").unwrap();
@@ -194,7 +194,7 @@ fn a_refusal_waits_like_a_reply() {
 }
 
 #[test]
-fn strange_words_get_a_definite_error_if_anybody_waits() {
+fn unknown_request_gets_a_definite_error() {
     let mut rig = puppet(|_, _| {});
     rig.start();
     assert_eq!(
@@ -207,7 +207,7 @@ fn strange_words_get_a_definite_error_if_anybody_waits() {
 }
 
 #[test]
-fn who_halts_says_nothing_more_not_even_what_it_has_said_in_that_step() {
+fn halting_discards_all_messages_including_those_of_the_same_step() {
     let mut rig = puppet(|ctx, input| {
         let Input::Message { body, .. } = input else { return };
         ctx.disk().append("log", 0, 0, b"x").unwrap();
@@ -228,7 +228,7 @@ fn who_halts_says_nothing_more_not_even_what_it_has_said_in_that_step() {
 }
 
 #[test]
-fn a_write_that_the_device_fails_halts_the_node_although_it_does_not_care() {
+fn device_write_failure_halts_the_node_even_if_ignored() {
     let mut rig = puppet(|ctx, input| {
         if let Input::Message { from, .. } = input {
             let written = ctx.disk().compact("log", 1);

@@ -93,7 +93,7 @@ fn journal<N: Node>(node: N) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn both_styles_say_the_same() {
+fn handler_and_async_styles_produce_the_same_effects() {
     let said = journal(Twin);
     assert_eq!(journal(Async::new(Writer)), said);
     let all = said.concat();
@@ -206,7 +206,7 @@ fn a_sleep_is_a_timer() {
 }
 
 #[test]
-fn disk_verbs_end_in_the_same_step() {
+fn disk_operations_complete_in_the_same_step() {
     let mut rig = rig(Tasks::default());
     assert!(rig.hear(CLIENT, Some(1), ("disk", 0)).is_empty(), "the answer waits for the sync");
     assert_eq!(rig.flush(), ["sync 2"]);
@@ -216,7 +216,7 @@ fn disk_verbs_end_in_the_same_step() {
 }
 
 #[test]
-fn a_call_may_be_looked_at_long_after_its_answer() {
+fn call_can_be_awaited_after_its_response_arrives() {
     let mut rig = rig(Tasks::default());
     assert_eq!(
         rig.hear(CLIENT, Some(1), ("later", 0)),
@@ -234,7 +234,7 @@ fn journal_of_later() -> Vec<Vec<String>> {
 }
 
 #[test]
-fn the_end_of_a_dropped_future_is_ignored() {
+fn completion_of_a_dropped_future_is_ignored() {
     let mut rig = rig(Tasks::default());
     let said = rig.hear(CLIENT, Some(1), ("drop", 0));
     assert_eq!(said, ["@1 ask 1 id=1", "arm 1 10ms", "arm 2 1ms", "@3 dropped 0 re=1"]);
@@ -244,7 +244,7 @@ fn the_end_of_a_dropped_future_is_ignored() {
 }
 
 #[test]
-fn spawned_tasks_run_in_the_same_step_and_on_their_own() {
+fn spawned_tasks_start_in_the_same_step_and_run_independently() {
     let mut rig = rig(Tasks::default());
     assert_eq!(rig.hear(CLIENT, Some(1), ("spawn", 0)), ["arm 1 1ms"]);
     let mut view = View::default();
@@ -255,7 +255,7 @@ fn spawned_tasks_run_in_the_same_step_and_on_their_own() {
 }
 
 #[test]
-fn two_calls_may_be_waited_for_together() {
+fn two_calls_can_be_awaited_concurrently() {
     for order in [[1, 2], [2, 1]] {
         let mut rig = rig(Tasks::default());
         rig.hear(CLIENT, Some(1), ("join", 0));

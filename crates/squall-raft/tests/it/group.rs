@@ -12,8 +12,8 @@ use squall_node::{
 };
 use squall_raft::{Append, Body, Config, EntryId, Index, Members, Message, Term};
 
-use crate::seat::Seat;
-use crate::told::{self, name};
+use crate::host::Seat;
+use crate::notation::{self, name};
 
 /// The maximum number of consecutive deliveries. Exceeding it indicates a message loop and fails
 /// the test.
@@ -331,7 +331,7 @@ impl Group {
         let place = self.place(id);
         let line = match effect {
             Effect::Send(message) => {
-                let text = told::message(&message.name, &message.body, term);
+                let text = notation::message(&message.name, &message.body, term);
                 let line = format!("{me} → {} {text}", name(message.to));
                 self.flying.push(Flying { from: id, message, text });
                 line
@@ -374,7 +374,7 @@ impl Group {
         let mut log = Vec::new();
         let Bounds { first, next } = place.disk.bounds("raft").expect("the disk is well");
         if first < next {
-            let record = &mut |record: Record<'_>| log.push(told::record(record));
+            let record = &mut |record: Record<'_>| log.push(notation::record(record));
             place.disk.read("raft", first, next, record).expect("the disk is well");
         }
         let line = match place.driver.as_ref().and_then(|driver| driver.node().raft.as_ref()) {
@@ -383,7 +383,7 @@ impl Group {
                 let status = raft.status();
                 let (role, term, commit) = (status.role, status.term.0, status.commit.0);
                 let log = if log.is_empty() { "empty".to_owned() } else { log.join(", ") };
-                let members = told::members(raft.members());
+                let members = notation::members(raft.members());
                 let snapshot = match status.snapshot.index.0 {
                     0 => String::new(),
                     index => format!(", snapshot {index}"),

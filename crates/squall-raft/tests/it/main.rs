@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod group;
-mod seat;
-mod told;
+mod host;
+mod notation;
 
 mod scripts;

@@ -34,7 +34,7 @@ use squall_node::ActorId;
 use squall_raft::{Config, Members, RULES, Rule};
 
 use crate::group::{Flying, Group};
-use crate::seat::id;
+use crate::host::id;
 
 fn scripts() -> BTreeMap<String, PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/raft");
@@ -52,14 +52,14 @@ fn rule_of(name: &str, text: &str) -> Rule {
 }
 
 #[test]
-fn the_scripts_say_what_is_written_in_them() {
+fn scripts_produce_their_expected_output() {
     for path in scripts().values() {
         goldenscript::run(&mut Runner::new(None), path).unwrap();
     }
 }
 
 #[test]
-fn each_script_is_another_one_without_its_rule() {
+fn disabling_its_rule_changes_each_script() {
     let mut shown: BTreeMap<Rule, u32> = BTreeMap::new();
     let mut equal = Vec::new();
     for (name, path) in scripts() {
@@ -116,7 +116,7 @@ fn source() -> String {
 
 /// Every coverage mark in the source is reached by some script.
 #[test]
-fn every_mark_occurs() {
+fn every_mark_is_reached() {
     let source = source();
     let scripts: String =
         scripts().values().map(|path| fs::read_to_string(path).unwrap()).collect();
@@ -303,7 +303,7 @@ const OF_ETCD: &[&str] = &[
 ];
 
 #[test]
-fn every_scenario_of_etcd_is_told() {
+fn every_etcd_scenario_is_covered() {
     let told: Vec<String> = scripts()
         .values()
         .flat_map(|path| {

@@ -4,11 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod board;
-mod crowd;
+mod clients;
 mod stage;
 
-mod departures;
-mod places;
-mod storms;
+mod disconnects;
+mod placement;
+mod faults;
 mod table;
 mod waits;

@@ -12,7 +12,7 @@ use squall_world::{
 };
 
 use crate::board::Board;
-use crate::crowd::{Crowd, Person, Told};
+use crate::clients::{Crowd, Person, Told};
 
 /// Wraps the node in a runtime that treats a `bye` message as the client closing its connection.
 struct Connected(InProcess<Replicated<Board>>);

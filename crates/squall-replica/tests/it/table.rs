@@ -31,7 +31,7 @@ fn a_table_is_an_ordered_map() {
 }
 
 #[test]
-fn a_view_stays_as_it_was_and_is_read_piece_by_piece() {
+fn view_is_unaffected_by_writes_and_can_be_read_incrementally() {
     let (mut table, map) = grown(10_000, 2_000);
     let mut view = table.clone();
     for key in 0..2_000 {
@@ -58,7 +58,7 @@ impl Hashed for Key {
 }
 
 #[test]
-fn a_search_by_hash_finds_the_same_however_hashes_are_spread() {
+fn lookup_by_hash_works_for_any_hash_distribution() {
     let hashes: [fn(u64) -> u64; 5] = [mix, |n| n, |n| !n, |n| mix(n % 7), |n| mix(n) >> (n % 64)];
     for hash in hashes {
         let (mut table, mut map) = (Table::default(), BTreeMap::new());

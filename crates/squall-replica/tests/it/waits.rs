@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use squall_node::code;
 
-use crate::crowd::{Person, Told, word};
+use crate::clients::{Person, Told, word};
 use crate::stage::Stage;
 
 /// Returns a three-node cluster, which elects a leader well within the first second.
@@ -24,7 +24,7 @@ pub(crate) fn heard(told: &[Told], who: usize) -> Vec<(u64, Result<u64, u64>)> {
 }
 
 #[test]
-fn who_waits_is_served_in_the_order_of_arrival() {
+fn waiting_clients_are_served_in_arrival_order() {
     // Trying every node covers both the leader and the followers.
     for node in 0..3 {
         let waiter =
@@ -46,7 +46,7 @@ fn who_waits_is_served_in_the_order_of_arrival() {
 }
 
 #[test]
-fn nothing_comes_when_the_time_is_over() {
+fn wait_times_out_with_not_yet() {
     for node in 0..3 {
         let lines: &[(u64, &str, &[u64])] =
             &[(2_000, "take", &[1_500, 1_000]), (5_000, "take", &[0, 1_000])];
@@ -60,7 +60,7 @@ fn nothing_comes_when_the_time_is_over() {
 }
 
 #[test]
-fn what_nobody_has_finished_comes_back_when_its_lease_is_over() {
+fn unfinished_job_is_redelivered_when_its_lease_expires() {
     for node in 0..3 {
         let first = Person::with_script(0, &[(2_000, "put", &[5]), (2_100, "take", &[0, 3_000])]);
         let second = Person::with_script(node, &[(2_500, "take", &[10_000, 1_000])]);
@@ -72,7 +72,7 @@ fn what_nobody_has_finished_comes_back_when_its_lease_is_over() {
 }
 
 #[test]
-fn a_new_leader_ends_no_lease_too_early() {
+fn new_leader_does_not_expire_leases_early() {
     for seed in 0..12 {
         // While n2 is isolated the other nodes restart, and there is no leader for a while. One of
         // them then leads until it is killed, and n2 may succeed it.
@@ -96,7 +96,7 @@ fn a_new_leader_ends_no_lease_too_early() {
 }
 
 #[test]
-fn a_new_leader_changes_nothing_for_who_waits() {
+fn leader_change_does_not_affect_waiting_clients() {
     // Kill each node in turn, so that one of the runs kills the leader.
     for dead in ["n0", "n1", "n2"] {
         let mut people = Vec::new();
@@ -118,7 +118,7 @@ fn a_new_leader_changes_nothing_for_who_waits() {
 }
 
 #[test]
-fn nobody_is_told_not_yet_who_cannot_know() {
+fn partitioned_member_never_returns_not_yet() {
     for node in 0..3 {
         let others: Vec<_> = (0..3).filter(|other| *other != node).collect();
         let groups = json!([
@@ -149,7 +149,7 @@ fn nobody_is_told_not_yet_who_cannot_know() {
 }
 
 #[test]
-fn who_waits_at_a_member_that_gets_a_snapshot_is_not_forgotten() {
+fn waiting_client_is_served_after_a_snapshot_is_installed() {
     for node in 0..3 {
         let others: Vec<_> = (0..3).filter(|other| *other != node).collect();
         let names: Vec<_> = others.iter().map(|other| format!("n{other}")).collect();
@@ -170,7 +170,7 @@ fn who_waits_at_a_member_that_gets_a_snapshot_is_not_forgotten() {
 }
 
 #[test]
-fn a_follower_of_news_gets_each_batch_once() {
+fn subscriber_receives_each_batch_once() {
     for node in 0..3 {
         let mut from = 0;
         let reader = Person::new(node, move |told| {

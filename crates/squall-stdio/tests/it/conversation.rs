@@ -26,7 +26,7 @@ fn talk(script: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_request_is_answered_to_its_sender() {
+fn response_goes_to_the_sender() {
     let said = talk(&[
         &from("c9", r#"{"type":"echo","msg_id":4,"text":"hi\n"}"#),
         &from("n3", r#"{"type":"echo","text":"no id"}"#),
@@ -43,7 +43,7 @@ fn a_request_is_answered_to_its_sender() {
 }
 
 #[test]
-fn a_service_is_asked_by_name() {
+fn services_are_addressed_by_name() {
     let said = talk(&[
         &from("c9", r#"{"type":"ask","msg_id":4,"text":"lin-kv"}"#),
         &from("lin-kv", r#"{"type":"read_ok","in_reply_to":1,"text":"5"}"#),
@@ -64,7 +64,7 @@ fn a_service_is_asked_by_name() {
 }
 
 #[test]
-fn binary_words_travel_in_base64() {
+fn binary_messages_are_base64_encoded() {
     let said = talk(&[
         &from("n1", r#"{"type":"squall","msg_id":3,"name":"echo","b":"AAECA3s="}"#),
         &from("n1", r#"{"type":"squall","msg_id":4,"name":"echo","b":"!"}"#),
@@ -77,7 +77,7 @@ fn binary_words_travel_in_base64() {
 }
 
 #[test]
-fn what_is_no_word_or_no_line_stops_nothing() {
+fn invalid_lines_and_messages_are_not_fatal() {
     let echo = |id: u32| from("c9", &format!(r#"{{"type":"echo","msg_id":{id},"text":"a"}}"#));
     let script = run(
         &options(),
@@ -103,7 +103,7 @@ fn what_is_no_word_or_no_line_stops_nothing() {
 }
 
 #[test]
-fn a_malformed_init_is_refused_and_a_good_one_still_comes() {
+fn malformed_init_is_rejected_and_a_later_one_is_accepted() {
     let bad = r#"{"src":"c0","dest":"n2","body":{"type":"init","node_id":7,"msg_id":1}}"#;
     let said = run(&options(), lines(&[bad, INIT])).said;
     assert!(said[0].contains(r#""in_reply_to":1,"type":"error","code":12"#), "{}", said[0]);
@@ -111,7 +111,7 @@ fn a_malformed_init_is_refused_and_a_good_one_still_comes() {
 }
 
 #[test]
-fn members_may_come_in_any_order_and_twice() {
+fn member_list_may_be_unordered_and_contain_duplicates() {
     let init =
         r#"{"src":"c0","dest":"a","body":{"type":"init","node_id":"z","node_ids":["b","a","b"]}}"#;
     let who = r#"{"src":"c0","dest":"a","body":{"type":"who","msg_id":2}}"#;
@@ -120,7 +120,7 @@ fn members_may_come_in_any_order_and_twice() {
 }
 
 #[test]
-fn what_comes_before_init_waits_for_it() {
+fn messages_before_init_are_deferred() {
     let early = r#"{"src":"n1","dest":"n2","body":{"type":"echo","msg_id":9,"text":"early"}}"#;
     let script = run(&options(), lines(&[early, INIT]));
     let expected =
@@ -161,7 +161,7 @@ fn the_last_line_needs_no_newline() {
 }
 
 #[test]
-fn timers_ring_when_they_are_due_and_in_order() {
+fn timers_fire_on_time_and_in_order() {
     let ring = |ms: u64| {
         let line = format!(r#"{{"src":"c1","dest":"n2","body":{{"type":"ring","text":"{ms}"}}}}"#);
         Turn::Bytes(line + "\n")
@@ -186,7 +186,7 @@ fn timers_ring_when_they_are_due_and_in_order() {
 }
 
 #[test]
-fn the_seed_decides_what_is_drawn() {
+fn seed_determines_random_draws() {
     let draw = r#"{"src":"c1","dest":"n2","body":{"type":"draw","msg_id":5}}"#;
     let drawn = |seed| run(&Options { seed, ..options() }, lines(&[INIT, draw])).said.remove(1);
     assert_eq!(drawn(1), drawn(1));
@@ -194,12 +194,12 @@ fn the_seed_decides_what_is_drawn() {
 }
 
 #[test]
-fn an_input_that_ends_before_init_is_no_error() {
+fn end_of_input_before_init_is_not_an_error() {
     assert_eq!(run(&options(), Vec::new()).said, [""]);
 }
 
 #[test]
-fn a_harness_that_tells_the_time_is_asked_to_wake_us() {
+fn timers_use_the_timer_service_if_the_harness_supplies_the_time() {
     let told = |now: u64, src: &str, body: &str| {
         format!(r#"{{"id":9,"src":"{src}","dest":"n2","body":{body},"now":{now}}}"#) + "\n"
     };
@@ -226,7 +226,7 @@ fn a_harness_that_tells_the_time_is_asked_to_wake_us() {
 }
 
 #[test]
-fn the_told_time_may_begin_at_zero() {
+fn harness_time_may_start_at_zero() {
     let told = |now: u64, src: &str, body: &str| {
         Turn::Bytes(format!(r#"{{"src":"{src}","dest":"n2","body":{body},"now":{now}}}"#) + "\n")
     };

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::outside::{INIT, in_directory, lines, run};
 
 #[test]
-fn a_directory_outlives_the_process_and_counts_its_lives() {
+fn data_directory_persists_and_counts_incarnations() {
     let directory: PathBuf =
         std::env::temp_dir().join(format!("squall-stdio-lives-{}", std::process::id()));
     let keep = r#"{"src":"c1","dest":"n2","body":{"type":"keep","msg_id":1,"text":"x"}}"#;

@@ -90,7 +90,7 @@ fn ask(address: &str, change: Option<i64>) -> (u16, String) {
 }
 
 #[test]
-fn what_was_answered_is_there_after_a_restart() {
+fn acknowledged_writes_survive_a_restart() {
     let data = tempfile::tempdir().unwrap();
     with_member(data.path(), |at| {
         assert_eq!(ask(at, Some(500)), (200, "500".to_owned()));

@@ -22,7 +22,7 @@ const ASKED: [Asked<'_>; 6] = [
 ];
 
 #[test]
-fn a_small_run_is_drawn_as_it_was_when_somebody_looked() {
+fn small_run_matches_golden_files() {
     let mut mint = Mint::new("tests/goldens");
     for picture in PICTURES {
         put(&mut mint, picture.file, &draw(picture.file, &history(&ASKED), SMALL));
@@ -30,7 +30,7 @@ fn a_small_run_is_drawn_as_it_was_when_somebody_looked() {
 }
 
 #[test]
-fn runs_side_by_side_are_drawn_as_they_were_when_somebody_looked() {
+fn comparison_matches_golden_files() {
     let run = |size: &str, rate: &str, verdict: &str| Compared {
         values: vec![size.to_owned(), rate.to_owned()],
         verdict: verdict.to_owned(),
@@ -58,7 +58,7 @@ fn runs_side_by_side_are_drawn_as_they_were_when_somebody_looked() {
 }
 
 #[test]
-fn a_contradiction_is_drawn_as_it_was_when_somebody_looked() {
+fn conflict_matches_golden_file() {
     let shown = |name: &str, text: &str, outcome, from_ms: u64, until_ms: Option<u64>| Shown {
         name: name.to_owned(),
         text: text.to_owned(),
@@ -84,7 +84,7 @@ fn a_contradiction_is_drawn_as_it_was_when_somebody_looked() {
 }
 
 #[test]
-fn a_log_is_drawn_as_it_was_when_somebody_looked() {
+fn log_matches_golden_file() {
     let line = |name: &str, seen: &[(usize, &str, bool)]| LogLine {
         name: name.to_owned(),
         seen: seen.iter().map(|(at, value, sent)| (*at, (*value).to_owned(), *sent)).collect(),
@@ -106,7 +106,7 @@ fn a_log_is_drawn_as_it_was_when_somebody_looked() {
 }
 
 #[test]
-fn curves_are_drawn_as_they_were_when_somebody_looked() {
+fn curves_match_golden_file() {
     let history = history(&ASKED);
     let run = Run::read(&history, SMALL.as_bytes(), drop).unwrap();
     let curve = |name: u64| Curve {

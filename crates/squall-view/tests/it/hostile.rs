@@ -24,7 +24,7 @@ const HARMLESS: &[&str] = &[
 ];
 
 #[test]
-fn hostile_words_are_only_text_in_every_picture() {
+fn hostile_text_is_escaped_in_every_diagram() {
     let word = serde_json::to_string(HOSTILE).unwrap();
     let asked = [(0, HOSTILE, word.as_str(), [1, 900], Kind::Info)];
     let targets = format!(r#""a":"nemesis","targets":{{"nodes":[{word}]}}"#);

@@ -10,7 +10,7 @@ fn text(file: &str, asked: &[Asked<'_>], lines: &[String]) -> String {
 }
 
 #[test]
-fn a_run_in_which_nothing_happened_has_all_its_pictures() {
+fn empty_run_has_all_diagrams() {
     for picture in PICTURES {
         let bytes = draw(picture.file, &history(&[]), &trace(&[]));
         assert!(!bytes.is_empty(), "{}", picture.file);
@@ -65,7 +65,7 @@ fn many_clients_share_a_column() {
 }
 
 #[test]
-fn operations_that_are_left_out_are_counted() {
+fn omitted_operations_are_counted() {
     let asked: Vec<Asked<'_>> =
         (0..50_002).map(|at| (0, "read", "1", [at, at], Kind::Ok)).collect();
     let page = text("timeline.html", &asked, &[]);
@@ -74,7 +74,7 @@ fn operations_that_are_left_out_are_counted() {
 }
 
 #[test]
-fn a_client_that_goes_on_under_a_new_number_keeps_its_column() {
+fn renumbered_client_keeps_its_column() {
     let asked = [
         (0, "read", "1", [0, 1_000], Kind::Info),
         (1, "read", "2", [0, 2_000], Kind::Ok),
@@ -85,7 +85,7 @@ fn a_client_that_goes_on_under_a_new_number_keeps_its_column() {
 }
 
 #[test]
-fn a_trace_that_is_none_is_refused_with_its_line() {
+fn invalid_trace_is_rejected_with_its_line_number() {
     let history = history(&[]);
     let refused =
         |trace: &str| Run::read(&history, trace.as_bytes(), drop).unwrap_err().to_string();
@@ -95,7 +95,7 @@ fn a_trace_that_is_none_is_refused_with_its_line() {
 }
 
 #[test]
-fn nothing_and_too_much_can_be_compared() {
+fn comparison_accepts_zero_to_1000_runs() {
     let of = |count: usize| Comparison {
         runs: vec![Compared::default(); count],
         ..Comparison::default()

@@ -41,7 +41,7 @@ fn said_with(f: &str, asked: &Value, (done, error): (&str, Value), answer: &Valu
 }
 
 #[test]
-fn answers_are_told_in_plain_words() {
+fn responses_are_described_in_plain_words() {
     let nil = Value::Null;
     for (f, asked, answer, text) in [
         ("read", json!(["x", nil]), json!(["x", 7]), "read x = 7"),
@@ -94,7 +94,7 @@ fn answers_are_told_in_plain_words() {
 }
 
 #[test]
-fn other_ends_are_told_apart() {
+fn failed_and_unknown_outcomes_are_distinguished() {
     let write = json!([0, 3]);
     let refused = said("write", &write, "fail", &write);
     assert_eq!(refused, "Client 3 was refused by n1: no leader.");
@@ -138,7 +138,7 @@ fn each_row_is_a_line() {
 }
 
 #[test]
-fn runs_that_part_share_their_first_rows() {
+fn diverging_runs_share_a_prefix_of_rows() {
     let said = |t: u64, text: &str| json!({"t": t, "k": "line", "a": "n1", "text": text});
     let (first, _) = rows(&[said(1_000, "a"), said(2_000, "b"), said(3_000, "c")]);
     let (second, _) = rows(&[said(1_000, "a"), said(2_000, "B")]);

@@ -144,14 +144,14 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn what_was_written_over_http_can_be_read() {
+fn value_written_over_http_can_be_read() {
     let service = Service::start();
     assert_eq!(service.ask("PUT /key/x", "", "{\"a\":7}").0, 200);
     assert_eq!(service.ask("GET /key/x", "", ""), (200, "{\"a\":7}".to_owned()));
 }
 
 #[test]
-fn whoever_asks_for_something_else_gets_json_that_says_why() {
+fn invalid_requests_get_json_errors() {
     let service = Service::start();
     let own = service.web.as_ref().unwrap().address();
     let long = "1".repeat((1 << 20) + 1);
@@ -184,7 +184,7 @@ fn whoever_asks_for_something_else_gets_json_that_says_why() {
 }
 
 #[test]
-fn a_request_that_breaks_off_writes_nothing() {
+fn truncated_request_writes_nothing() {
     let service = Service::start();
     let half = b"PUT /key/half HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n12345";
     let mut stream = service.connect();
@@ -197,7 +197,7 @@ fn a_request_that_breaks_off_writes_nothing() {
 /// Simulates connections that close while their requests are pending. Their client names are
 /// reused, and no response may reach the wrong client.
 #[test]
-fn many_ask_at_once_and_some_leave_before_the_answer() {
+fn concurrent_requests_are_unaffected_by_cancellations() {
     let service = Service::start();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     runtime.block_on(async {
@@ -225,7 +225,7 @@ fn many_ask_at_once_and_some_leave_before_the_answer() {
 }
 
 #[test]
-fn whoever_waits_when_the_member_ends_is_told_so() {
+fn requests_fail_definitely_after_the_member_stops() {
     let service = Service::start();
     let node = service.node.clone();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

@@ -5,7 +5,7 @@ use squall_wire::{
 };
 
 #[test]
-fn a_frame_waits_until_it_is_complete() {
+fn frame_is_returned_only_when_complete() {
     let mut bytes = Vec::new();
     write_frame(&mut bytes, b"hello").unwrap();
     write_frame(&mut bytes, b"").unwrap();
@@ -17,7 +17,7 @@ fn a_frame_waits_until_it_is_complete() {
 }
 
 #[test]
-fn a_frame_above_the_bound_is_neither_written_nor_waited_for() {
+fn oversized_frame_is_rejected_on_write_and_read() {
     let mut out = Vec::new();
     let error = write_frame(&mut out, &vec![0; FRAME_BYTES_MAX + 1]).unwrap_err();
     assert_eq!((error.length, out.len()), (FRAME_BYTES_MAX + 1, 0));

@@ -18,7 +18,7 @@ fn a_message_is_read_without_touching_its_body() {
 }
 
 #[test]
-fn an_id_is_an_integer_or_never_matches() {
+fn non_integer_ids_never_match() {
     let table = [
         ("0", Id::Number(0)),
         ("18446744073709551615", Id::Number(u64::MAX)),
@@ -127,7 +127,7 @@ const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
 ];
 
 #[test]
-fn what_is_no_message_is_located_and_says_what_to_do() {
+fn invalid_lines_are_reported_with_a_column_and_a_hint() {
     for &(text, code, column, message, hint) in REFUSED {
         let error = parse_line(text.as_bytes()).unwrap_err();
         assert_eq!((error.code(), error.column), (code, column), "{text}: {error}");
@@ -147,7 +147,7 @@ fn bytes_that_are_not_utf8_are_located() {
 }
 
 #[test]
-fn a_missing_newline_leaves_the_rest() {
+fn text_after_a_missing_newline_is_returned_as_the_rest() {
     let first = r#"{"src":"n1","dest":"c1","body":{}}"#;
     let text = format!("{first} {first}debug\n");
     let line = parse_line(text.as_bytes()).unwrap();
@@ -157,7 +157,7 @@ fn a_missing_newline_leaves_the_rest() {
 }
 
 #[test]
-fn depth_is_bounded_and_located_wherever_it_is() {
+fn excessive_nesting_is_rejected_in_any_position() {
     let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
     let line = |body: &str| format!(r#"{{"src":"n1","dest":"c1","body":{body}}}"#);
     let deepest = line(&nested(127));

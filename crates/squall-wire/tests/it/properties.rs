@@ -35,7 +35,7 @@ fn nearly_a_line() -> impl Strategy<Value = Vec<u8>> {
 
 proptest! {
     #[test]
-    fn reading_is_total(
+    fn parsing_never_panics(
         bytes in prop_oneof![nearly_a_line(), prop::collection::vec(any::<u8>(), 0..64)]
     ) {
         match parse_line(&bytes) {
@@ -52,7 +52,7 @@ proptest! {
     }
 
     #[test]
-    fn a_line_comes_back(id: u64, src: String, dest: String, msg_id: u64, text: String) {
+    fn line_round_trips(id: u64, src: String, dest: String, msg_id: u64, text: String) {
         let body = serde_json::json!({ "type": text, "msg_id": msg_id, "deep": [{ "type": 1 }] });
         let body = body.to_string();
         let mut out = Vec::new();
@@ -65,7 +65,7 @@ proptest! {
     }
 
     #[test]
-    fn a_binary_body_comes_back(
+    fn binary_body_round_trips(
         name: String,
         id: Option<u64>,
         bytes in prop::collection::vec(any::<u8>(), 0..64)

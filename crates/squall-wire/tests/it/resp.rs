@@ -20,7 +20,7 @@ fn written(parts: &[Vec<u8>]) -> Vec<u8> {
 proptest! {
     /// A request parses the same however it is fragmented, and the bytes after it are not consumed.
     #[test]
-    fn pieces_make_the_whole(parts in words(), steps in prop::collection::vec(1_usize..30, 1..9)) {
+    fn fragmented_request_parses_like_a_whole_one(parts in words(), steps in prop::collection::vec(1_usize..30, 1..9)) {
         let mut bytes = written(&parts);
         let end = bytes.len();
         bytes.extend_from_slice(b"*1\r\n$4\r\nPING\r\n");
@@ -41,7 +41,7 @@ proptest! {
 
     /// Arbitrary bytes parse as a request, an incomplete request, or an error.
     #[test]
-    fn any_bytes_are_taken(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let bytes = [&b"*3\r\n"[..], &bytes].concat();
         read_request(&mut Partial::default(), &bytes).ok();
     }
@@ -61,7 +61,7 @@ fn a_long_request_in_small_pieces_is_read_once() {
 }
 
 #[test]
-fn quotes_in_a_line_hold_a_word_together() {
+fn quotes_group_words_in_inline_commands() {
     let read = |line: &str| -> Result<Vec<String>, String> {
         let request = read_request(&mut Partial::default(), line.as_bytes());
         let request = request.map_err(|error| error.to_string())?.unwrap();

@@ -15,7 +15,7 @@ fn advised(rule: &str, fault: &str) -> Vec<Advice> {
 }
 
 #[test]
-fn after_a_kill_it_is_the_disk_and_after_a_partition_another_try() {
+fn advice_is_persistence_after_a_kill_and_retry_after_a_partition() {
     assert_eq!(advised("durable", "kill"), [Advice::WriteToDisk]);
     assert_eq!(advised("push-again", "partition"), [Advice::SendAgain]);
     assert_eq!(advised("push-again", "drop"), [Advice::Retry]);

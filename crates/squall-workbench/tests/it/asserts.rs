@@ -18,7 +18,7 @@ fn results() -> Value {
 }
 
 #[test]
-fn figures_are_compared_in_their_units() {
+fn metrics_are_compared_in_their_units() {
     let check = |text: &str| Assertion::parse(text).unwrap().check(&results()).unwrap();
     assert_eq!(check("msgs-per-op<30"), (true, "5.81".to_owned()));
     assert_eq!(check("msgs-per-op >= 5.82"), (false, "5.81".to_owned()));
@@ -29,7 +29,7 @@ fn figures_are_compared_in_their_units() {
 }
 
 #[test]
-fn what_cannot_be_compared_is_named() {
+fn invalid_assertions_are_rejected_with_the_reason() {
     let error = |text: &str| Assertion::parse(text).unwrap_err();
     assert!(error("msgs<30").contains("expected one of: msgs-per-op"));
     assert!(error("msgs-per-op").contains("is not a comparison"));

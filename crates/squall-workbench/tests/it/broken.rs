@@ -36,7 +36,7 @@ fn exponential(node: &str) -> Settings {
 }
 
 #[test]
-fn reads_that_do_not_write_back_are_found() {
+fn reads_without_write_back_are_detected() {
     for node in ["abd", "abd-async"] {
         let right = exponential(node);
         let wrong = Settings { args: vec!["--no-write-back".to_owned()], ..right.clone() };
@@ -47,7 +47,7 @@ fn reads_that_do_not_write_back_are_found() {
 }
 
 #[test]
-fn answers_before_the_sync_are_found() {
+fn responses_sent_before_the_sync_are_detected() {
     // A kill must land within the millisecond that a sync takes and destroy the only copy. To make
     // that likely, use one node, many writes, frequent kills and a short client timeout.
     let right = Settings {
@@ -65,7 +65,7 @@ fn answers_before_the_sync_are_found() {
 }
 
 #[test]
-fn a_law_that_does_not_exist_is_named() {
+fn unknown_law_breaker_is_reported() {
     let law_breaker = Some("gravity".to_owned());
     let plan = crate::bench::plan_of(&Settings { law_breaker, ..settings("echo") }, 1);
     let error = squall_workbench::run(&plan, None).expect_err("there is no such law").to_string();

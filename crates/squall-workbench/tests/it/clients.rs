@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_workbench::Settings;
 
 use crate::bench::{settings, with_nodes};
-use crate::liar::lie;
+use crate::scripted_node::lie;
 
 fn one(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
@@ -13,7 +13,7 @@ fn one(node: &str) -> Settings {
 }
 
 #[test]
-fn what_times_out_is_unknown_unless_it_has_no_effect() {
+fn timed_out_operations_are_unknown_unless_they_have_no_effect() {
     for (node, functions) in [
         ("echo", vec![("echo", "info")]),
         ("unique-ids", vec![("generate", "info")]),
@@ -47,7 +47,7 @@ fn what_times_out_is_unknown_unless_it_has_no_effect() {
 }
 
 #[test]
-fn after_an_unknown_end_the_process_is_another_and_some_clients_too() {
+fn unknown_outcome_replaces_the_process_and_sometimes_the_client() {
     for (node, keeps_client) in
         [("echo", false), ("broadcast", false), ("unique-ids", true), ("lin-kv", true)]
     {
@@ -87,7 +87,7 @@ fn after_an_unknown_end_the_process_is_another_and_some_clients_too() {
 }
 
 #[test]
-fn late_answers_go_to_nobody() {
+fn late_responses_are_ignored() {
     // Each response is withheld until the next request, by which time its client has timed out.
     let kept = std::cell::RefCell::new(Vec::<String>::new());
     let lied = lie(&one("unique-ids"), move |_, id, _, _| {
@@ -102,7 +102,7 @@ fn late_answers_go_to_nobody() {
 }
 
 #[test]
-fn each_worker_asks_its_own_node() {
+fn each_worker_uses_its_own_node() {
     let settings = Settings { concurrency: 10, ..settings("unique-ids") };
     let plan = crate::bench::plan_of(&settings, 1);
     let mut seen = BTreeSet::new();

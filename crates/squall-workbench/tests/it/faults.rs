@@ -7,7 +7,7 @@ use squall_workbench::Settings;
 use squall_world::EventPlan;
 
 use crate::bench::{judged, plan_of, settings, under, with_nodes};
-use crate::liar::lie;
+use crate::scripted_node::lie;
 
 fn alone(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
@@ -16,7 +16,7 @@ fn alone(node: &str) -> Settings {
 }
 
 #[test]
-fn a_partition_of_one_node_excuses_nothing() {
+fn partitioning_a_single_node_cluster_excuses_no_failures() {
     for node in ["echo", "unique-ids", "broadcast", "lin-kv"] {
         let lied = lie(&alone(node), |_, _, _, _| Vec::new());
         assert_eq!(lied.judged.word.as_str(), "broken", "{node}: nobody answered");
@@ -26,7 +26,7 @@ fn a_partition_of_one_node_excuses_nothing() {
 }
 
 #[test]
-fn if_no_fault_took_effect_nothing_is_claimed() {
+fn run_is_not_exercised_if_no_fault_took_effect() {
     let judged = judged(&plan_of(&alone("echo"), 1));
     assert_eq!(judged.word.as_str(), "not exercised");
     let (_, outcome) = judged.promises.last().unwrap();
@@ -44,7 +44,7 @@ fn event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventP
 /// Followers with stalled disks still receive messages from the leader, but persist nothing.
 /// Clients of the leader get an error as quickly as clients of the followers.
 #[test]
-fn nobody_waits_for_ever_for_what_cannot_be_stored() {
+fn requests_fail_instead_of_hanging_when_disks_stall() {
     let settings = with_nodes(3, settings("raft"));
     let settings = Settings { time_limit_ms: 15_000, rpc_timeout_ms: Some(60_000), ..settings };
     let mut plan = (*plan_of(&settings, 1)).clone();
@@ -59,7 +59,7 @@ fn nobody_waits_for_ever_for_what_cannot_be_stored() {
 }
 
 #[test]
-fn only_faults_that_strike_are_counted() {
+fn only_faults_that_take_effect_are_counted() {
     let mut plan = (*plan_of(&with_nodes(3, settings("echo")), 1)).clone();
     let third = json!({ "kind": "minority-third", "groups": [[], ["n0", "n1", "n2"]] });
     let one = json!({ "kind": "one", "groups": [["n0"], ["n1", "n2"]] });
@@ -77,7 +77,7 @@ fn only_faults_that_strike_are_counted() {
 }
 
 #[test]
-fn small_clusters_are_struck_too() {
+fn faults_take_effect_in_small_clusters() {
     for (fault, count) in
         [("partition", 2), ("partition", 3), ("partition-one-way", 2), ("kill", 1), ("kill", 3)]
     {
@@ -91,7 +91,7 @@ fn small_clusters_are_struck_too() {
 }
 
 #[test]
-fn what_an_edit_does_is_not_told_of_the_node() {
+fn effects_of_an_edit_are_not_blamed_on_the_node() {
     let mut plan = (*plan_of(&with_nodes(3, settings("echo")), 1)).clone();
     // Any of the first clients may be the one that sends to n0.
     let edit = |client: u64| {

@@ -9,7 +9,7 @@ use squall_world::End;
 use crate::bench::{plan_of, settings, with_nodes};
 
 #[test]
-fn what_was_under_way_is_not_held_against_a_node() {
+fn in_flight_operations_do_not_count_against_a_node() {
     for node in NODES {
         let settings = Settings {
             rate_millionths: 200_000_000,

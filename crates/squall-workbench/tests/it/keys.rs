@@ -14,7 +14,7 @@ fn process(event: &Event) -> u64 {
 }
 
 #[test]
-fn groups_work_on_a_key_until_enough_have() {
+fn groups_move_to_a_new_key_at_the_process_limit() {
     for (nodes, groups) in [(5, 2), (11, 1), (3, 3)] {
         let mut settings = under(&["kill"], with_nodes(nodes, settings("lin-kv")));
         settings.concurrency = 2 * nodes * groups;
@@ -55,7 +55,7 @@ fn groups_work_on_a_key_until_enough_have() {
 }
 
 #[test]
-fn every_value_is_told_once() {
+fn every_value_is_broadcast_once() {
     for seed in 0..20 {
         let settings = under(&["partition", "kill"], settings("broadcast"));
         let judged = judged(&plan_of(&settings, seed));
@@ -71,7 +71,7 @@ fn every_value_is_told_once() {
 }
 
 #[test]
-fn a_register_without_compare_and_set_is_not_asked_for_it() {
+fn register_without_cas_receives_no_cas_requests() {
     let count = |node: &str, f: &str| {
         let judged = judged(&plan_of(&settings(node), 3));
         judged.history.events.iter().filter(|event| event.f == f).count()

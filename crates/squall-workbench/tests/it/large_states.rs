@@ -9,7 +9,7 @@ use squall_workbench::{Settings, Summary, Word, sweep};
 use crate::bench::{settings, under, with_nodes};
 
 #[test]
-fn snapshots_in_pieces_lose_nothing() {
+fn chunked_snapshots_lose_no_data() {
     let args = ["--snapshot-entries", "20", "--append-bytes", "10", "--election-ms", "150"];
     let settings = Settings {
         args: args.map(str::to_owned).to_vec(),

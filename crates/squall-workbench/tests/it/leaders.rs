@@ -26,7 +26,7 @@ fn storms(settings: &Settings, seeds: u64) -> Vec<Plan> {
 }
 
 #[test]
-fn leaders_are_heard_where_nodes_elect_them() {
+fn leaders_are_detected_only_if_nodes_elect_them() {
     let sign = heard("raft").leader.unwrap();
     assert_eq!(sign.word, "beat");
     assert!((100_000..2_000_000).contains(&sign.elected_us), "{sign:?}");
@@ -36,7 +36,7 @@ fn leaders_are_heard_where_nodes_elect_them() {
 }
 
 #[test]
-fn every_other_seed_strikes_leaders_and_the_others_keep_their_plans() {
+fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
     let settings = aimed(&["partition"], 3);
     let talk = Talk { words: Vec::new(), ..heard("raft") };
     let mut storms_count = 0;
@@ -60,7 +60,7 @@ fn every_other_seed_strikes_leaders_and_the_others_keep_their_plans() {
 
 /// If an election takes a third of the run, there is no time for a series of elections.
 #[test]
-fn short_runs_small_clusters_and_other_faults_have_no_such_storm() {
+fn short_runs_small_clusters_and_other_faults_do_not_target_leaders() {
     let short = Settings { time_limit_ms: 2_000, ..aimed(&["partition"], 3) };
     for settings in [short, aimed(&["partition"], 2), aimed(&["kill", "pause"], 3)] {
         assert!(storms(&settings, 20).is_empty());
@@ -82,7 +82,7 @@ fn struck_and_heard(plan: &Plan, word: &str) -> Vec<(Value, Value)> {
 }
 
 #[test]
-fn whoever_leads_is_isolated_and_so_is_its_successor() {
+fn leader_and_its_successor_are_isolated() {
     let plans = storms(&aimed(&["partition"], 3), 12);
     assert!(!plans.is_empty());
     for plan in plans {
@@ -95,7 +95,7 @@ fn whoever_leads_is_isolated_and_so_is_its_successor() {
 }
 
 #[test]
-fn if_nodes_are_killed_all_others_restart_when_a_leader_is_isolated() {
+fn with_kills_enabled_other_nodes_restart_when_the_leader_is_isolated() {
     let plans = storms(&aimed(&["partition", "kill"], 5), 12);
     assert!(!plans.is_empty());
     for plan in plans {
@@ -113,7 +113,7 @@ fn if_nodes_are_killed_all_others_restart_when_a_leader_is_isolated() {
 
 /// Responses must reach the leader before the fault starts, or it cannot act on them.
 #[test]
-fn a_slow_network_delays_the_strike() {
+fn slow_network_delays_the_fault() {
     let settings = Settings { latency_ms: 50, ..aimed(&["partition"], 3) };
     let leader = Some(LeaderSign { word: "beat".to_owned(), elected_us: 400_000 });
     let talk = Talk { words: Vec::new(), leader };

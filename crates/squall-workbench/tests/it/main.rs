@@ -5,25 +5,25 @@
 #![allow(clippy::print_stdout, reason = "sweeps print their counts")]
 
 mod bench;
-mod liar;
+mod scripted_node;
 
 mod advice;
 mod asserts;
 mod broken;
-mod by_hand;
+mod interactive;
 mod careless;
 mod clients;
-mod compatible;
+mod compatibility;
 mod faults;
-mod figures;
+mod broadcast_targets;
 mod interrupted;
 mod keys;
 mod large_states;
 mod leaders;
-mod lives;
-mod mends;
-mod needed;
-mod pictures;
+mod runtime_parity;
+mod maelstrom_fixes;
+mod minimization;
+mod diagrams;
 mod plans;
 mod recovery;
 mod replies;
@@ -36,5 +36,5 @@ mod store;
 mod sweeps;
 mod topology;
 mod trial;
-mod twice;
+mod determinism;
 mod witnesses;

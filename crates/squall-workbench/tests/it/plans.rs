@@ -25,7 +25,7 @@ fn a_plan_is_a_function_of_settings_and_seed() {
 }
 
 #[test]
-fn a_run_reads_its_plan_and_nothing_else() {
+fn run_depends_only_on_its_plan() {
     for node in NODES {
         let settings = under(&["partition", "kill"], settings(node.name));
         let plan = plan_of(&settings, 9);
@@ -35,7 +35,7 @@ fn a_run_reads_its_plan_and_nothing_else() {
 }
 
 #[test]
-fn faults_begin_at_once_take_turns_and_end_with_the_main_phase() {
+fn faults_start_immediately_alternate_and_end_with_the_main_phase() {
     let settings = under(&["partition", "partition-one-way", "kill"], settings("echo"));
     for seed in 0..50 {
         let plan = plan_of(&settings, seed);
@@ -59,7 +59,7 @@ fn faults_begin_at_once_take_turns_and_end_with_the_main_phase() {
 }
 
 #[test]
-fn another_kind_of_fault_leaves_the_draws_of_the_first_alone() {
+fn adding_a_fault_kind_does_not_change_the_draws_of_another() {
     for seed in 0..20 {
         let words = |faults: &[&str]| -> Vec<_> {
             let plan = plan_of(&under(faults, settings("echo")), seed);
@@ -73,7 +73,7 @@ fn another_kind_of_fault_leaves_the_draws_of_the_first_alone() {
 }
 
 #[test]
-fn a_plan_lets_only_embedded_nodes_lose_power() {
+fn only_built_in_nodes_lose_power() {
     let embedded = under(&["kill"], settings("echo"));
     let foreign = Settings {
         node: NodeChoice::Program("/bin/node".into()),
@@ -96,7 +96,7 @@ fn a_plan_lets_only_embedded_nodes_lose_power() {
 }
 
 #[test]
-fn slots_fill_the_time_at_their_rate() {
+fn slot_count_matches_the_rate() {
     let counts = (0..20).map(|seed| plan_of(&settings("echo"), seed).ops.to);
     let total: u64 = counts.sum();
     assert!((3_800..4_200).contains(&total), "200 in ten seconds, twenty times: {total}");
@@ -117,7 +117,7 @@ fn processes_run_in_wall_time() {
 }
 
 #[test]
-fn what_a_plan_names_must_exist() {
+fn names_in_a_plan_must_exist() {
     let error = |change: fn(&mut Plan)| {
         let mut plan = Plan::clone(&plan_of(&settings("echo"), 1));
         change(&mut plan);
@@ -130,7 +130,7 @@ fn what_a_plan_names_must_exist() {
 }
 
 #[test]
-fn what_is_inside_a_program_cannot_be_waited_for() {
+fn triggers_cannot_observe_the_internals_of_a_program() {
     let mut plan = (*plan_of(&settings("echo"), 1)).clone();
     plan.clock = ClockKind::Wall;
     let mut why = |knob: (&str, serde_json::Value), when: serde_json::Value| {

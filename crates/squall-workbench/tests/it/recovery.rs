@@ -12,7 +12,7 @@ fn hurried(node: &str, recovery_ms: u64) -> Settings {
 }
 
 #[test]
-fn no_right_node_is_blamed_for_a_run_that_is_too_short() {
+fn correct_nodes_are_not_blamed_when_the_run_is_too_short() {
     for node in ["broadcast", "g-set", "g-counter", "pn-counter", "raft", "raft-txn", "local-txn"] {
         let mut idle = 0;
         for (seed, recovery_ms) in (0..15).flat_map(|seed| [(seed, 0), (seed, 1_000)]) {
@@ -26,7 +26,7 @@ fn no_right_node_is_blamed_for_a_run_that_is_too_short() {
 }
 
 #[test]
-fn a_wrong_node_is_found_as_soon_as_it_has_had_its_time() {
+fn faulty_node_is_detected_given_enough_recovery_time() {
     let without = |recovery_ms| {
         let args = vec!["--without".to_owned(), "push-again".to_owned()];
         let settings = Settings { args, ..hurried("broadcast", recovery_ms) };

@@ -5,7 +5,7 @@ use squall_check::statistics::Target;
 use squall_workbench::{Assertion, Settings};
 
 use crate::bench::{settings, under, with_nodes};
-use crate::liar::{Lied, lie, lie_from_birth};
+use crate::scripted_node::{Lied, lie, lie_from_birth};
 
 fn one(node: &str) -> Settings {
     Settings { time_limit_ms: 1_000, recovery_ms: 100, ..with_nodes(1, settings(node)) }
@@ -19,7 +19,7 @@ fn answer(settings: &Settings, reply: &str) -> Lied {
 }
 
 #[test]
-fn malformed_replies_are_unknown_and_told() {
+fn malformed_replies_are_reported_and_leave_the_outcome_unknown() {
     for (reply, wrong) in [
         (r#"{"type":"echo_ok","in_reply_to":ID,"echo":1,"extra":2}"#, "extra"),
         (r#"{"type":"echo_ok","in_reply_to":ID}"#, "no \\\"echo"),
@@ -44,7 +44,7 @@ fn malformed_replies_are_unknown_and_told() {
 }
 
 #[test]
-fn lists_of_integers_are_lists_of_integers() {
+fn integer_lists_are_type_checked() {
     for (messages, is_right) in [
         ("[]", true),
         ("[1,2,3]", true),
@@ -73,7 +73,7 @@ fn lists_of_integers_are_lists_of_integers() {
 /// Each case has a workload, a function, a malformed response and the text that the finding must
 /// contain.
 #[test]
-fn every_workload_says_what_is_wrong_with_an_answer() {
+fn every_workload_explains_a_malformed_response() {
     for (workload, asked, answer, wrong) in [
         ("g-set", "read", r#""messages":[1]"#, "\"value\""),
         ("g-set", "add", r#""element":1"#, "element"),
@@ -98,7 +98,7 @@ fn every_workload_says_what_is_wrong_with_an_answer() {
 }
 
 #[test]
-fn error_codes_say_whether_it_happened() {
+fn error_code_determines_whether_the_failure_is_definite() {
     let definite = [
         (1, "node-not-found"),
         (10, "not-supported"),
@@ -144,7 +144,7 @@ fn error_codes_say_whether_it_happened() {
 }
 
 #[test]
-fn an_odd_error_code_is_shown_as_it_came() {
+fn invalid_error_code_is_shown_verbatim() {
     for (code, shown) in [("16", "16"), ("\"20\"", "\"20\""), ("20.0", "20.0")] {
         let reply = format!(r#"{{"type":"error","in_reply_to":ID,"code":{code}}}"#);
         let lied = answer(&one("echo"), &reply);
@@ -157,7 +157,7 @@ fn an_odd_error_code_is_shown_as_it_came() {
 }
 
 #[test]
-fn a_second_answer_is_told_and_ignored() {
+fn duplicate_response_is_reported_and_ignored() {
     let lied = lie(&one("echo"), |_, id, body, _| {
         let body: serde_json::Value = serde_json::from_str(body).unwrap();
         let first = format!(r#"{{"type":"echo_ok","in_reply_to":{id},"echo":{}}}"#, body["echo"]);
@@ -173,7 +173,7 @@ fn a_second_answer_is_told_and_ignored() {
 }
 
 #[test]
-fn answers_to_nothing_are_told() {
+fn unsolicited_responses_are_reported() {
     let with = |extra: &'static str, is_open: bool| {
         let settings = one("echo");
         lie(&settings, move |_, id, body, _| {
@@ -204,7 +204,7 @@ fn answers_to_nothing_are_told() {
 }
 
 #[test]
-fn a_node_that_cannot_take_part_ends_the_run() {
+fn failed_setup_ends_the_run() {
     let settings = Settings { init_timeout_ms: 400, ..one("broadcast") };
     let setup = |init: &'static str, topology: &'static str| {
         lie_from_birth(&settings, move |name, id, _, _| {
@@ -229,7 +229,7 @@ fn a_node_that_cannot_take_part_ends_the_run() {
 }
 
 #[test]
-fn where_no_operation_began_no_promise_is_broken() {
+fn no_guarantee_is_violated_if_no_operation_started() {
     for node in ["echo", "unique-ids", "broadcast", "lin-kv"] {
         let availability = Target::Total;
         let asserts = vec![Assertion::parse("ok-count>0").unwrap()];

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use squall_workbench::{Settings, Word};
 
 use crate::bench::{settings, with_nodes};
-use crate::liar::{Lied, lie};
+use crate::scripted_node::{Lied, lie};
 
 fn one(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
@@ -68,7 +68,7 @@ impl Lied {
 }
 
 #[test]
-fn a_function_that_is_always_refused_is_named_and_not_held() {
+fn function_that_always_fails_is_reported_as_not_exercised() {
     for (function, code, text, told) in [
         ("cas", 10, "later", "every cas was refused: later (error 10, not supported)"),
         ("write", 11, "", "every write was refused: error 11, temporarily unavailable"),
@@ -84,7 +84,7 @@ fn a_function_that_is_always_refused_is_named_and_not_held() {
 }
 
 #[test]
-fn a_refusal_that_the_state_gives_is_nobodys_mistake() {
+fn rejection_justified_by_the_state_is_not_a_violation() {
     let lied = store_without("cas", 21, "it is there");
     assert_eq!((lied.judged.word, lied.codes()), (Word::NotExercised, Vec::new()));
     let (why, how) = lied.reason("every request type is answered");
@@ -94,7 +94,7 @@ fn a_refusal_that_the_state_gives_is_nobodys_mistake() {
 }
 
 #[test]
-fn a_refusal_that_the_state_contradicts_is_a_mistake() {
+fn rejection_contradicted_by_the_state_is_a_violation() {
     assert_eq!(store_without("cas", 22, "another value").judged.word, Word::Broken);
 }
 
@@ -139,7 +139,7 @@ fn log_with(functions: &'static [&'static str], answers_max: u64) -> Lied {
 const LOG: [&str; 4] = ["send", "poll", "commit_offsets", "list_committed_offsets"];
 
 #[test]
-fn a_log_is_told_which_request_it_does_not_answer() {
+fn unanswered_log_request_type_is_reported() {
     assert_eq!(log_with(&LOG, u64::MAX).judged.word, Word::Held);
     for (functions, missing) in [
         (&["send", "poll", "commit_offsets"], "list_committed_offsets"),
@@ -163,7 +163,7 @@ fn a_log_is_told_which_request_it_does_not_answer() {
 }
 
 #[test]
-fn a_log_that_falls_silent_is_told_so_and_its_run_ends() {
+fn unresponsive_log_is_reported_and_the_run_ends() {
     // The main phase, the recovery period, a ten-second grace period and the request timeouts.
     let ends_by_ns = (15_000 + 100 + 10_000 + 4 * 1_000) * 1_000_000;
     for (answers, told) in [(1, "send got no reply"), (400, "the node stopped responding at")] {
@@ -193,7 +193,7 @@ fn registers(nothing: Value) -> Lied {
 }
 
 #[test]
-fn a_register_without_a_value_may_read_as_zero() {
+fn unwritten_register_may_read_as_zero() {
     let is_told = |lied: &Lied| {
         let note = lied.judged.promises[0].1.result.get("note").map(|it| it.to_json());
         note.is_some_and(|note| note.contains("read 0 from a key that was never written"))

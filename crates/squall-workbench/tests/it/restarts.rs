@@ -132,13 +132,13 @@ fn told(judged: &Judged) -> (&'static str, Vec<String>) {
 }
 
 #[test]
-fn a_node_that_is_killed_while_it_starts_owes_nothing_for_that_life() {
+fn node_killed_during_startup_is_not_blamed() {
     let plan = with_kills("echo", vec![kill(1, 500, 500), kill(2, 1_100, 500)]);
     assert_eq!(told(&play(&plan, &Slow::default())), ("held", vec![]));
 }
 
 #[test]
-fn a_kill_takes_the_last_words_of_a_silent_life() {
+fn kill_cancels_the_pending_report_of_an_init_timeout() {
     // The init timeout expires at 3.0 s and the node's final output would come at 3.3 s. The kill
     // falls between the two.
     let plan = with_kills("echo", vec![kill(1, 500, 500), kill(2, 3_100, 500)]);
@@ -147,7 +147,7 @@ fn a_kill_takes_the_last_words_of_a_silent_life() {
 }
 
 #[test]
-fn the_time_to_start_again_belongs_to_the_kill() {
+fn restart_time_counts_as_part_of_the_kill() {
     let mut plan = (*with_kills("echo", vec![kill(1, 500, 500)])).clone();
     plan.knobs.insert("rpc_timeout_ms".to_owned(), 100.into());
     assert_eq!(told(&play(&Arc::new(plan.clone()), &Slow::default())), ("held", vec![]));
@@ -159,7 +159,7 @@ fn the_time_to_start_again_belongs_to_the_kill() {
 
 /// The exit code for a node error is used only if no guarantee was violated.
 #[test]
-fn a_node_that_does_not_come_back_hides_no_broken_promise() {
+fn failed_restart_does_not_hide_a_violation() {
     let plan = with_kills("unique-ids", vec![kill(1, 500, 500)]);
     let silent: BTreeSet<_> = [1].into();
     let constant = Slow { silent: silent.clone(), is_constant: true, ..Slow::default() };

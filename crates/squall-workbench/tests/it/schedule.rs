@@ -14,7 +14,7 @@ use crate::bench::{judged, plan_of, settings, under, with_nodes};
 const GENERATOR_1: &str = include_str!("generator_1.json");
 
 #[test]
-fn a_plan_of_generator_1_runs_as_it_did() {
+fn generator_1_plan_replays_unchanged() {
     let plan = Arc::new(Plan::parse(GENERATOR_1).unwrap());
     assert_eq!(plan.text(), GENERATOR_1);
     assert_eq!(format!("{:016x}", judged(&plan).hash), "da99e4dde2bf1eed");
@@ -23,7 +23,7 @@ fn a_plan_of_generator_1_runs_as_it_did() {
 }
 
 #[test]
-fn a_given_interval_makes_the_same_plan_as_generator_1() {
+fn explicit_interval_yields_the_same_plan_as_generator_1() {
     let kept = Plan::parse(GENERATOR_1).unwrap();
     let settings = with_nodes(3, under(&["partition", "kill"], settings("txn-list-append")));
     let plan = plan_of(&Settings { latency_ms: 5, ..settings }, 1);
@@ -77,7 +77,7 @@ fn acts(plan: &Plan) -> impl Iterator<Item = (&EventPlan, Act)> {
 }
 
 #[test]
-fn every_fault_strikes_and_leaves_somebody_who_can_be_asked() {
+fn every_fault_takes_effect_and_leaves_a_node_available() {
     for (fault, nodes) in FAULTS.iter().flat_map(|fault| [(fault, 3), (fault, 4), (fault, 7)]) {
         let settings = without_interval(&[fault.name], nodes, 20_000);
         for seed in 0..20 {
@@ -94,7 +94,7 @@ fn every_fault_strikes_and_leaves_somebody_who_can_be_asked() {
 
 /// Nodes are isolated in turn, so the leader is soon isolated whichever node it is.
 #[test]
-fn cuts_isolate_one_node_after_the_other() {
+fn partitions_isolate_each_node_in_turn() {
     let settings = without_interval(&["partition"], 3, 120_000);
     for seed in 0..20 {
         let plan = plan_of(&settings, seed);

@@ -19,7 +19,7 @@ fn of<'t>(trace: &'t [Value], kind: &str, service: &str) -> impl Iterator<Item =
 }
 
 #[test]
-fn seq_kv_shows_what_is_old_but_never_goes_back() {
+fn seq_kv_reads_are_stale_but_monotonic() {
     let mut stale_seeds = 0;
     for seed in 0..100 {
         let trace = trace(&plan_of(&on("seq-kv"), seed));
@@ -53,7 +53,7 @@ fn only_lin_kv_is_linearizable() {
 }
 
 #[test]
-fn lww_kv_with_one_replica_forgets_nothing() {
+fn lww_kv_with_one_replica_loses_no_writes() {
     for seed in 0..20 {
         let settings = Settings { lww_replicas: Some(1), ..on("lww-kv") };
         assert_eq!(judged(&plan_of(&settings, seed)).word, Word::Held, "seed {seed}");
@@ -61,7 +61,7 @@ fn lww_kv_with_one_replica_forgets_nothing() {
 }
 
 #[test]
-fn the_replicas_of_lww_kv_agree_soon() {
+fn lww_kv_replicas_converge_quickly() {
     let (mut longest, mut most) = (0, 0);
     for seed in 0..50 {
         let settings =

@@ -9,10 +9,10 @@ use squall_workbench::Settings;
 use squall_world::{Plan, Shape};
 
 use crate::bench::{plan_of, settings, trace, under, with_nodes};
-use crate::liar::lie;
+use crate::scripted_node::lie;
 
 #[test]
-fn a_slot_waits_for_a_worker_and_nothing_is_caught_up() {
+fn slot_waits_for_a_worker_without_a_catch_up_burst() {
     // There is one worker. The first request gets no response; all others get one immediately.
     let settings = Settings {
         concurrency: 1,
@@ -81,7 +81,7 @@ fn latencies(lines: &[Value]) -> BTreeMap<u64, u64> {
 }
 
 #[test]
-fn a_slot_left_out_leaves_the_others_alone() {
+fn omitting_a_slot_does_not_affect_the_others() {
     let settings = Settings {
         latency_ms: 20,
         dist: Shape::Exponential,
@@ -125,7 +125,7 @@ fn a_slot_left_out_leaves_the_others_alone() {
 }
 
 #[test]
-fn a_slot_left_out_leaves_values_alone() {
+fn omitting_a_slot_does_not_change_values() {
     for node in ["broadcast", "txn-list-append"] {
         leaves_values_alone(node);
     }
@@ -151,7 +151,7 @@ fn leaves_values_alone(node: &str) {
 }
 
 #[test]
-fn the_keys_of_transactions_get_1_2_3() {
+fn values_appended_to_each_key_count_up_from_one() {
     let settings = Settings { rate_millionths: 500_000_000, ..settings("txn-list-append") };
     let (all, _) = observed(&plan_of(&settings, 7));
     let mut counts: BTreeMap<u64, u64> = BTreeMap::new();

@@ -33,7 +33,7 @@ fn keep(kept: &Kept, seed: u64) {
 }
 
 #[test]
-fn a_run_is_kept_whole_and_the_links_name_it() {
+fn run_is_saved_completely_and_linked() {
     let root = folder("store-whole");
     let store = Store::new(&root);
     for (stamp, expected) in [("one", "one"), ("two", "two"), ("two", "two-1")] {
@@ -85,7 +85,7 @@ fn a_run_is_kept_whole_and_the_links_name_it() {
 }
 
 #[test]
-fn half_a_run_is_never_the_latest() {
+fn partial_run_never_becomes_latest() {
     let root = folder("store-half");
     let store = Store::new(&root);
     keep(&store.begin("broadcast", "good").unwrap(), 1);
@@ -105,7 +105,7 @@ fn half_a_run_is_never_the_latest() {
 }
 
 #[test]
-fn a_store_that_cannot_be_made_says_how_to_choose_another() {
+fn failure_to_create_the_run_directory_suggests_the_store_flag() {
     let root = folder("store-file");
     fs::write(&root, "a file").unwrap();
     let error = Store::new(&root).begin("echo", "one").unwrap_err();

@@ -84,7 +84,7 @@ fn rows_do_not_depend_on_the_number_of_threads() {
 
 /// The nodes do not know the link latency. Clients of lin-kv time out after ten times the latency.
 #[test]
-fn slow_links_are_only_slow() {
+fn slow_links_cause_no_violations() {
     for (node, latency_ms) in [
         ("broadcast", 1_000),
         ("lin-kv", 450),

@@ -8,7 +8,7 @@ fn of(name: &str, node: usize, count: usize) -> Vec<usize> {
 }
 
 #[test]
-fn shapes_are_those_of_maelstrom() {
+fn topologies_match_maelstrom() {
     assert_eq!(of("grid", 12, 25), [17, 7, 13, 11]);
     assert_eq!(of("grid", 0, 5), [3, 1]);
     assert_eq!(of("grid", 4, 5), [1, 3]);
@@ -22,7 +22,7 @@ fn shapes_are_those_of_maelstrom() {
 }
 
 #[test]
-fn every_link_is_known_at_both_ends() {
+fn every_link_is_symmetric() {
     for shape in TOPOLOGIES {
         for count in 1..40 {
             for node in 0..count {

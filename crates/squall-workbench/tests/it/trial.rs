@@ -44,7 +44,7 @@ fn failure(test: fn(Trial) -> Trial) -> String {
 }
 
 #[test]
-fn a_node_holds_as_long_as_nothing_is_asked_that_it_cannot_do() {
+fn naive_node_passes_only_alone_and_without_faults() {
     Trial::new("broadcast", Values::default).nodes(1).assert_held(0..20);
     let kept_in_memory = failure(|trial| trial.nodes(1).nemesis("kill"));
     assert!(kept_in_memory.starts_with("broken with seed "), "{kept_in_memory}");
@@ -54,14 +54,14 @@ fn a_node_holds_as_long_as_nothing_is_asked_that_it_cannot_do() {
 }
 
 #[test]
-fn what_does_not_exist_or_does_nothing_is_no_test_that_passes() {
+fn unknown_fault_or_idle_run_fails_the_trial() {
     assert!(failure(|trial| trial.nemesis("storm")).contains("unknown fault \"storm\""));
     let idle = failure(|trial| trial.nodes(1).with(|settings| settings.rate_millionths = 0));
     assert!(idle.contains("too little happened in 20 of 20 seeds"), "{idle}");
 }
 
 #[test]
-fn a_node_with_its_own_dice_is_told_so() {
+fn nondeterministic_node_is_reported() {
     let shuffled = || Values { is_shuffled: true, ..Values::default() };
     let trial = Trial::new("broadcast", shuffled).nodes(1);
     let failed = catch_unwind(AssertUnwindSafe(|| trial.assert_held(0..1))).unwrap_err();

@@ -10,7 +10,7 @@ fn stage(bounds: Bounds, word: &str, n: u64) -> Stage {
 }
 
 #[test]
-fn too_many_events_are_a_storm() {
+fn event_limit_ends_the_run() {
     let bounds = Bounds { events_max: 500, ..Bounds::SWARM };
     let stage = Stage { latency_us: 10, ..stage(bounds, "toss", 1) };
     let report = stage.run().report;
@@ -19,7 +19,7 @@ fn too_many_events_are_a_storm() {
 }
 
 #[test]
-fn time_that_stands_still_names_the_two_busiest() {
+fn stalled_time_reports_the_two_busiest_actors() {
     let bounds = Bounds { instant_events_max: 999, ..Bounds::SWARM };
     let report = stage(bounds, "toss", 1).run().report;
     let End::InstantStorm { busiest } = report.end else { panic!("{:?}", report.end) };
@@ -36,14 +36,14 @@ fn time_that_stands_still_names_the_two_busiest() {
 }
 
 #[test]
-fn too_much_that_waits_is_a_full_queue() {
+fn queue_limit_ends_the_run() {
     let bounds = Bounds { queue_max: 100, ..Bounds::SWARM };
     assert_eq!(stage(bounds, "clog", 90).run().report.end, End::Done);
     assert_eq!(stage(bounds, "clog", 200).run().report.end, End::QueueFull);
 }
 
 #[test]
-fn too_large_messages_on_their_way_are_a_full_queue() {
+fn in_flight_byte_limit_ends_the_run() {
     // A ping is 21 or 22 bytes, and the client's messages add a few more.
     let bounds = Bounds { body_bytes_max: 1_000, ..Bounds::SWARM };
     let flood = |n| Stage { latency_us: 5_000, ..stage(bounds, "flood", n) };
@@ -56,7 +56,7 @@ fn too_large_messages_on_their_way_are_a_full_queue() {
 }
 
 #[test]
-fn a_full_link_drops_the_newest() {
+fn full_link_drops_the_newest_messages() {
     let bounds = Bounds { link_queue_max: 10, ..Bounds::SWARM };
     let stage = Stage { latency_us: 5_000, ..stage(bounds, "flood", 12) };
     let ran = stage.run();
@@ -74,7 +74,7 @@ fn a_full_link_drops_the_newest() {
 }
 
 #[test]
-fn virtual_time_has_no_hurry() {
+fn very_long_virtual_run_completes() {
     let stage = Stage { end_us: u64::MAX / 2_000, ..Stage::default() };
     let mut world = stage.world();
     world.boot();
@@ -86,7 +86,7 @@ fn virtual_time_has_no_hurry() {
 }
 
 #[test]
-fn nothing_left_to_happen_is_an_end() {
+fn empty_event_queue_ends_the_run() {
     let stage = Stage { end_us: NEVER_US, ..stage(Bounds::SWARM, "ring", 30) };
     let ran = stage.run();
     assert_eq!(ran.report.end, End::Quiet, "the clients were not done");

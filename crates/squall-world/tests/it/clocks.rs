@@ -20,13 +20,13 @@ fn asked(name: &'static str, at: &[u64], events: Vec<Value>) -> Vec<u64> {
 }
 
 #[test]
-fn a_wall_clock_is_off_until_the_fault_ends() {
+fn wall_clock_is_skewed_until_the_fault_ends() {
     let said = asked("wall", &[5, 15, 35], vec![skew(10, 20, -7_000, 0)]);
     assert_eq!(said, [5_000, 8_000, 35_000].map(|us| EPOCH_US + us));
 }
 
 #[test]
-fn a_clock_that_is_fast_keeps_what_it_has_gained() {
+fn monotonic_clock_keeps_its_drift_after_the_fault() {
     let fast = vec![skew(10, 100, 0, 100_000)];
     assert_eq!(asked("now", &[10, 60, 110, 210], fast.clone()), [10_000, 65_000, 120_000, 220_000]);
     let wall = asked("wall", &[60, 210], fast);
@@ -36,7 +36,7 @@ fn a_clock_that_is_fast_keeps_what_it_has_gained() {
 }
 
 #[test]
-fn timers_go_by_the_clock_of_their_node() {
+fn timers_use_the_clock_of_their_node() {
     let rings = |rate_ppm| {
         let lines = vec![say(10, 1, "ring", 100)];
         let ran =

@@ -32,7 +32,7 @@ fn life(at: u64, what: &str) -> (u64, String) {
 }
 
 #[test]
-fn a_slow_disk_delays_answers_and_a_stalled_one_keeps_them() {
+fn slow_disk_delays_responses_and_stalled_disk_blocks_them() {
     let lines = [say(20, 1, "put", 1), say(21, 1, "claim", 2), say(120, 1, "put", 3)];
     let slow = trouble("disk", json!({ "kind": "slow", "by_us": [30_000, 30_000] }));
     let ran = run(vec![slow], &lines);
@@ -44,7 +44,7 @@ fn a_slow_disk_delays_answers_and_a_stalled_one_keeps_them() {
 }
 
 #[test]
-fn a_node_whose_disk_fails_stops_and_comes_back() {
+fn node_stops_on_disk_failure_and_restarts() {
     for kind in ["failing-sync", "failing-write"] {
         let lines = [say(5, 1, "put", 1), say(20, 1, "put", 2), say(200, 1, "get", 0)];
         let ran = run(vec![trouble("disk", json!({ "kind": kind }))], &lines);
@@ -58,7 +58,7 @@ fn a_node_whose_disk_fails_stops_and_comes_back() {
 }
 
 #[test]
-fn a_node_that_cannot_read_when_it_starts_waits_for_its_disk() {
+fn panic_on_an_unreadable_log_at_startup_is_reported() {
     // The keeper panics if its log is unreadable, and a disk fault does not excuse a panic.
     let lines = [say(5, 1, "put", 1)];
     let events =
@@ -68,14 +68,14 @@ fn a_node_that_cannot_read_when_it_starts_waits_for_its_disk() {
 }
 
 #[test]
-fn a_full_disk_refuses_what_would_grow_it_and_heals() {
+fn full_disk_rejects_growth_until_the_fault_ends() {
     let lines = [say(5, 1, "put", 1), say(200, 1, "put", 2), say(300, 1, "get", 0)];
     let ran = run(vec![trouble("disk", json!({ "kind": "full", "bytes": 10 }))], &lines);
     assert_eq!(ran.answers()[&2].1, json!(3));
 }
 
 #[test]
-fn damage_is_over_with_its_fault() {
+fn corruption_ends_with_its_fault() {
     for what in ["disk-latent", "disk-rot", "disk-misdirect", "disk-meta"] {
         let lines: Vec<_> =
             (0..4).map(|n| say(n + 1, 1, "put", 1 << n)).chain([say(300, 1, "get", 0)]).collect();
@@ -87,7 +87,7 @@ fn damage_is_over_with_its_fault() {
 }
 
 #[test]
-fn the_words_of_a_trouble_are_checked() {
+fn disk_fault_parameters_are_validated() {
     for (words, known) in [
         (json!({ "kind": "tired" }), "slow, stall"),
         (json!({ "kind": "slow" }), "by_us"),

@@ -27,7 +27,7 @@ fn one_message_is_lost() {
 }
 
 #[test]
-fn one_message_is_under_way_for_longer() {
+fn one_message_is_delayed() {
     let which = json!({ "from": "n0", "to": "n1", "name": "ping", "k": 1, "by_us": 200_000 });
     let (before, after) = (passes(Vec::new()).run(), passes(vec![json!({ "delay": which })]).run());
     let mut expected = before.fates("ping", "n1");
@@ -37,7 +37,7 @@ fn one_message_is_under_way_for_longer() {
 }
 
 #[test]
-fn messages_of_clients_can_be_lost_too() {
+fn client_messages_can_be_dropped() {
     let edit = json!({ "drop": { "from": "n0", "to": "c0", "name": "get_ok", "k": 1 } });
     let lines = (0..3).map(|n| say(10 * n, 0, "get", n)).collect();
     let ran = Stage { lines, edits: vec![edit], ..Stage::default() }.run();
@@ -45,7 +45,7 @@ fn messages_of_clients_can_be_lost_too() {
 }
 
 #[test]
-fn a_message_that_is_lost_takes_no_room() {
+fn dropped_message_does_not_use_link_capacity() {
     // The link holds one message, and the dropped first message does not count toward that limit.
     let edit = json!({ "drop": { "from": "n0", "to": "n1", "name": "ping", "k": 0 } });
     let lines = vec![say(10, 0, "pass", 1), say(12, 0, "pass", 2), say(14, 0, "pass", 3)];

@@ -56,7 +56,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn partitions_are_of_the_four_kinds(count in 1_usize..=25, key in any::<u64>()) {
+    fn partitions_have_the_shape_of_their_kind(count in 1_usize..=25, key in any::<u64>()) {
         let (words, act) = draw("partition", count, key);
         let hears = hears(&act, count);
         let majority = count / 2 + 1;
@@ -84,7 +84,7 @@ proptest! {
     }
 
     #[test]
-    fn a_bridge_hears_both_halves(count in 3_usize..=25, key in any::<u64>()) {
+    fn bridge_is_connected_to_both_halves(count in 3_usize..=25, key in any::<u64>()) {
         let hears = hears(&draw("partition-bridge", count, key).1, count);
         let bridges = hears.iter().filter(|heard| heard.len() == count).count();
         prop_assert_eq!(bridges, 1);
@@ -94,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn in_a_ring_every_node_sees_another_majority(count in 3_usize..=5, key in any::<u64>()) {
+    fn each_node_in_a_ring_sees_a_different_majority(count in 3_usize..=5, key in any::<u64>()) {
         let hears = hears(&draw("partition-ring", count, key).1, count);
         prop_assert!(hears.iter().all(|heard| heard.len() == count / 2 + 1));
         prop_assert_eq!(hears.iter().collect::<BTreeSet<_>>().len(), count);
@@ -123,7 +123,7 @@ proptest! {
     }
 
     #[test]
-    fn kills_strike_as_many_as_their_kind_says(count in 1_usize..=25, key in any::<u64>()) {
+    fn number_of_killed_nodes_matches_the_kind(count in 1_usize..=25, key in any::<u64>()) {
         let (words, act) = draw("kill", count, key);
         let Act::Down { nodes, power } = act else { return Err(TestCaseError::fail("no kill")) };
         prop_assert_eq!(words["power"].as_bool(), Some(power));
@@ -142,7 +142,7 @@ proptest! {
 }
 
 #[test]
-fn every_kind_is_drawn_about_as_often() {
+fn kinds_are_drawn_about_equally_often() {
     for (fault, kinds) in [("partition", 4), ("partition-one-way", 6), ("kill", 6)] {
         let mut counts: BTreeMap<String, u64> = BTreeMap::new();
         for key in 0..6_000 {

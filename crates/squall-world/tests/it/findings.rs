@@ -6,7 +6,7 @@ use squall_world::Bounds;
 use crate::stage::{Stage, kill, say};
 
 #[test]
-fn a_panic_is_the_nodes_and_the_run_goes_on() {
+fn panic_is_blamed_on_the_node_and_the_run_continues() {
     let lines =
         vec![say(1, 1, "boom", 42), say(2, 1, "put", 1), say(2, 0, "put", 2), say(3, 0, "pass", 3)];
     let ran = Stage { lines, ..Stage::default() }.run();
@@ -29,7 +29,7 @@ fn a_panic_is_the_nodes_and_the_run_goes_on() {
 }
 
 #[test]
-fn a_node_that_panicked_is_not_brought_back_by_a_kill() {
+fn kill_does_not_restart_a_panicked_node() {
     let stage = Stage {
         lines: vec![say(1, 1, "boom", 42), say(50, 1, "put", 1)],
         events: vec![kill(10, 10, &["n1"], true)],
@@ -42,7 +42,7 @@ fn a_node_that_panicked_is_not_brought_back_by_a_kill() {
 }
 
 #[test]
-fn a_node_that_panicked_is_brought_back_if_the_plan_says_so() {
+fn panicked_node_is_restarted_if_the_plan_requests_it() {
     let mut back = kill(10, 10, &["n1"], false);
     back["revives"] = json!(true);
     let stage = Stage {
@@ -57,7 +57,7 @@ fn a_node_that_panicked_is_brought_back_if_the_plan_says_so() {
 }
 
 #[test]
-fn what_cannot_be_decoded_is_a_finding() {
+fn undecodable_message_is_a_finding() {
     // Send a message type that n1 does not know, and a body that lacks its number.
     let lines = vec![say(1, 0, "odd", 1), say(2, 0, "put?", 0), say(3, 0, "put", 7)];
     let ran = Stage { lines, ..Stage::default() }.run();
@@ -79,7 +79,7 @@ fn what_cannot_be_decoded_is_a_finding() {
 }
 
 #[test]
-fn a_nodes_own_assertion_is_a_finding() {
+fn failed_node_assertion_is_a_finding() {
     let lines = vec![say(1, 2, "wrong", 0), say(2, 2, "wrong", 1)];
     let ran = Stage { lines, ..Stage::default() }.run();
     let [(_, finding)] = &ran.report.findings[..] else { panic!("{:?}", ran.report.findings) };
@@ -88,7 +88,7 @@ fn a_nodes_own_assertion_is_a_finding() {
 }
 
 #[test]
-fn a_goal_that_was_never_met_is_known() {
+fn unmet_goals_are_recorded() {
     let goals = |numbers: &[u64]| {
         let at = |(ms, n): (usize, &u64)| say(ms as u64 + 1, 1, "goal", *n);
         let lines = numbers.iter().enumerate().map(at).collect();
@@ -101,7 +101,7 @@ fn a_goal_that_was_never_met_is_known() {
 }
 
 #[test]
-fn what_is_replicated_is_equal_in_the_end() {
+fn replicated_values_must_be_equal_at_the_end() {
     let shares = |numbers: [u64; 3]| {
         let at = |(node, n): (usize, u64)| say(1, node, "share", n);
         let lines = numbers.into_iter().enumerate().map(at).collect();
@@ -123,7 +123,7 @@ fn what_is_replicated_is_equal_in_the_end() {
 }
 
 #[test]
-fn who_has_not_healed_is_not_compared() {
+fn unrecovered_nodes_are_not_compared() {
     let lines = vec![say(1, 0, "share", 4), say(1, 1, "share", 4), say(50, 2, "share", 5)];
     let stage = Stage { lines, recovery_ms: 10, ..Stage::default() };
     let count = |stage: &Stage| stage.run().report.findings.len();
@@ -137,7 +137,7 @@ fn who_has_not_healed_is_not_compared() {
 }
 
 #[test]
-fn a_node_that_panics_when_it_is_looked_into_ends_alone() {
+fn panic_in_view_stops_only_that_node() {
     let lines = vec![say(1, 1, "blind", 0)];
     let report = Stage { lines, recovery_ms: 10, ..Stage::default() }.world().run();
     let [(_, finding)] = &report.findings[..] else { panic!("{:?}", report.findings) };

@@ -103,7 +103,7 @@ fn documented() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
-fn everything_in_a_trace_is_in_its_description() {
+fn every_trace_field_is_documented() {
     let documented = documented();
     let home = |kind: &str| match kind {
         "send" | "recv" | "lost" => "Messages",

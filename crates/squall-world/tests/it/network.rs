@@ -24,7 +24,7 @@ fn distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
 }
 
 #[test]
-fn latencies_have_the_distribution_of_their_name() {
+fn latencies_follow_the_named_distribution() {
     // Kolmogorov-Smirnov test: a fair sample exceeds 1.63 / √n with a probability of 1%.
     let bound = 1.63 / 20_000_f64.sqrt();
     let uniform = distance(Shape::Uniform, |x| (x / 2.0).min(1.0));
@@ -36,7 +36,7 @@ fn latencies_have_the_distribution_of_their_name() {
 }
 
 #[test]
-fn no_mean_no_latency() {
+fn zero_mean_gives_zero_latency() {
     for shape in Shape::ALL {
         let none = Latency { mean_ns: 0, shape };
         assert!((0..100).all(|i| none.draw(1, Lineage(i)) == 0));
@@ -47,7 +47,7 @@ fn no_mean_no_latency() {
 }
 
 #[test]
-fn a_cut_acts_when_a_message_falls_due() {
+fn cut_applies_at_delivery_time() {
     // Each case is (send time, outcome at n1), with a latency of 100 ms and a cut from 50 to 150
     // ms.
     for (at_ms, expected) in [
@@ -73,7 +73,7 @@ fn a_cut_acts_when_a_message_falls_due() {
 }
 
 #[test]
-fn a_cut_spares_oneself_services_and_clients() {
+fn cut_does_not_affect_loopback_services_or_clients() {
     let groups = json!([["n0"], ["n1", "n2"]]);
     let stage = Stage {
         latency_us: 10_000,
@@ -102,7 +102,7 @@ fn a_cut_spares_oneself_services_and_clients() {
 }
 
 #[test]
-fn one_direction_may_be_cut_alone() {
+fn one_way_cut_blocks_only_one_direction() {
     let one_way = json!({ "id": 1, "at_us": 0, "do": "partition-one-way", "for_us": 900_000,
                           "kind": "one-mute", "blocked": { "n1": ["n0"] } });
     let lines = vec![say(100, 0, "pass", 1), say(100, 1, "pass-back", 2)];
@@ -112,7 +112,7 @@ fn one_direction_may_be_cut_alone() {
 }
 
 #[test]
-fn overlapping_cuts_count() {
+fn link_stays_cut_until_all_overlapping_cuts_end() {
     let groups = json!([["n0"], ["n1", "n2"]]);
     let mut second = cut(50, 100, groups.clone());
     second["id"] = json!(2);
@@ -132,7 +132,7 @@ fn overlapping_cuts_count() {
 }
 
 #[test]
-fn nobody_hears_what_is_said_to_nobody() {
+fn message_to_an_actor_without_a_host_is_undeliverable() {
     // The fault injector is an actor, but has no host to receive messages.
     let lines = vec![say(10, 0, "haunt", 1)];
     let ran = Stage { lines, ..Stage::default() }.run();

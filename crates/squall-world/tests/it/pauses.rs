@@ -16,7 +16,7 @@ fn times(ran: &Ran, kind: &str, node: &str) -> Vec<(u64, Value)> {
 }
 
 #[test]
-fn messages_and_timers_wait_in_their_order() {
+fn messages_and_timers_are_queued_in_order() {
     let lines = vec![
         say(5, 1, "ring", 10),
         say(12, 1, "put", 1),
@@ -39,7 +39,7 @@ fn messages_and_timers_wait_in_their_order() {
 }
 
 #[test]
-fn a_sync_ends_while_its_node_is_paused_and_the_answer_leaves_later() {
+fn sync_completes_during_a_pause_and_the_response_is_sent_later() {
     let lines = vec![say(9, 1, "put", 1), say(60, 1, "get", 0)];
     // Power is lost during the pause, and the synced data survives.
     let events = vec![pause(10, 30, &["n1"]), kill(20, 10, &["n1"], true)];

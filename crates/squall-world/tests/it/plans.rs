@@ -41,7 +41,7 @@ fn edited(edit: Value) -> String {
 }
 
 #[test]
-fn what_is_unknown_is_named() {
+fn unknown_keys_and_invalid_values_are_reported() {
     Plan::parse(&good().to_string()).unwrap();
     for (part, known) in [
         (error(|plan| plan["nodez"] = json!(3)), "nodez"),
@@ -85,7 +85,7 @@ fn what_is_unknown_is_named() {
 }
 
 #[test]
-fn what_can_never_happen_is_named() {
+fn impossible_triggers_edits_and_times_are_reported() {
     for (part, known) in [
         (error(|plan| plan["events"][0]["after_us"] = json!(1)), "\"after_us\""),
         (error(|plan| drop(begin(plan).remove("at_us"))), "neither"),
@@ -122,7 +122,7 @@ fn what_can_never_happen_is_named() {
 }
 
 #[test]
-fn what_is_there_twice_is_named() {
+fn duplicate_keys_are_reported() {
     for (old, new) in [
         ("\"groups\":", "\"groups\":[],\"groups\":"),
         ("\"knobs\":{", "\"knobs\":{\"a\":1,\"a\":1,"),
@@ -138,7 +138,7 @@ fn what_is_there_twice_is_named() {
 }
 
 #[test]
-fn a_plan_that_was_not_read_strikes_nodes_only() {
+fn faults_in_an_unparsed_plan_may_target_only_nodes() {
     // A plan that is built in code has not been validated by `Plan::parse`.
     for stranger in ["store", "nemesis", "n9"] {
         let events = vec![cut(10, 20, json!([["n0"], ["n1", "n2"]]))];
@@ -153,7 +153,7 @@ fn a_plan_that_was_not_read_strikes_nodes_only() {
 }
 
 #[test]
-fn seeds_are_texts() {
+fn seeds_are_parsed_from_strings() {
     assert_eq!(parse_seed("0x5eed_0042"), Some(0x5eed_0042));
     assert_eq!(parse_seed("18446744073709551615"), Some(u64::MAX));
     assert_eq!(parse_seed("0xffff_ffff_ffff_ffff"), Some(u64::MAX));
@@ -201,7 +201,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn a_plan_is_the_same_after_it_was_written(plan in arbitrary()) {
+    fn plan_round_trips_through_text(plan in arbitrary()) {
         let read = Plan::parse(&plan.text()).unwrap();
         prop_assert_eq!(&read, &plan);
         prop_assert_eq!(read.digest(), plan.digest());

@@ -25,7 +25,7 @@ fn read_p99(read: &str) -> u64 {
 }
 
 #[test]
-fn a_read_of_old_data_need_not_wait_for_somebody_elses_sync() {
+fn read_of_old_data_does_not_wait_for_an_unrelated_sync() {
     let (after, plain) = (read_p99("get-one"), read_p99("get"));
     println!("read p99 at 4 ms sync: reply_after {after} µs, reply {plain} µs");
     assert!(after <= 1_000, "reply_after: {after} µs");

@@ -23,7 +23,7 @@ use crate::stage::{Stage, say};
 use crate::transcript::transcript;
 
 #[test]
-fn the_scripts_say_what_is_written_in_them() {
+fn scripts_produce_their_expected_output() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/world");
     let mut scripts: Vec<_> =
         std::fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();

@@ -21,7 +21,7 @@ fn begin(ran: &Ran) -> (Value, Value) {
 }
 
 #[test]
-fn each_kind_of_trigger_is_met_at_its_moment() {
+fn each_kind_of_trigger_fires_at_the_right_time() {
     // The sync takes 4 ms from the first vote, and both responses wait for it.
     for (trigger, at_us, kind, answered) in [
         (json!({ "received": "vote", "to": "n1" }), 10_000, "recv", vec![2]),
@@ -46,7 +46,7 @@ fn each_kind_of_trigger_is_met_at_its_moment() {
 }
 
 #[test]
-fn what_happens_before_a_fault_waits_does_not_count() {
+fn events_before_a_trigger_is_armed_do_not_count() {
     for (from_us, begins_at) in [(9_000, 10_000_000), (11_000, 12_000_000)] {
         let lines = vec![say(10, 1, "vote", 7), say(12, 1, "vote", 8), say(60, 1, "vote", 9)];
         let mut event = when(kill(0, 20, &["n1"], true), json!({ "received": "vote" }), 0);
@@ -57,7 +57,7 @@ fn what_happens_before_a_fault_waits_does_not_count() {
 }
 
 #[test]
-fn a_fault_with_a_time_waits_for_half_of_its_length() {
+fn timed_fault_waits_for_its_trigger_for_half_its_duration() {
     let lines = vec![say(10, 1, "vote", 7), say(60, 1, "vote", 9)];
     let mut event = when(kill(0, 20, &["n1"], true), json!({ "received": "vote" }), 0);
     event["at_us"] = json!(13_000);
@@ -67,7 +67,7 @@ fn a_fault_with_a_time_waits_for_half_of_its_length() {
 }
 
 #[test]
-fn a_note_is_a_trigger() {
+fn note_can_trigger_a_fault() {
     let lines = vec![say(10, 1, "ring", 5), say(11, 1, "ring", 9)];
     let rang = |node: &str| json!({ "note": "rang", "node": node, "nth": 2 });
     let events = vec![
@@ -96,7 +96,7 @@ fn the_sender_of_a_message_is_killed_before_anything_else_happens() {
 }
 
 #[test]
-fn a_message_that_is_lost_was_sent_all_the_same() {
+fn lost_message_still_counts_as_sent() {
     let lines = vec![say(10, 0, "pass", 1)];
     let cut = cut(0, 500, json!([["n0"], ["n1", "n2"]]));
     let trigger = |what: &str| json!({ what: "ping", "from": "n0", "to": "n1" });
@@ -111,7 +111,7 @@ fn a_message_that_is_lost_was_sent_all_the_same() {
 }
 
 #[test]
-fn nothing_begins_once_the_cluster_heals() {
+fn no_fault_starts_once_the_cluster_heals() {
     // The last request coincides with the end of the run. The first trigger fires earlier, but its
     // delay postpones the fault until after the end.
     let lines = vec![say(90, 0, "pass", 1), say(100, 0, "pass", 2)];
@@ -128,7 +128,7 @@ fn nothing_begins_once_the_cluster_heals() {
 }
 
 #[test]
-fn a_fault_that_waited_lasts_as_long_as_it_says() {
+fn triggered_fault_lasts_its_full_duration() {
     for (after_us, for_us) in [(0, 0), (10, 0), (0, 700), (10, 700)] {
         let sent = json!({ "sent": "get_ok" });
         let mut event = when(kill(0, 0, &["n1"], false), sent, after_us);
@@ -143,7 +143,7 @@ fn a_fault_that_waited_lasts_as_long_as_it_says() {
 }
 
 #[test]
-fn faults_that_are_met_by_one_step_begin_in_the_order_in_which_they_are_met() {
+fn faults_triggered_by_one_step_start_in_trigger_order() {
     let kills = ["received", "write", "sync_start"].map(|what| {
         let name = match what {
             "received" => "put",
@@ -160,7 +160,7 @@ fn faults_that_are_met_by_one_step_begin_in_the_order_in_which_they_are_met() {
 }
 
 #[test]
-fn a_run_with_triggers_is_the_same_unobserved_and_forked() {
+fn observing_or_forking_does_not_change_a_run_with_triggers() {
     let lines = (0..40).map(|n| say(n * 10, 1, "put", n)).collect();
     let events = vec![
         when(kill(0, 25, &["n1"], true), json!({ "write": "kept", "nth": 3 }), 0),

@@ -25,7 +25,7 @@ const MARKED: &str =
     "while grep -q '^Max realtime timeout *unlimited' /proc/$$/limits; do sleep 0.01; done";
 
 #[test]
-fn children_go_with_their_node() {
+fn children_are_killed_with_their_node() {
     let many = "n=0; while [ $n -lt 50 ]; do sleep 60 & n=$((n+1)); done";
     let outcome = Stage::of(&sh(many, INIT, ECHO)).run();
     outcome.assert_held();
@@ -48,7 +48,7 @@ fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
 }
 
 #[test]
-fn children_of_others_stay() {
+fn unrelated_children_are_not_killed() {
     let mut of_a_test = Command::new("sleep").arg("60").env_clear().spawn().unwrap();
     Stage::of(&sh(&format!("{MARKED}; {BARE}"), INIT, ECHO)).run().assert_held();
     let lives = of_a_test.try_wait().unwrap().is_none();
@@ -58,7 +58,7 @@ fn children_of_others_stay() {
 }
 
 #[test]
-fn children_of_a_node_that_ended_by_itself_go_too() {
+fn children_of_an_exited_node_are_killed() {
     let outcome = Stage::of(&sh("", INIT, &format!("{CHILDREN}; exit 1")));
     let outcome = Stage { limit: std::time::Duration::from_millis(1_500), ..outcome }.run();
     assert_eq!(outcome.finding().code, "SQ06");
@@ -178,7 +178,7 @@ fn nothing_is_left_when_squall_aborts() {
 }
 
 #[test]
-fn the_guard_goes_when_all_is_well() {
+fn guard_exits_after_a_normal_run() {
     let stage = Stage::of(&sh("", INIT, ECHO));
     let guard = Some(Guard::spawn(actor("guard")).unwrap());
     Stage { guard, ..stage }.run().assert_held();

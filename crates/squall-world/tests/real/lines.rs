@@ -5,7 +5,7 @@ use squall_world::Finding;
 use crate::stage::{ECHO, INIT, Stage, sh};
 
 #[test]
-fn an_echo_goes_there_and_back() {
+fn echo_round_trip() {
     let outcome = Stage::of(&sh("", INIT, ECHO)).run();
     outcome.assert_held();
     let answer = r#"{"type":"echo_ok","in_reply_to":2}"#;
@@ -15,7 +15,7 @@ fn an_echo_goes_there_and_back() {
 }
 
 #[test]
-fn the_environment_tells_what_a_node_may_know() {
+fn environment_variables_are_passed_to_the_node() {
     let tell = concat!(
         r#"[ -d "$SQUALL_DATA" ] && [ "$PWD" -ef "$SQUALL_DATA" ] && [ -z "$SQUALL_TIMER" ] && "#,
         r#"echo "$SQUALL $SQUALL_SEED" >&2"#,
@@ -27,7 +27,7 @@ fn the_environment_tells_what_a_node_may_know() {
 }
 
 #[test]
-fn a_binary_body_travels_in_a_wrapper() {
+fn binary_body_is_sent_in_a_wrapper() {
     let wrapper = r#"{"type":"squall","name":"pong","b":"aGk="}"#;
     let answer = format!(r#"echo '{{"src":"n0","dest":"c0","body":{wrapper}}}'"#);
     let stage = Stage::of(&sh("", INIT, &format!("echo \"$line\" >&2; {answer}")));
@@ -92,7 +92,7 @@ fn a_bad_line_is_located_and_the_next_one_is_read() {
 }
 
 #[test]
-fn json_over_several_lines_is_told_once_for_each_message() {
+fn multiline_json_is_reported_once_per_message() {
     let pretty = r#"printf '{\n  "src": "n0",\n\n  "body": {\n    "a": [\n      -1,\n      "{"\n'
         printf '    ]\n  },\n  "dest": "c0"\n}\n'"#;
     let what = "a piece of a JSON object";
@@ -105,14 +105,14 @@ fn json_over_several_lines_is_told_once_for_each_message() {
 }
 
 #[test]
-fn what_is_nested_too_deep_is_told_with_the_bound() {
+fn deep_nesting_is_reported_with_the_limit() {
     let deep = format!("{}{}", "[".repeat(128), "]".repeat(128));
     let line = format!(r#"echo '{{"src":"n0","dest":"c0","body":{{"a":{deep}}}}}'"#);
     one_bad_line(&line, "SQ04", Some(163), "deeper than 127 levels", "flatter");
 }
 
 #[test]
-fn two_messages_on_a_line_both_count() {
+fn two_messages_on_one_line_are_both_delivered() {
     let both = concat!(
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"a"}}"#,
         r#"{"src":"n0","dest":"c0","body":{"type":"b"}}\n'"#,
@@ -124,7 +124,7 @@ fn two_messages_on_a_line_both_count() {
 }
 
 #[test]
-fn a_message_whose_newline_never_comes_counts() {
+fn message_without_a_trailing_newline_is_delivered() {
     let answer = r#"printf '{"src":"n0","dest":"c0","body":{"type":"a"}}'"#;
     let outcome = Stage::of(&sh("", INIT, answer)).run();
     assert_eq!(outcome.heard.len(), 1);
@@ -132,7 +132,7 @@ fn a_message_whose_newline_never_comes_counts() {
 }
 
 #[test]
-fn hostile_lines_are_lines_like_others() {
+fn hostile_lines_are_handled_like_any_other() {
     let outcome = Stage::of(HOSTILE).run();
     let codes: Vec<_> = outcome.findings().iter().map(|f| (f.code, f.line_no.unwrap())).collect();
     assert_eq!(codes, [("SQ01", 2), ("SQ01", 3), ("SQ04", 4), ("SQ04", 5)]);
@@ -152,7 +152,7 @@ fn a_flood_of_bad_lines_is_counted() {
 }
 
 #[test]
-fn lines_without_end_take_nothing_from_other_nodes() {
+fn unterminated_lines_do_not_starve_other_nodes() {
     let endless = sh("", INIT, "head -c 16777216 /dev/zero | tr '\\0' x");
     // The last node splits a line across two reads, after all the other nodes have started their
     // lines.
@@ -197,7 +197,7 @@ fn from_the_second(line: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_node_speaks_for_itself_only() {
+fn node_cannot_impersonate_another() {
     let own = r#"{"src":"n1","dest":"n0","body":{"type":"note"}}"#;
     assert_eq!(from_the_second(own), []);
     let forwarded = r#"{"src":"c0","dest":"n0","body":{"type":"echo","msg_id":2}}"#;
@@ -221,7 +221,7 @@ fn a_node_speaks_for_itself_only() {
 }
 
 #[test]
-fn a_message_that_is_printed_as_an_object_of_its_language_is_told_so() {
+fn message_in_native_object_syntax_gets_a_json_hint() {
     let dict = r#"echo "{'src': 'n0', 'dest': 'c0', 'body': {'value': None}}""#;
     one_bad_line(dict, "SQ01", Some(2), "not JSON", "print the message as JSON");
     let map = "echo 'map[body:map[type:echo_ok] dest:c0 src:n0]'";
@@ -229,7 +229,7 @@ fn a_message_that_is_printed_as_an_object_of_its_language_is_told_so() {
 }
 
 #[test]
-fn an_exception_on_stderr_is_told_although_the_node_lives() {
+fn exception_on_stderr_is_reported_even_if_the_node_survives() {
     let trace = "Traceback (most recent call last):\\n  File \"a.py\", line 3\\nKeyError: 3\\n";
     let outcome = Stage::of(&sh("", INIT, &format!("printf '{trace}' >&2; {ECHO}"))).run();
     let finding = outcome.finding();

@@ -7,9 +7,9 @@
 mod roles;
 mod stage;
 
-mod ends;
+mod exits;
 mod leftovers;
 mod lines;
-mod lives;
+mod lifecycle;
 mod memory;
 mod pipes;

@@ -7,7 +7,7 @@ use crate::roles::actor;
 use crate::stage::{INIT, Stage, sh};
 
 #[test]
-fn hostile_nodes_do_not_make_squall_large() {
+fn memory_use_is_bounded_with_hostile_nodes() {
     let output = actor("glutton").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     let peak = text.lines().find_map(|line| line.strip_prefix("peak ")).expect("it ran");

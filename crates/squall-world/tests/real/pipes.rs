@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::stage::{ECHO, INIT, Stage, sh};
 
 #[test]
-fn a_flood_of_stderr_ends_at_the_bound_of_the_log() {
+fn stderr_flood_is_truncated_at_the_log_limit() {
     let flood =
         format!("yes 'a line of a log that nobody will ever read' | head -c 200000000 >&2; {ECHO}");
     let outcome = Stage::of(&sh("", INIT, &flood)).run();
@@ -18,7 +18,7 @@ fn a_flood_of_stderr_ends_at_the_bound_of_the_log() {
 }
 
 #[test]
-fn a_closed_stdout_is_a_finding_and_the_node_lives_on() {
+fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
     let stage = Stage::of(&sh("", &format!("{INIT}; exec >&-"), "echo still here >&2"));
     let outcome = Stage { limit: Duration::from_secs(2), ..stage }.run();
     let finding = outcome.finding();
@@ -51,7 +51,7 @@ fn a_closed_stdin_is_a_finding() {
 }
 
 #[test]
-fn a_node_that_never_reads_holds_up_nobody_and_is_told() {
+fn node_that_never_reads_is_reported_and_blocks_no_others() {
     // Send 90 MB to the first node, which reads nothing after `init`. The second node must still
     // respond.
     let deaf = format!(
@@ -70,7 +70,7 @@ fn a_node_that_never_reads_holds_up_nobody_and_is_told() {
 }
 
 #[test]
-fn a_flood_of_messages_to_nobody_fills_neither_findings_nor_trace() {
+fn flood_of_undeliverable_messages_keeps_findings_and_trace_bounded() {
     let flood = "yes '{\"src\":\"n0\",\"dest\":\"n7\",\"body\":{\"type\":\"x\"}}'";
     let stage = Stage::of_all(&[&sh("", INIT, flood), &sh("", INIT, ECHO)]);
     let outcome = Stage { answers: 2, limit: Duration::from_secs(1), ..stage }.run();
@@ -80,7 +80,7 @@ fn a_flood_of_messages_to_nobody_fills_neither_findings_nor_trace() {
 }
 
 #[test]
-fn a_flood_of_messages_leaves_the_others_their_turn() {
+fn message_flood_does_not_starve_other_nodes() {
     let flood = "yes '{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"type\":\"x\"}}'";
     let slow = sh("", INIT, "case \"$line\" in *echo*) say echo_ok 2;; esac");
     let stage = Stage::of_all(&[&sh("", INIT, flood), &slow, &sh("", INIT, ECHO)]);

@@ -1,7 +1,7 @@
 //! Extreme arguments for the queue's beanstalkd protocol.
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::doors::talk;
+use crate::robustness::talk;
 use crate::http_requests::ready;
 use crate::members::{Cluster, free_port};
 

@@ -4,7 +4,7 @@
 use squall_raft_kv::client::Answer;
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::doors::talk;
+use crate::robustness::talk;
 use crate::members::Cluster;
 
 /// Commands that create one key of each type, all in the same hash slot.

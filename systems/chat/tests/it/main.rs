@@ -92,7 +92,7 @@ fn say_at(room: &str, content: &str, at_ms: u64) -> Command {
 }
 
 #[test]
-fn a_member_that_was_silent_says_again_who_is_there() {
+fn timed_out_member_must_resend_its_users() {
     let mut group = Group::default();
     assert_eq!(group.ask(&serve(true)), Ok(Answer::Forgotten));
     assert_eq!(group.ask(&enter("ada")), Ok(Answer::Done));
@@ -107,7 +107,7 @@ fn a_member_that_was_silent_says_again_who_is_there() {
 }
 
 #[test]
-fn a_name_with_a_64_bit_secret_is_converted_to_a_digest_by_its_owner() {
+fn owner_upgrades_a_64_bit_secret_to_a_digest() {
     let mut group = Group::default();
     group.ask(&claim("ada", false)).unwrap();
     group.ask(&serve(true)).unwrap();
@@ -122,7 +122,7 @@ fn a_name_with_a_64_bit_secret_is_converted_to_a_digest_by_its_owner() {
 }
 
 #[test]
-fn digests_wait_for_a_member_that_is_down() {
+fn digests_are_enabled_only_when_all_members_support_them() {
     let mut group = Group::default();
     group.ask(&say("lobby", "hi")).unwrap();
     for (server, edition) in [("n1", 2), ("n2", 2), ("n3", 3)] {
@@ -151,7 +151,7 @@ fn a_name_belongs_to_its_first_secret() {
 }
 
 #[test]
-fn nothing_comes_after_a_message_that_is_not_there_yet() {
+fn cursor_past_the_last_message_returns_nothing() {
     let mut group = Group::default();
     assert_eq!(group.ask(&enter("ada")), Ok(Answer::Done));
     for sequence in 1..=3 {
@@ -170,7 +170,7 @@ fn nothing_comes_after_a_message_that_is_not_there_yet() {
 }
 
 #[test]
-fn a_room_in_which_nothing_was_said_ends_with_its_last_guest() {
+fn room_without_messages_is_removed_when_empty() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     for at in 0..300 {
@@ -198,7 +198,7 @@ fn a_room_in_which_nothing_was_said_ends_with_its_last_guest() {
 }
 
 #[test]
-fn a_guest_that_is_away_for_a_day_loses_its_name() {
+fn guest_name_expires_after_a_day_away() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     for user in ["user_1", "user_2", "ada"] {
@@ -219,7 +219,7 @@ fn a_guest_that_is_away_for_a_day_loses_its_name() {
 }
 
 #[test]
-fn nobody_whispers_to_a_name_that_nobody_has() {
+fn private_message_to_an_unknown_name_is_rejected() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     assert_eq!(group.ask(&say("@Ada Lovelace", "hi")).unwrap_err().text, "no such user");
@@ -228,7 +228,7 @@ fn nobody_whispers_to_a_name_that_nobody_has() {
 }
 
 #[test]
-fn the_largest_room_pays_for_new_messages() {
+fn history_is_evicted_from_the_largest_room() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     group.ask(&say("garden", "small")).unwrap();
@@ -247,7 +247,7 @@ fn the_largest_room_pays_for_new_messages() {
 }
 
 #[test]
-fn who_has_founded_a_room_may_clear_it() {
+fn room_founder_can_clear_it() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     group.ask(&claim("ada", false)).unwrap();
@@ -275,7 +275,7 @@ const OLD: [&str; 4] = [
 ];
 
 #[test]
-fn members_change_what_they_do_all_at_the_same_entry() {
+fn all_members_switch_editions_at_the_same_entry() {
     let mut bytes = Vec::new();
     OLD.iter().for_each(|piece| put_bytes(&mut bytes, piece.as_bytes()));
     let mut group = Group { chat: restore(bytes), index: 1, now_ms: 10 };
@@ -305,7 +305,7 @@ fn say_as(user: &str, id: &str) -> Command {
 }
 
 #[test]
-fn a_message_is_known_by_its_sender_and_its_id() {
+fn messages_are_deduplicated_by_sender_and_id() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     let mut said = |user: &str, id: &str| match group.ask(&say_as(user, id)) {
@@ -319,7 +319,7 @@ fn a_message_is_known_by_its_sender_and_its_id() {
 }
 
 #[test]
-fn small_silent_rooms_make_place_for_new_ones() {
+fn small_inactive_rooms_are_evicted_for_new_ones() {
     let mut group = Group::default();
     group.ask(&serve(true)).unwrap();
     group.ask(&claim("ben", false)).unwrap();

@@ -18,7 +18,7 @@ fn a_delayed_job_is_not_handed_out_early() {
 }
 
 #[test]
-fn who_still_works_keeps_its_job() {
+fn touch_extends_the_lease() {
     let mut clock = Clock::default();
     clock.put(put("a"));
     let job = clock.reserve("w1").expect("it is ready");
@@ -33,7 +33,7 @@ fn who_still_works_keeps_its_job() {
 }
 
 #[test]
-fn a_connection_hears_that_a_job_is_about_to_be_taken_from_it() {
+fn connection_is_warned_before_its_lease_expires() {
     let mut clock = Clock::default();
     let id = clock.put(put("a"));
     let wanted = || Reserve { worker: None, ..for_worker("") };
@@ -55,7 +55,7 @@ fn a_connection_hears_that_a_job_is_about_to_be_taken_from_it() {
 }
 
 #[test]
-fn nobody_is_tried_who_would_have_to_wait() {
+fn reserve_is_too_early_while_no_job_is_ready() {
     let mut clock = Clock::default();
     let (who, reserve) = (crate::client::owner("w"), Command::Reserve(for_worker("w")));
     assert!(clock.queue.is_too_early(&who, &reserve));

@@ -7,7 +7,7 @@ use crate::client::{Clock, put};
 const RETRY: Retry = Retry { attempts_max: 3, backoff_ms: 100, backoff_max_ms: 300 };
 
 #[test]
-fn a_job_is_tried_so_often_and_then_kept_as_a_dead_letter() {
+fn job_becomes_a_dead_letter_after_its_last_attempt() {
     let mut clock = Clock::default();
     let id = clock.put(Put { retry: RETRY, ..put("a") });
     for (attempt, most_ms) in [(1, 200), (2, 300)] {
@@ -31,7 +31,7 @@ fn a_job_is_tried_so_often_and_then_kept_as_a_dead_letter() {
 }
 
 #[test]
-fn a_job_that_kills_its_workers_is_a_dead_letter_too() {
+fn job_that_keeps_timing_out_becomes_a_dead_letter() {
     let mut clock = Clock::default();
     let id = clock.put(Put { retry: RETRY, ..put("a") });
     for _ in 0..3 {
@@ -44,7 +44,7 @@ fn a_job_that_kills_its_workers_is_a_dead_letter_too() {
 }
 
 #[test]
-fn jobs_that_fail_together_are_not_tried_together() {
+fn retry_delays_are_jittered() {
     let mut clock = Clock::default();
     let retry = Retry { backoff_ms: 10_000, backoff_max_ms: 60_000, ..RETRY };
     for _ in 0..10 {

@@ -21,7 +21,7 @@ fn a_job_is_handed_to_one_worker_at_a_time() {
 }
 
 #[test]
-fn a_worker_that_is_late_is_refused() {
+fn worker_with_an_expired_lease_is_refused() {
     let mut clock = Clock::default();
     clock.put(put("a"));
     let late = clock.reserve("w1").expect("it is ready");
@@ -36,7 +36,7 @@ fn a_worker_that_is_late_is_refused() {
 }
 
 #[test]
-fn a_connection_that_closes_gives_its_jobs_back() {
+fn closing_a_connection_releases_its_jobs() {
     let mut clock = Clock::default();
     let (a, b) = (clock.put(put("a")), clock.put(put("b")));
     let wanted = Reserve { worker: None, ..for_worker("") };
@@ -54,7 +54,7 @@ fn a_connection_that_closes_gives_its_jobs_back() {
 }
 
 #[test]
-fn a_job_is_put_once_with_its_key() {
+fn idempotency_key_deduplicates_puts() {
     let mut clock = Clock::default();
     let keyed = |body: &str| Put { key: "k".to_owned(), ..put(body) };
     let id = clock.put(keyed("a"));
@@ -71,7 +71,7 @@ fn a_job_is_put_once_with_its_key() {
 }
 
 #[test]
-fn a_full_queue_refuses_jobs_and_keeps_those_that_it_has() {
+fn full_queue_refuses_new_jobs_and_keeps_existing_ones() {
     let mut clock = Clock::default();
     let small = |body: &str| Put { waiting_max: 2, ..put(body) };
     clock.put(small("a"));
@@ -88,7 +88,7 @@ fn a_full_queue_refuses_jobs_and_keeps_those_that_it_has() {
 }
 
 #[test]
-fn a_job_can_be_put_aside_and_looked_at() {
+fn job_can_be_buried_inspected_and_kicked() {
     let mut clock = Clock::default();
     clock.put(put("a"));
     let job = clock.reserve("w").expect("it is ready");
@@ -107,7 +107,7 @@ fn a_job_can_be_put_aside_and_looked_at() {
 }
 
 #[test]
-fn a_worker_gets_jobs_of_its_kinds() {
+fn worker_gets_only_the_requested_job_kinds() {
     let mut clock = Clock::default();
     let of = |kind: &str| Put { kind: kind.to_owned(), ..put(kind) };
     clock.put(of("email"));
@@ -127,7 +127,7 @@ fn a_worker_gets_jobs_of_its_kinds() {
 }
 
 #[test]
-fn figures_count_jobs_where_they_are() {
+fn stats_count_jobs_by_status() {
     let mut clock = Clock::default();
     for body in ["a", "b", "c", "d"] {
         clock.put(put(body));

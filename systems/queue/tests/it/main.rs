@@ -4,5 +4,5 @@ mod client;
 mod deadlines;
 mod failures;
 mod jobs;
-mod orders;
+mod ordering;
 mod snapshots;

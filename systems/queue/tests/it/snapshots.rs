@@ -57,7 +57,7 @@ fn any_command() -> impl Strategy<Value = Command> {
 }
 
 #[test]
-fn an_empty_queue_has_a_snapshot() {
+fn empty_queue_survives_a_snapshot() {
     assert_eq!(restored(&Queue::default()).digest(), Queue::default().digest());
 }
 
@@ -72,7 +72,7 @@ fn counted(clock: &Clock) -> BTreeMap<Status, u64> {
 
 proptest! {
     #[test]
-    fn a_snapshot_has_everything(
+    fn snapshot_preserves_the_whole_state(
         steps in prop::collection::vec((any_command(), 0..3_usize, 0..8_u64), 1..120),
         rest in prop::collection::vec((any_command(), 0..3_usize, 0..8_u64), 1..40),
     ) {
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn commands_are_read_as_they_were_written(command in any_command()) {
+    fn commands_round_trip(command in any_command()) {
         let mut bytes = Vec::new();
         command.encode(&mut bytes);
         let read = Command::decode(command.name(), command.form(), &bytes);
@@ -112,14 +112,14 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_a_command_or_an_error(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
+    fn decoding_arbitrary_bytes_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
         Command::decode("", squall_node::Form::Binary, &bytes).ok();
         Answer::decode("", squall_node::Form::Binary, &bytes).ok();
     }
 }
 
 #[test]
-fn a_view_stays_as_it_was() {
+fn view_is_unaffected_by_later_commands() {
     let mut clock = Clock::default();
     for _ in 0..10_000 {
         clock

@@ -4,6 +4,6 @@
 
 mod beanstalkd;
 mod connection;
-mod like_the_peer;
+mod differential;
 mod member;
 mod waiting;

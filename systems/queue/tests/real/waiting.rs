@@ -20,7 +20,7 @@ fn a_worker_waits_for_a_job() {
 }
 
 #[test]
-fn others_get_the_jobs_of_a_connection_that_closes() {
+fn closing_a_connection_releases_its_jobs_to_others() {
     let member = Running::start(Limits::default());
     let mut first = Connection::open(member.address);
     assert_eq!(first.ask(b"put 1 0 100 3\r\nabc\r\n"), "INSERTED 1\r\n");
@@ -32,7 +32,7 @@ fn others_get_the_jobs_of_a_connection_that_closes() {
 }
 
 #[test]
-fn a_worker_hears_that_its_time_is_nearly_over() {
+fn worker_gets_deadline_soon_before_its_lease_expires() {
     let member = Running::start(Limits::default());
     let mut worker = Connection::open(member.address);
     assert_eq!(worker.ask(b"put 1 0 1 3\r\nabc\r\n"), "INSERTED 1\r\n");

@@ -30,7 +30,7 @@ fn look(store: &Store, line: &str) -> Reply {
 }
 
 #[test]
-fn a_snapshot_keeps_all_kinds() {
+fn snapshot_preserves_all_collection_types() {
     let mut store = Store::default();
     for line in [
         "rpush list b c",
@@ -59,7 +59,7 @@ fn a_snapshot_keeps_all_kinds() {
 
 /// Later commands free its elements incrementally, but they are invisible in the meantime.
 #[test]
-fn a_large_collection_is_gone_at_once() {
+fn large_collection_disappears_immediately() {
     let mut store = Store::default();
     for n in 0..3_000 {
         change(&mut store, &format!("sadd many {n}"));
@@ -76,7 +76,7 @@ fn a_large_collection_is_gone_at_once() {
 }
 
 #[test]
-fn a_scan_of_a_large_hash_finds_every_name_that_is_there_all_the_time() {
+fn hash_scan_finds_every_field_present_throughout() {
     let mut store = Store::default();
     for n in 0..2_000 {
         change(&mut store, &format!("hset many {n} v"));
@@ -99,7 +99,7 @@ fn a_scan_of_a_large_hash_finds_every_name_that_is_there_all_the_time() {
 }
 
 #[test]
-fn answers_are_read_as_they_were_written() {
+fn replies_round_trip() {
     let score = Score::of(-0.5).expect("a number");
     let bytes = || b"a\0b".to_vec();
     for reply in [

@@ -25,7 +25,7 @@ fn check(lines: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_password_that_nobody_has_set_is_not_accepted() {
+fn auth_fails_if_no_password_is_configured() {
     check(&[
         ("AUTH secret", "-ERR AUTH <password> called without any password configured"),
         ("AUTH nobody secret", "-WRONGPASS "),
@@ -45,7 +45,7 @@ fn a_password_that_nobody_has_set_is_not_accepted() {
 }
 
 #[test]
-fn a_transaction_is_one_request_and_its_end_frees_the_connection() {
+fn transaction_is_one_request_and_resets_the_connection_state() {
     check(&[
         ("MULTI", "+OK"),
         ("SET k v", "+QUEUED"),
@@ -66,7 +66,7 @@ fn a_transaction_is_one_request_and_its_end_frees_the_connection() {
 }
 
 #[test]
-fn a_command_that_is_refused_ends_its_transaction() {
+fn rejected_command_aborts_its_transaction() {
     for (refused, why) in [
         ("GET", "-ERR wrong number of arguments for 'get' command"),
         ("KEYS *", "-ERR 'keys' is not supported in a transaction"),
@@ -85,7 +85,7 @@ fn a_command_that_is_refused_ends_its_transaction() {
 }
 
 #[test]
-fn a_wrong_number_of_arguments_is_named() {
+fn wrong_argument_count_is_reported() {
     check(&[
         ("PING a b", "-ERR wrong number of arguments for 'ping' command"),
         ("ECHO", "-ERR wrong number of arguments for 'echo' command"),
@@ -95,7 +95,7 @@ fn a_wrong_number_of_arguments_is_named() {
 }
 
 #[test]
-fn what_every_version_knows_is_said_as_ever() {
+fn basic_commands_keep_their_original_encoding() {
     check(&[
         ("SET k v", "Set { key: [107], value: [118], only_if: None }"),
         ("SET k v nx", "Set { key: [107], value: [118], only_if: Some(false) }"),
@@ -106,7 +106,7 @@ fn what_every_version_knows_is_said_as_ever() {
 }
 
 #[test]
-fn a_lock_is_released_by_whoever_holds_it() {
+fn lock_release_scripts_become_delifeq() {
     let release = "\"if redis.call('get',KEYS[1])==ARGV[1] then return \
                    redis.call('del',KEYS[1]) else return 0 end\"";
     let word = Word::DelIfEq { key: b"lock".to_vec(), expected: b"me".to_vec() };

@@ -5,7 +5,7 @@ use squall_raft_kv::slot;
 
 /// The expected values come from the Redis Cluster specification and a Redis 7 server.
 #[test]
-fn slots_are_those_of_redis() {
+fn slots_match_redis() {
     assert_eq!(slot(b"123456789"), 0x31c3);
     assert_eq!(slot(b"foo"), 12_182);
     assert_eq!(slot(b"{user1000}.following"), slot(b"{user1000}.followers"));
@@ -15,7 +15,7 @@ fn slots_are_those_of_redis() {
 }
 
 #[test]
-fn keys_are_told_from_other_words() {
+fn keys_are_distinguished_from_other_arguments() {
     for (line, keys) in [
         ("hset k name value", "k"),
         ("lmove from to LEFT RIGHT", "from to"),

@@ -165,7 +165,7 @@ fn set(value: &str) -> Word {
 }
 
 #[test]
-fn a_client_reads_although_its_write_finds_no_space() {
+fn client_can_read_while_its_write_has_no_space() {
     let mut member = Member::start();
     member.work(200);
     let first = member.ask(set("old"));
@@ -186,7 +186,7 @@ fn a_client_reads_although_its_write_finds_no_space() {
 }
 
 #[test]
-fn a_read_that_begins_after_the_time_of_a_key_does_not_find_it() {
+fn read_after_expiry_does_not_find_the_key() {
     let mut member = Member::start();
     member.work(200);
     let (key, value) = (b"k".to_vec(), b"v".to_vec());
@@ -208,7 +208,7 @@ fn a_read_that_begins_after_the_time_of_a_key_does_not_find_it() {
 /// A request that is waiting for its member's sync is forwarded later, even if the leader was
 /// unreachable when it arrived. Until then, it must not fail with a definite error.
 #[test]
-fn a_request_that_may_still_leave_is_not_refused_for_good() {
+fn request_that_may_still_be_sent_gets_no_definite_error() {
     let (mut member, leader, term) = (Member::start(), OTHERS[0], Term(1));
     let id = EntryId { term, index: Index(1) };
     let entries = vec![Entry { id, kind: Kind::Noop, data: Bytes::new() }];

@@ -41,7 +41,7 @@ const OTHERS: &[&str] = &[
 ];
 
 #[test]
-fn scripts_for_locks_are_known_by_what_they_do() {
+fn lock_scripts_are_recognized_by_behavior() {
     for script in RELEASING {
         assert_eq!(deed(script.as_bytes(), None), Some(Deed::Release), "{script}");
     }
@@ -54,7 +54,7 @@ fn scripts_for_locks_are_known_by_what_they_do() {
 }
 
 #[test]
-fn a_lock_is_extended_by_a_time_or_to_it() {
+fn extend_scripts_add_to_or_replace_the_ttl() {
     let extend = |adds, only_volatile| Some(Deed::Extend { adds, only_volatile });
     let plain = b"if redis.call('GET', KEYS[1]) == ARGV[1] then \
                   return redis.call('PEXPIRE', KEYS[1], ARGV[2]) else return 0 end";

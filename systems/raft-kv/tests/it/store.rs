@@ -36,7 +36,7 @@ pub(crate) fn read(bytes: &[u8]) -> Store {
 }
 
 #[test]
-fn a_key_is_gone_at_its_time_whether_it_was_removed_or_not() {
+fn expired_key_is_invisible_before_it_is_removed() {
     let mut store = Store::default();
     store.apply(at(100), &set("k", "v", Some(50))).unwrap();
     store.apply(at(100), &set("other", "v", None)).unwrap();
@@ -53,7 +53,7 @@ fn a_key_is_gone_at_its_time_whether_it_was_removed_or_not() {
 }
 
 #[test]
-fn a_number_that_begins_anew_does_not_inherit_a_deadline() {
+fn recreated_counter_does_not_inherit_the_expiry() {
     let mut store = Store::default();
     store.apply(at(0), &set("n", "5", Some(10))).unwrap();
     let add = Word::Change(Change::IncrBy { key: b"n".to_vec(), by: 1 });
@@ -64,7 +64,7 @@ fn a_number_that_begins_anew_does_not_inherit_a_deadline() {
 }
 
 #[test]
-fn many_keys_that_expire_at_once_are_removed_in_parts_and_read_never() {
+fn mass_expiry_is_incremental_but_immediately_visible() {
     let mut store = Store::default();
     for n in 0..12_000 {
         store.apply(at(0), &set(&n.to_string(), "v", Some(10))).unwrap();
@@ -81,7 +81,7 @@ fn many_keys_that_expire_at_once_are_removed_in_parts_and_read_never() {
 
 /// The snapshot format must match that of all earlier versions.
 #[test]
-fn a_snapshot_without_deadlines_is_as_it_was() {
+fn snapshot_format_without_deadlines_is_unchanged() {
     let mut store = Store::default();
     store.apply(at(3), &set("key", "value", None)).unwrap();
     let bytes = b"\x01\0\0\0\0\0\0\0\x03\0\0\0key\x05\0\0\0value";
@@ -104,7 +104,7 @@ fn a_snapshot_keeps_deadlines() {
 }
 
 #[test]
-fn a_scan_finds_every_key_that_is_there_all_the_time() {
+fn scan_finds_every_key_present_throughout() {
     let mut store = Store::default();
     for n in 0..2_000 {
         store.apply(at(0), &set(&format!("k{n}"), "v", None)).unwrap();
@@ -133,7 +133,7 @@ fn a_scan_finds_every_key_that_is_there_all_the_time() {
 }
 
 #[test]
-fn what_would_be_too_long_is_refused_and_changes_nothing() {
+fn oversized_results_are_refused_without_effect() {
     let mut store = Store::default();
     store.apply(at(0), &set("k", "v", None)).unwrap();
     let part = Change::SetRange { key: b"k".to_vec(), offset: 8 << 20, part: b"x".to_vec() };
@@ -147,7 +147,7 @@ fn what_would_be_too_long_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn new_words_are_read_as_they_were_written() {
+fn new_messages_round_trip() {
     let (key, expiry) = (b"k".to_vec(), Expiry::After { ms: 5, unix_ms: 6 });
     let pairs = vec![key.clone(), b"v".to_vec()];
     let changes = [
@@ -223,7 +223,7 @@ fn check_watched(command: &Word, is_done: bool) {
 }
 
 #[test]
-fn a_transaction_is_done_only_if_no_watched_key_has_changed() {
+fn transaction_runs_only_if_no_watched_key_changed() {
     check_watched(&set("other", "x", None), true);
     check_watched(&Word::Del(vec![b"other".to_vec()]), true);
     // Writing the same value still counts as a change.
@@ -236,7 +236,7 @@ fn a_transaction_is_done_only_if_no_watched_key_has_changed() {
 }
 
 #[test]
-fn a_transaction_whose_answers_are_too_long_changes_nothing() {
+fn transaction_with_oversized_replies_has_no_effect() {
     let mut store = Store::default();
     store.apply(at(0), &set("long", &"x".repeat(7 << 20), None)).unwrap();
     let mut words = vec![set("k", "v", None)];
@@ -248,7 +248,7 @@ fn a_transaction_whose_answers_are_too_long_changes_nothing() {
 
 /// The expected sums come from Redis on a typical machine.
 #[test]
-fn numbers_with_a_point_are_added_or_refused() {
+fn floats_are_added_or_rejected() {
     let add = |a: &str, b: &str| {
         let mut store = Store::default();
         store.apply(at(0), &set("n", a, None)).expect("a value");

@@ -94,12 +94,12 @@ fn assert_whole(script: Script) {
 }
 
 #[test]
-fn a_backup_has_the_keys_of_a_group_whose_new_leader_is_not_known_yet() {
+fn backup_includes_a_group_whose_new_leader_is_not_yet_known() {
     assert_whole(Script { leaders: [1, 2], outdated: vec![[1, 1]; 3], ..Script::default() });
 }
 
 #[test]
-fn a_backup_counts_the_keys_of_a_group_that_moves_once() {
+fn backup_counts_the_keys_of_a_moving_group_once() {
     assert_whole(Script { leaders: [1, 2], later: Some([2, 2]), ..Script::default() });
 }
 

@@ -11,7 +11,7 @@ mod ports;
 mod redis_server;
 
 mod backup;
-mod copies;
-mod first_files;
-mod like_redis;
-mod waiting;
+mod outdated_files;
+mod old_formats;
+mod differential;
+mod blocking;

@@ -14,7 +14,7 @@ pub(crate) const FILE_LINES: Rule = Rule {
     bad: &[&[("squall/src/long.rs", LONG)]],
     good: &[
         &[("squall/src/long/tests.rs", LONG)],
-        &[("squall/tests/it/long.rs", LONG)],
+        &[("squall/tests/it/large_inputs.rs", LONG)],
         &[("squall/src/lib.rs", "//! P.\n#[cfg(test)]\nmod long;"), ("squall/src/long.rs", LONG)],
     ],
 };

@@ -87,7 +87,7 @@ fn outages(node: &'static Embedded) -> Settings {
 }
 
 #[test]
-fn one_copy_on_the_first_node_is_rejected_when_each_node_is_away_in_turn() {
+fn single_copy_is_rejected_when_each_node_is_isolated_in_turn() {
     assert_rejected(&[], |node| run(&outages(node), OneCopy).0.word);
 }
 

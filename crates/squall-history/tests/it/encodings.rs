@@ -1,0 +1,129 @@
+//! The same events in every format, saved with the encodings and line endings that users, editors
+//! and Windows produce.
+
+use std::io::Read as _;
+
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use squall_history::formats::{self, edn};
+use squall_history::{Event, History, Kind, Process, Value, decoded, jsonl, text};
+
+/// A function that encodes text as the bytes of a file.
+type Save = fn(&str) -> Vec<u8>;
+
+fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    text.encode_utf16().flat_map(bytes).collect()
+}
+
+const WAYS: &[(&str, Save)] = &[
+    ("as it is", |text| text.into()),
+    ("without the last newline", |text| text.trim_end().into()),
+    ("with CRLF", |text| text.replace('\n', "\r\n").into()),
+    ("with CR", |text| text.replace('\n', "\r").into()),
+    ("with a mark", |text| format!("\u{feff}{text}").into()),
+    ("with empty lines", |text| format!("\n{}\n\n", text.replace('\n', "\n \n")).into()),
+    ("as UTF-16 LE", |text| utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
+    ("as UTF-16 BE", |text| utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
+    ("as UTF-16 LE with CRLF and no mark", |text| {
+        utf16(&text.replace('\n', "\r\n"), u16::to_le_bytes)
+    }),
+    ("as UTF-16 BE without a mark", |text| utf16(text, u16::to_be_bytes)),
+];
+
+/// A function that serializes a history.
+type Write = fn(&History) -> String;
+
+fn objects(history: &History) -> impl Iterator<Item = String> {
+    let line = |event: &Event| {
+        let mut line = String::new();
+        jsonl::write_event(event, &mut line);
+        line.trim_end().to_owned()
+    };
+    history.events.iter().map(line)
+}
+
+const FORMS: &[(&str, Write)] = &[
+    ("jsonl", jsonl::write),
+    ("json", |history| format!("[{}]\n", objects(history).collect::<Vec<_>>().join(",\n"))),
+    ("json", |history| {
+        let spread =
+            |line: String| line.replacen('{', "{\n  ", 1).replacen(",\"type", ",\n  \"type", 1);
+        objects(history).map(|line| spread(line) + "\n").collect()
+    }),
+    ("edn", edn::write),
+    ("edn", |history| format!("[{}]\n", edn::write(history).trim_end())),
+    ("history-txt", text::write),
+    ("history-txt", |history| text::write(history).replace('\t', "    ")),
+    ("jepsen-log", |history| {
+        let text = text::write(history);
+        let line = |line| format!("INFO [2022-01-02 03:04:05,678] worker 1 - jepsen.util {line}\n");
+        text.lines().map(line).collect()
+    }),
+];
+
+fn history() -> impl Strategy<Value = History> {
+    let kind = prop::sample::select(vec![Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info]);
+    let process = prop_oneof![
+        (0..9_i64).prop_map(Process::Client),
+        Just(Process::NEMESIS),
+        "[a-m]{1,3} [0-9]".prop_map(|text| Process::of_name(&text)),
+    ];
+    let value = prop_oneof![
+        Just(Value::Nil),
+        any::<i64>().prop_map(Value::Int),
+        "[ -~é€😀\n\r\t]{0,9}".prop_map(Value::from),
+        prop::collection::vec(0..99_i64, 0..4).prop_map(Value::from),
+    ];
+    let event = (kind, process, "[a-m]{1,5}", value);
+    let event = event.prop_map(|(kind, process, f, value)| Event::new(kind, process, f, value));
+    prop::collection::vec(event, 1..6).prop_map(History::new)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: RngSeed::Fixed(64),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+    #[test]
+    fn events_are_the_same_in_every_format_and_encoding(history in history()) {
+        for (name, write) in FORMS {
+            let text = write(&history);
+            for (way, save) in WAYS {
+                let mut read = Vec::new();
+                decoded(&*save(&text)).unwrap().read_to_end(&mut read).unwrap();
+                let told = format!("{name} {way}: {text:?}");
+                let format = formats::detect(&read).map(|format| format.name);
+                prop_assert_eq!(format, Some(*name), "{}", told);
+                let format = formats::find(name).unwrap();
+                let failed = |problem| TestCaseError::fail(format!("{told}: {problem}"));
+                let read = (format.read)(&read).map_err(failed)?;
+                prop_assert_eq!(&read.history.events, &history.events, "{}", told);
+            }
+        }
+    }
+}
+
+/// An unpaired surrogate is invalid, and the error gives its location.
+#[test]
+fn invalid_utf_16_is_reported_with_its_location() {
+    let text = "{\"type\":\"ok\",\"process\":0}\n";
+    let mut units: Vec<u16> = format!("{text}{text}").encode_utf16().collect();
+    units[text.len() + 9] = 0xd83d;
+    let saved: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
+    let read = jsonl::read_from(decoded(&*saved).unwrap()).unwrap();
+    let problem = read.expect_err("half of a character");
+    assert_eq!((problem.line, problem.column), (2, 10), "{problem}");
+}
+
+/// The input arrives in small chunks, as it might from a pipe.
+#[test]
+fn small_reads_give_the_same_history() {
+    let text = "{\"type\":\"ok\",\"process\":0,\"f\":\"😀\"}\n".repeat(5_000);
+    let saved = utf16(&text, u16::to_be_bytes);
+    let slow = std::io::BufReader::with_capacity(3, &*saved);
+    let read = jsonl::read_from(decoded(slow).unwrap()).unwrap().unwrap();
+    assert_eq!(read.history.events.len(), 5_000);
+    assert!(read.history.events.iter().all(|event| event.f == "😀"));
+}

@@ -1,0 +1,109 @@
+//! Checks that the documentation matches the program: `squall doc`, the help text and the page for
+//! Maelstrom users.
+
+use crate::shell::Shell;
+
+#[test]
+fn every_workload_error_service_and_fault_is_documented() {
+    let shell = Shell::new();
+    shell.run("doc").assert_code(0).assert_says("doc/workloads.md");
+    let workloads = shell.read("doc/workloads.md");
+    for part in ["## kafka\n", "| `commit_offsets {\"offsets\":{str:int}}` |", "- `raft`: "] {
+        assert!(workloads.contains(part), "{part} is not in {workloads}");
+    }
+    let protocol = shell.read("doc/protocol.md");
+    for part in
+        ["| 30 | txn-conflict | had no", "| 13 | crash | may", "- `lin-tso`: ", "- `pause`: "]
+    {
+        assert!(protocol.contains(part), "{part} is not in {protocol}");
+    }
+    shell.run("doc doc/workloads.md").assert_code(73);
+}
+
+#[test]
+fn doc_prints_topics_and_never_overwrites_files() {
+    let shell = Shell::new();
+    for (topic, says) in [
+        ("errors", "| 20 | key-does-not-exist | had no effect |"),
+        ("services", "- `lin-kv`: "),
+        ("faults", "- `partition`: "),
+        ("protocol", "| `in_reply_to` |"),
+        ("echo", "| `echo "),
+    ] {
+        shell.run(&format!("doc {topic}")).assert_code(0).assert_says(says);
+        assert!(!shell.path(topic).exists(), "{topic} is printed, not written");
+    }
+    shell.run("doc pages").assert_code(0).assert_says("pages/protocol.md");
+    shell.run("doc pages").assert_code(0);
+    std::fs::write(shell.path("pages/protocol.md"), "my own").unwrap();
+    std::fs::remove_file(shell.path("pages/workloads.md")).unwrap();
+    let ended = shell.run("doc pages");
+    ended.assert_code(73);
+    assert!(ended.err.contains("pages/protocol.md already exists"), "{ended:#?}");
+    assert!(ended.err.contains("nothing was written"), "{ended:#?}");
+    assert_eq!(shell.read("pages/protocol.md"), "my own");
+    assert!(!shell.path("pages/workloads.md").exists());
+}
+
+#[test]
+fn help_lists_every_fault() {
+    let shell = Shell::new();
+    shell.run("doc").assert_code(0);
+    let protocol = shell.read("doc/protocol.md");
+    let (_, faults) = protocol.split_once("## Faults").unwrap();
+    let help = shell.run("test --help").assert_code(0).out.clone();
+    let mut words = help.split(|letter: char| letter.is_whitespace() || letter == '.');
+    let names: Vec<_> = faults.split('`').skip(1).step_by(2).collect();
+    assert!(names.len() > 10, "{names:?}");
+    for name in names.iter().filter(|name| !name.starts_with("--")) {
+        assert!(words.clone().any(|word| word == *name), "{name} is not in {help}");
+    }
+    assert!(words.any(|word| word == "--nemesis"));
+}
+
+/// The flags of `maelstrom test`, as listed in its help text.
+const FLAGS_OF_MAELSTROM: &[&str] = &[
+    "availability",
+    "bin",
+    "concurrency",
+    "consistency-models",
+    "help",
+    "key-count",
+    "latency",
+    "latency-dist",
+    "leave-db-running",
+    "log-net-recv",
+    "log-net-send",
+    "log-stderr",
+    "logging-json",
+    "max-txn-length",
+    "max-writes-per-key",
+    "nemesis",
+    "nemesis-interval",
+    "no-ssh",
+    "node",
+    "node-count",
+    "nodes",
+    "nodes-file",
+    "password",
+    "rate",
+    "ssh-private-key",
+    "strict-host-key-checking",
+    "test-count",
+    "time-limit",
+    "topology",
+    "username",
+    "workload",
+];
+
+#[test]
+fn every_maelstrom_flag_is_accepted_and_documented() {
+    let help = Shell::new().run("test --help").assert_code(0).out.clone();
+    let page = include_str!("../../../docs/maelstrom.md");
+    for name in FLAGS_OF_MAELSTROM {
+        let flag = format!("--{name}");
+        let mut words = help.split([' ', '\n', ',']);
+        assert!(words.any(|word| word == flag), "{flag} is not in {help}");
+        assert!(page.contains(&format!("`{flag}`")), "{flag} is not in docs/maelstrom.md");
+    }
+}

@@ -1,0 +1,58 @@
+//! Nodes written from the protocol description alone, without a library.
+
+use squall_workbench::workloads::WORKLOADS;
+
+use crate::running::run;
+use crate::shell::{HELD, Shell, repository};
+use crate::starters::succeeds;
+
+/// Builds a program with `build` and runs a workload on it. Skips the test if the toolchain is
+/// missing.
+fn holds(tool: &str, build: &str, load: &str) {
+    let shell = Shell::new();
+    if !succeeds(tool, &shell.path("")) {
+        println!("skipped: {tool} fails");
+        return;
+    }
+    let nodes = repository("testscripts/nodes").canonicalize().unwrap();
+    let build = build.replace("NODES", &nodes.display().to_string());
+    assert!(succeeds(&build, &shell.path("")), "{build}");
+    run(&shell, &format!("test {load} --bin ./node")).assert_code(0).assert_closing(HELD);
+}
+
+#[test]
+fn c_node_generates_unique_ids() {
+    let load = "-w unique-ids --node-count 3 --rate 100 --time-limit 2 --recovery 0 \
+        --nemesis partition,kill --nemesis-interval 1";
+    holds("cc --version", "cc -o node NODES/ids.c", load);
+}
+
+#[test]
+fn perl_node_implements_a_set() {
+    let load = "-w g-set --node-count 3 --rate 50 --time-limit 1 --recovery 0.5";
+    holds("perl -MJSON::PP -e 1", "cp NODES/set.pl node", load);
+}
+
+#[test]
+fn javascript_node_implements_registers() {
+    let load = "-w lin-kv --node-count 1 --rate 100 --time-limit 1 --recovery 0";
+    holds("node --version", "cp NODES/kv.js node && chmod +x node", load);
+}
+
+#[test]
+fn go_node_implements_a_counter() {
+    let load = "-w g-counter --node-count 3 --rate 50 --time-limit 2 --recovery 1 \
+        --nemesis partition --nemesis-interval 0.5";
+    holds("go version", "cp NODES/sum.go main.go && go build -o node main.go", load);
+}
+
+#[test]
+fn run_without_responses_never_passes() {
+    let shell = Shell::new();
+    let node = repository("testscripts/nodes/silent.py").canonicalize().unwrap();
+    for workload in WORKLOADS {
+        let load = "--node-count 1 --time-limit 0.3 --rpc-timeout 0.1 --recovery 0";
+        let ended = run(&shell, &format!("test {} {load} --bin {}", workload.name, node.display()));
+        assert!(matches!(ended.code, Some(1 | 2 | 76)), "{ended:#?}");
+    }
+}

@@ -1,0 +1,83 @@
+//! Compares blocking list and sorted-set commands with Redis.
+
+use crate::connection::{Connection, Request, words};
+use crate::group::Group;
+use crate::redis_server::RedisServer;
+
+/// The blocked client and the producer are connected to different members.
+#[test]
+fn blocked_client_receives_the_pushed_element() {
+    let Some(peer) = RedisServer::start() else { return };
+    let mut group = Group::new("waiting", &["n1", "n2", "n3"]);
+    (0..3).for_each(|at| group.go(at));
+    group.ask(0, &["SET", "all", "there"]);
+    for (waits, gives) in [
+        ("BLPOP a b 0", "RPUSH b 1 2"),
+        ("BRPOP a b 9.5", "RPUSH a 1 2"),
+        ("BLMOVE a b LEFT RIGHT 0", "RPUSH a 1"),
+        ("BRPOPLPUSH a a 0", "LPUSH a 1 2"),
+        ("BZPOPMIN a b 0", "ZADD b 2 two 1.5 less"),
+        ("BZPOPMAX a 0", "ZADD a 2 two 1 one"),
+        ("BLPOP b 0", "RENAME c b"),
+        // These commands time out.
+        ("BLPOP a 0.01", "GET a"),
+        ("BLMOVE a b LEFT LEFT 0.01", "GET a"),
+    ] {
+        let told = |[first, second]: [std::net::SocketAddr; 2]| {
+            let [mut waiting, mut giving] = [first, second].map(Connection::open);
+            let before: Vec<Request> = ["FLUSHALL", "RPUSH c 7"].map(words).into();
+            let mut told = giving.ask(&before);
+            // The next request on the same connection must wait too.
+            waiting.send(&[words(waits), words("DEL a b")]);
+            told.extend(giving.ask(&[words(gives)]));
+            told.extend([waiting.answer("blpop"), waiting.answer("del")]);
+            told
+        };
+        let theirs = told([peer.address; 2]);
+        let ours = told([group.clients[1], group.clients[2]]);
+        assert_eq!(ours, theirs, "{waits}; {gives}");
+    }
+}
+
+/// When entries are applied in a batch, each of them must wake the clients that wait for it.
+#[test]
+fn push_within_a_batch_wakes_the_blocked_client() {
+    let mut group = Group::new("waking", &["n1"]);
+    group.go(0);
+    group.ask(0, &["SET", "all", "there"]);
+    let [mut waiting, mut giving] = [group.clients[0]; 2].map(Connection::open);
+    for _ in 0..20 {
+        waiting.send(&[words("BLPOP list 30")]);
+        giving.ask(&[words("SET a 1")]);
+        giving.ask(&["SET a 2", "RPUSH list 7", "SET a 3", "SET a 4"].map(words));
+        assert_eq!(waiting.answer("blpop"), b"*2\r\n$4\r\nlist\r\n$1\r\n7\r\n");
+    }
+}
+
+#[test]
+fn commands_do_not_block_on_errors_or_in_transactions() {
+    let Some(peer) = RedisServer::start() else { return };
+    let mut group = Group::new("not-waiting", &["n1"]);
+    group.go(0);
+    group.ask(0, &["SET", "all", "there"]);
+    let requests: Vec<Request> = [
+        "SET text 1",
+        "BLPOP text 0",
+        "BLPOP a x",
+        "BLPOP a -1",
+        "BLPOP a",
+        "BLMOVE a b UP LEFT 0",
+        "MULTI",
+        "BLPOP a 0",
+        "BZPOPMIN a 0",
+        "RPUSH a 1 2",
+        "BLPOP a 0",
+        "EXEC",
+        "BRPOP a 0",
+    ]
+    .map(words)
+    .into();
+    let [theirs, ours] =
+        [peer.address, group.clients[0]].map(|it| Connection::open(it).ask(&requests));
+    assert_eq!(ours, theirs);
+}
