@@ -19,6 +19,7 @@
 mod run;
 
 mod scene;
+pub mod wording;
 
 mod timeline;
 
@@ -51,6 +52,7 @@ pub use log::{Log, LogLine};
 pub use plots::{Curve, Curves};
 pub use run::{Page, ReadError, Run, whom};
 pub use scene::{Scene, Tone};
+pub use wording::Wording;
 
 /// All diagrams that are drawn for a run.
 pub const PICTURES: &[Picture] = &[

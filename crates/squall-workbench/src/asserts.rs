@@ -5,7 +5,7 @@ use std::fmt;
 
 use squall_history::Value;
 
-use crate::workloads::Workload;
+use crate::workloads::{WORKLOADS, Workload};
 
 /// The short name of each metric, with its path in the results.
 const FIGURES: &[(&str, &[&str])] = &[
@@ -31,6 +31,23 @@ const FIGURES: &[(&str, &[&str])] = &[
     ("cut-messages", &["faults", "cut-messages"]),
     ("read-latency-p95", &["perf", "read-latencies", "0.95"]),
 ];
+
+/// A metric's name, and its path in the results.
+type Figure = (&'static str, Vec<&'static str>);
+
+/// Returns [`FIGURES`] and the workloads' other metrics, which are fields of their checkers' results.
+fn all_figures() -> &'static [Figure] {
+    static ALL: std::sync::LazyLock<Vec<Figure>> = std::sync::LazyLock::new(|| {
+        let mut all: Vec<Figure> = FIGURES.iter().map(|(name, path)| (*name, path.to_vec())).collect();
+        for name in WORKLOADS.iter().flat_map(|workload| workload.figures) {
+            if all.iter().all(|(known, _)| known != name) {
+                all.push((name, vec!["workload", name]));
+            }
+        }
+        all
+    });
+    &ALL
+}
 
 /// A comparison of a metric with a number.
 #[derive(Clone, Debug, PartialEq)]
@@ -74,8 +91,8 @@ impl Assertion {
             return Err(format!("{text:?} is not a comparison, such as msgs-per-op<30"));
         };
         let name = text[..at].trim();
-        if !FIGURES.iter().any(|(known, _)| *known == name) {
-            let known: Vec<_> = FIGURES.iter().map(|(name, _)| *name).collect();
+        if !all_figures().iter().any(|(known, _)| *known == name) {
+            let known: Vec<_> = all_figures().iter().map(|(name, _)| *name).collect();
             return Err(format!("unknown metric {name:?}; expected one of: {}", known.join(", ")));
         }
         let limit = limit(text[at + len..].trim(), name)?;
@@ -87,13 +104,13 @@ impl Assertion {
     /// # Errors
     /// Fails if they do not. The error lists the available metrics.
     pub fn fits(&self, workload: &Workload) -> Result<(), String> {
-        let has = |(name, path): &(&str, &[&str])| {
+        let has = |(name, path): &Figure| {
             path[0] != "workload" || workload.figures.contains(name)
         };
-        if FIGURES.iter().any(|figure| figure.0 == self.name && has(figure)) {
+        if all_figures().iter().any(|figure| figure.0 == self.name && has(figure)) {
             return Ok(());
         }
-        let known: Vec<_> = FIGURES.iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
+        let known: Vec<_> = all_figures().iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
         let (name, workload) = (&self.name, workload.name);
         Err(format!("{workload} has no metric {name:?}; its metrics are: {}", known.join(", ")))
     }
@@ -124,9 +141,9 @@ impl fmt::Display for Assertion {
 /// Returns the value of the metric `name`, formatted as a JSON number.
 #[must_use]
 pub fn figure(results: &Value, name: &str) -> Option<String> {
-    let (_, path) = FIGURES.iter().find(|(known, _)| *known == name)?;
+    let (_, path) = all_figures().iter().find(|(known, _)| *known == name)?;
     let mut at = results.clone();
-    for key in *path {
+    for key in path {
         at = child(&at, key)?;
     }
     Some(at.to_json()).filter(|text| text != "null")
@@ -135,7 +152,7 @@ pub fn figure(results: &Value, name: &str) -> Option<String> {
 /// Returns all metrics in `results`, by name.
 #[must_use]
 pub fn figures(results: &Value) -> BTreeMap<&'static str, String> {
-    FIGURES.iter().filter_map(|(name, _)| Some((*name, figure(results, name)?))).collect()
+    all_figures().iter().filter_map(|(name, _)| Some((*name, figure(results, name)?))).collect()
 }
 
 /// Looks up a map entry by the text of its key, which is a number in the case of quantiles.

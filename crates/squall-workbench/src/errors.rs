@@ -3,8 +3,8 @@
 use squall_history::Value;
 use squall_node::{Refusal, code};
 
-use crate::body::Body;
-use crate::workloads::shown;
+use squall_workload::Body;
+use squall_workload::shown;
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -49,7 +49,7 @@ pub fn plan(settings: &Settings, seed: u64) -> Plan {
 /// Like [`plan`], but external programs run on `clock`. A run with only built-in nodes always uses
 /// virtual time.
 ///
-/// `words` lists the types of messages between nodes (see [`words_of`](crate::words_of)). Most
+/// `words` lists the types of messages between nodes (see [`listen`](crate::listen)). Most
 /// faults are then triggered by one of them, so that rare events such as elections are hit as often
 /// as common ones.
 #[must_use]

@@ -73,6 +73,8 @@ impl Judged {
     pub fn outcome(&self, promise: &str) -> Option<&Outcome> {
         let renamed = RENAMED.iter().find(|(former, _)| *former == promise);
         let name = renamed.map_or(promise, |(_, current)| current);
+        let reworded = workloads::DESCRIPTORS.iter().find(|it| it.former_promises.contains(&name));
+        let name = reworded.map_or(name, |it| it.workload.promise);
         self.promises.iter().find(|(known, _)| *known == name).map(|(_, outcome)| outcome)
     }
 

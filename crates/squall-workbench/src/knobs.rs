@@ -13,8 +13,8 @@ use crate::clients::{Asked, ByHand, Load};
 use crate::liveness::OUTAGE_KINDS;
 use crate::nodes;
 use crate::run::{RunError, is_program};
-use crate::topology::TOPOLOGIES;
-use crate::workloads::Workload;
+use squall_workload::topology::TOPOLOGIES;
+use crate::workloads::{Consistency, Workload, consistency};
 
 /// Maximum number of clients. A larger value is almost certainly a mistake.
 const CONCURRENCY_MAX: u64 = 1_000_000;
@@ -22,7 +22,7 @@ const CONCURRENCY_MAX: u64 = 1_000_000;
 pub const LWW_REPLICAS_MAX: u64 = 1_000;
 
 /// Upper limits for numeric workload options.
-pub const OPTION_LIMITS: &[(&str, u64)] = &[("key_count", 1_000_000), ("max_txn_length", 100_000)];
+pub const OPTION_LIMITS: &[(&str, u64)] = &[("key_count", 1_000_000), ("max_txn_length", 100_000), ("pipeline", 1_000)];
 
 /// All known knobs.
 #[derive(Debug, Deserialize)]
@@ -69,6 +69,7 @@ struct Knobs {
     _vouched: Option<bool>,
     #[serde(rename = "finish_us")]
     _finish_us: Option<u64>,
+    pipeline: Option<u64>,
     outage: Option<String>,
     #[serde(rename = "random_clients")]
     _random_clients: Option<bool>,
@@ -125,6 +126,9 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     if let Some(kind) = knobs.outage.as_deref().filter(|kind| !OUTAGE_KINDS.contains(kind)) {
         return Err(wrong("outage", kind, OUTAGE_KINDS));
     }
+    if knobs.pipeline.is_some() {
+        crate::clients::check_pipeline(plan, workload).map_err(RunError::Node)?;
+    }
     for (name, most) in OPTION_LIMITS {
         if plan.number_knob(name).is_some_and(|number| number > *most) {
             return Err(RunError::Plan(format!("the plan's knob {name} must be at most {most}")));
@@ -157,7 +161,7 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
 /// Returns the first name in `list` that is not a consistency model of the workload, with the valid
 /// names.
 fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec<&'static str>)> {
-    if workload.is_store() {
+    if consistency(workload) == Consistency::Keys {
         return Promise::named(list)
             .is_none()
             .then(|| (list, Promise::ALL.map(Promise::name).into()));

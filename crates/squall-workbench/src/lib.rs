@@ -47,13 +47,11 @@ mod sweep;
 mod trial;
 mod words;
 
-mod body;
 mod errors;
-mod topology;
 
 pub use account::KeptError;
 pub use asserts::{Assertion, figure, figures};
-pub use body::Body;
+pub use squall_workload::Body;
 pub use clients::{Asked, ByHand, Load, check_by_hand, functions_by_hand};
 pub use difference::Difference;
 pub use double::{Divergence, compare, double_run, trace_of};
@@ -78,7 +76,9 @@ pub use settings::{NodeChoice, Settings};
 pub use squall_node::mix;
 pub use squall_view::is_drawing;
 pub use store::{Kept, Store, StoreError, write_results};
-pub use sweep::{Row, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice, sweep_twice};
-pub use topology::{TOPOLOGIES, Topology};
+pub use sweep::{Row, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice};
+#[expect(deprecated, reason = "released programs may use them")]
+pub use self::{sweep::sweep_twice, words::words_of};
+pub use squall_workload::topology::{TOPOLOGIES, Topology};
 pub use trial::Trial;
-pub use words::{LeaderSign, Talk, listen, words_of};
+pub use words::{LeaderSign, Talk, listen};

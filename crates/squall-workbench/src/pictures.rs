@@ -53,7 +53,7 @@ impl Kept {
         for (file, log) in elle::orders(judged) {
             put(file, log.svg().map_err(|error| error.to_string()));
         }
-        if self.workload == "kafka" {
+        if crate::workloads::descriptor(&self.workload).is_some_and(|it| it.has_log_plots) {
             let course = kafka::course(&judged.history);
             put("consume-counts.edn".into(), Ok(logs::counts(&course).into_bytes()));
             for (file, curves) in logs::curves(&course) {

@@ -172,7 +172,7 @@ impl Build {
     /// If the built-in node does not exist or rejects its arguments.
     pub fn embedded(self) -> Result<World, RunError> {
         let node = embedded(&self.plan)?;
-        let host = nodes::host(node, self.plan.generator);
+        let host = node.host;
         self.all(host)
     }
 
@@ -198,7 +198,7 @@ impl Build {
     /// If the built-in node does not exist or rejects its arguments.
     pub fn settle_embedded(&mut self, at: usize) -> Result<(), RunError> {
         let node = embedded(&self.plan)?;
-        self.settle(at, &nodes::host(node, self.plan.generator))
+        self.settle(at, &node.host)
     }
 
     fn settle(

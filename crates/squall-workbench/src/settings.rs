@@ -9,7 +9,7 @@ use squall_world::faults::Fault;
 
 use crate::asserts::Assertion;
 use crate::nodes::Embedded;
-use crate::topology::{TOPOLOGIES, Topology};
+use squall_workload::topology::{TOPOLOGIES, Topology};
 use crate::workloads::{self, Workload};
 
 /// The configuration of a test, without its seed.

@@ -148,6 +148,7 @@ pub fn sweep_plans(
 ///
 /// # Errors
 /// If a plan cannot be run.
+#[deprecated(note = "use `sweep_plans_twice`")]
 pub fn sweep_twice(
     settings: &Settings,
     seeds: Range<u64>,

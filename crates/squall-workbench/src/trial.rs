@@ -64,10 +64,10 @@ impl Trial {
         let workload = workloads::find(workload).unwrap_or_else(|| {
             panic!("unknown workload {workload:?}; expected one of {:?}", names())
         });
-        let factory = Arc::new(node);
+        let launcher = squall_node::Launcher::new(node);
         Self {
             settings: Settings::short(workload, NodeChoice::Own),
-            host: Box::new(move |seat| Box::new(seat.in_process(factory.clone()))),
+            host: Box::new(move |seat| seat.host(launcher.clone())),
         }
     }
 

@@ -38,6 +38,7 @@ pub struct LeaderSign {
 ///
 /// # Errors
 /// If the plan cannot be run.
+#[deprecated(note = "use `listen`")]
 pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
     listen(plan).map(|(report, talk)| (report, talk.words))
 }

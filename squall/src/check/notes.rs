@@ -386,32 +386,11 @@ pub(super) fn initial_flag(value: &Value) -> String {
     format!(" --initial {}", shell_word(&value.to_edn()))
 }
 
-/// The checker for each built-in workload, which a history's header may name.
-pub(super) const CHECKERS_OF_WORKLOADS: &[(&str, &str)] = &[
-    ("broadcast", "set-full"),
-    ("chat", "chat"),
-    ("clocks", "clocks"),
-    ("echo", "echo"),
-    ("election", "election"),
-    ("g-counter", "g-counter"),
-    ("g-set", "set-full"),
-    ("kafka", "kafka"),
-    ("lin-kv", "register"),
-    ("lock", "owner-mutex"),
-    ("placement", "placement"),
-    ("pn-counter", "counter"),
-    ("presence", "presence"),
-    ("queue", "queue"),
-    ("store", "store"),
-    ("txn-list-append", "list-append"),
-    ("txn-rw-register", "rw-register"),
-    ("unique-ids", "unique-ids"),
-];
 
 /// Returns the checker for the history's workload, if it supports all the functions in the history.
 pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
     let workload = history.header.workload.as_deref()?;
-    let (_, name) = CHECKERS_OF_WORKLOADS.iter().find(|(name, _)| *name == workload)?;
+    let name = squall_workbench::workloads::descriptor(workload)?.checker?;
     let checker = checkers::find(name)?;
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
     clients.all(|event| checker.knows(&event.f)).then_some(checker)

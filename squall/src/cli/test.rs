@@ -97,6 +97,10 @@ pub(crate) struct TestArgs {
     /// goes to the next node; the request must take effect only once.
     #[arg(long, default_value = "0", value_name = "N", help_heading = "Load")]
     pub(crate) retries: String,
+    /// Number of requests that each client may have in flight. They must take effect in the order
+    /// sent (store only) [default: 1].
+    #[arg(long, value_name = "N", help_heading = "Load")]
+    pub(crate) pipeline: Option<String>,
     /// Topology that assigns each node its neighbors: line grid tree tree2 tree3 tree4 total.
     #[arg(long, default_value = "grid", value_name = "SHAPE", help_heading = "Load")]
     pub(crate) topology: String,

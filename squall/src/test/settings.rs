@@ -9,7 +9,7 @@ use serde_json::Value;
 use squall_check::statistics::Target;
 use squall_check::store::Promise;
 use squall_workbench::nodes::{self, Embedded};
-use squall_workbench::workloads::{WORKLOADS, Workload};
+use squall_workbench::workloads::{Consistency, WORKLOADS, Workload, consistency, descriptor};
 use squall_workbench::{
     Assertion, LAW_BREAKERS, LWW_REPLICAS_MAX, NodeChoice, OPTION_LIMITS, OUTAGE_KINDS, Settings,
     TOPOLOGIES, Topology, plan_aimed,
@@ -161,11 +161,11 @@ fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failu
 fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Value)>, Failure> {
     let models = args.consistency_models.as_deref();
     match models {
-        Some(name) if workload.is_store() && Promise::named(name).is_none() => {
+        Some(name) if consistency(workload) == Consistency::Keys && Promise::named(name).is_none() => {
             let known = Promise::ALL.map(Promise::name);
             return Err(Failure::usage(unknown("store consistency level", name, &known)));
         }
-        Some(list) if !workload.is_store() => drop(check::models(Some(list))?),
+        Some(list) if consistency(workload) == Consistency::Transactions => drop(check::models(Some(list))?),
         _ => {}
     }
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {
@@ -174,6 +174,7 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
     };
     let given = [
         ("--consistency-models", "consistency_models", models.map(Value::from)),
+        ("--pipeline", "pipeline", number("--pipeline", &args.pipeline)?),
         ("--key-count", "key_count", number("--key-count", &args.key_count)?),
         ("--max-txn-length", "max_txn_length", number("--max-txn-length", &args.max_txn_length)?),
         (
@@ -199,9 +200,8 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         }
         options.push((name, value));
     }
-    // In round-robin order, each lin-kv node sees an update between any two reads, which would hide
-    // stale caches.
-    if workload.name == "lin-kv" && !args.bin.is_empty() && !args.round_robin {
+    let has_random_turns = descriptor(workload.name).is_some_and(|it| it.has_random_turns);
+    if has_random_turns && !args.bin.is_empty() && !args.round_robin {
         options.push(("random_clients", true.into()));
     }
     match args.outage.as_deref() {

@@ -42,7 +42,7 @@ fn file_is_detected_checked_and_explained() {
     let ended = shell.run("check bad.jsonl");
     ended.assert_code(1).assert_says("✗ broken  bad.jsonl");
     ended.assert_says("thin-air-read: client 1 read 3, but no client wrote it");
-    // The worst of several decides, and they are told in their order.
+    // The worst verdict determines the exit code, and files are reported in argument order.
     let ended = shell.run("check bad.jsonl good.jsonl --jobs 2");
     ended.assert_code(1);
     assert!(ended.out.find("bad.jsonl") < ended.out.find("good.jsonl"), "{ended:#?}");
@@ -312,7 +312,7 @@ fn transactions_are_checked_against_the_requested_models() {
     );
     let held = "transactions on registers satisfy their consistency model: ";
     for (line, code, words) in [
-        // Without real time the strongest promise is about sessions.
+        // Without real-time order, the strongest checkable model is a session guarantee.
         ("good.plume", 0, &[held, "strong-session-serializable", "checked as rw-register"][..]),
         (
             "good.plume --consistency-models strict-serializable",

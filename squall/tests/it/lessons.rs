@@ -46,7 +46,7 @@ fn lesson_starts_in_its_own_directory() {
     shell.run("learn start 7 --lang ts").assert_code(0).assert_says("cd 07-partitions");
     assert!(shell.read("07-partitions/README.md").contains("squall learn check"));
     assert!(shell.path("07-partitions/squall.js").is_file());
-    // The next lesson goes on in the same language.
+    // The next lesson defaults to the same language.
     shell.run("learn start 8").assert_code(0).assert_says("The language is typescript");
     let own = shell.read("07-partitions/node.ts");
     let again = shell.run("learn start 7 --lang typescript");

@@ -67,7 +67,7 @@ fn session_is_saved_without_finish() {
     play(&shell, "$ squall play echo --seed 1\n> wait 1s\n").assert_code(0);
     assert!(!shell.path("store").exists(), "nobody has done anything");
     let ended = play(&shell, "$ squall play echo --seed 1\n> kill n1\n> wait 1s\n");
-    // The only request was answered by nobody.
+    // The only request got no response.
     ended.assert_code(2).assert_says("saved in");
     shell.run("replay latest").assert_says("✓ identical run");
 }

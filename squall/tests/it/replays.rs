@@ -25,7 +25,7 @@ fn replay_accepts_every_way_of_naming_a_run() {
     fs::copy(shell.path("store/latest/plan.json"), shell.path("plan.json")).unwrap();
     let ended = shell.run("replay plan.json");
     ended.assert_code(0).assert_says("? there is no earlier run of this plan to compare with");
-    // It is a run of its own, kept like any other.
+    // A plan replayed from a separate file is a new run, and is saved like any other.
     ended.assert_says("  saved in   store/broadcast/");
     shell.run("replay -1").assert_code(0).assert_says("✓ identical run");
     let json = shell.run("replay plan.json --json --store elsewhere").verdict();
@@ -111,7 +111,7 @@ fn edited_plan_is_a_new_run() {
     fs::write(shell.path("store/latest/plan.json"), plan.replace("\"0x1\"", "\"0x2\"")).unwrap();
     let ended = shell.run("replay latest");
     ended.assert_code(0).assert_says("? the plan has changed since it was run");
-    // What the plan expects is compared with what happens.
+    // The plan's expected verdict is compared with the actual one.
     let expects = |verdict: &str| {
         let with = format!("{{\n  \"expect\": {{\"verdict\": \"{verdict}\"}},");
         fs::write(shell.path("plan.json"), plan.replacen('{', &with, 1)).unwrap();

@@ -109,7 +109,7 @@ fn wall_clock_run_is_replayed_from_its_schedule() {
     let ended = run(&shell, "replay latest");
     ended.assert_code(0);
     ended.assert_says("new run with the same fault schedule: held, previously also held");
-    // It is kept, and can be repeated itself.
+    // The replay is saved too, so it can be replayed in turn.
     assert_eq!(runs(), before + 1);
     let folder = ended.out.lines().find_map(|line| line.split_once("  saved in   "));
     let (_, folder) = folder.unwrap_or_else(|| panic!("{ended:#?}"));
@@ -129,7 +129,7 @@ fn wall_clock_seeds_run_sequentially_until_one_fails() {
     let ended = run(&shell, &format!("test -w echo --seeds 3..5 {line} echo"));
     ended.assert_code(0).assert_says("seed 0x3\n").assert_says("seed 0x4\n");
     assert!(ended.err.contains("2 seeds take about"), "{ended:#?}");
-    // These answer no request for an id.
+    // Echo nodes never respond to requests for an id.
     let ended = run(&shell, &format!("test -w unique-ids --seeds 1..3 {line} echo"));
     ended.assert_code(2).assert_says("seed 0x2\n");
 }

@@ -420,7 +420,7 @@ fn member_reports_that_its_files_were_used_elsewhere() {
     assert!(text.starts_with("CLUSTERDOWN"), "{text}");
     stage.cluster.kill(at);
     stage.start(at);
-    // What the later one has promised is not in these files.
+    // The original files lack the state that the newer incarnation acknowledged.
     let is_old = |line: &str| line.contains("has an old copy of its data");
     until("it says why it ends", || stage.cluster.reported(at).lines().any(is_old));
 }

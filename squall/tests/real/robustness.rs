@@ -358,7 +358,7 @@ fn member_recovers_after_losing_its_files() {
     cluster.start(2, "");
     let refused = cluster.refused(1, "");
     assert_refused(&refused, 78, "n1 has lost its data");
-    // The first try gets nowhere, and later ones know that they have to recover.
+    // The first attempt fails early, but later starts remember that recovery is needed.
     let taken = TcpListener::bind(cluster.members[1].clients).unwrap();
     assert_refused(&cluster.refused(1, "--recover n1"), 69, "cannot listen on");
     drop(taken);

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
-use squall_node::{Form, Refusal, Wire, WireError, code};
-use squall_replica::{Ask, Service};
+use squall_node::{Form, Launcher, Refusal, Wire, WireError, code};
+use squall_replica::{Ask, Options, Replicated, Service};
 
 use crate::{Answer, Chat, Command, Query, SERVERS_TOPIC, room_topic};
 
@@ -90,4 +90,10 @@ impl Service for Doors {
     fn answer(answer: Answer) -> Word {
         Word::Answer(answer)
     }
+}
+
+/// Returns the production node for the simulator, starting from the state that `initial` creates.
+#[must_use]
+pub fn launcher(options: Options, initial: fn() -> Chat) -> Launcher {
+    Launcher::cloneable(move || Replicated::<Doors>::new(options.clone()).beginning_with(initial))
 }

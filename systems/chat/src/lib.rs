@@ -28,6 +28,7 @@ pub mod lines;
 #[cfg(feature = "doors")]
 pub mod server;
 
+pub use door::launcher;
 pub use names::GUEST_MS;
 pub use rules::{Known, RULES, Rule};
 pub use space::HISTORY_BYTES_MAX;

@@ -12,6 +12,7 @@ use serde_json::Value;
 use squall_node::{Form, Refusal, Wire, WireError, code};
 use squall_replica::{Ask, Service};
 
+use crate::door::{Doors, Word};
 use crate::{Answer, Chat, Command, LISTED_MAX, Query, Say};
 
 /// The chat service for JSON-lines clients.
@@ -82,6 +83,25 @@ impl Wire for Line {
     }
 }
 
+impl Line {
+    /// Translates a request into the one that a chat server would send. Returns `None` for a
+    /// response.
+    #[must_use]
+    pub fn to_word(&self) -> Option<Word> {
+        match self.clone() {
+            Self::Say { room, user, text, id } => {
+                let content = text.to_string();
+                Some(Word::Command(Command::Say(Say { room, user, content, id, at_ms: 0 })))
+            }
+            Self::History { room, since, limit } => {
+                let (after, changes) = (Some(since), u64::MAX);
+                Some(Word::Query(Query::Since { room, after, changes, most: limit }))
+            }
+            Self::SayOk { .. } | Self::HistoryOk { .. } => None,
+        }
+    }
+}
+
 impl Service for Lines {
     type Message = Line;
     type State = Chat;
@@ -91,24 +111,12 @@ impl Service for Lines {
     }
 
     fn ask(request: &Line) -> Result<Ask<Chat>, Refusal> {
-        match request.clone() {
-            Line::Say { room, user, text, id } => {
-                let content = text.to_string();
-                Ok(Ask::Change(Command::Say(Say { room, user, content, id, at_ms: 0 })))
-            }
-            Line::History { room, since, limit } => {
-                let (after, changes) = (Some(since), u64::MAX);
-                Ok(Ask::Read(Query::Since { room, after, changes, most: limit }))
-            }
-            Line::SayOk { .. } | Line::HistoryOk { .. } => {
-                let text = "expected a request, but received a response".to_owned();
-                Err(Refusal { code: code::NOT_SUPPORTED, text })
-            }
-        }
+        let text = "an answer, but nothing was asked".to_owned();
+        Doors::ask(&request.to_word().ok_or(Refusal { code: code::NOT_SUPPORTED, text })?)
     }
 
     fn may_free_space(request: &Line) -> bool {
-        !matches!(request, Line::Say { .. })
+        request.to_word().is_none_or(|word| Doors::may_free_space(&word))
     }
 
     fn answer(answer: Answer) -> Line {

@@ -13,8 +13,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use squall_node::{Form, Refusal, Wire, WireError, code};
-use squall_replica::{Ask, Service};
+use squall_replica::{Ask, Service, Urgency};
 
+use crate::door::{Doors, Word};
 use crate::{Answer, By, Command, LISTED_MAX, Put, Query, Queue, Reserve, Retry};
 
 /// The tube that holds all jobs of this interface.
@@ -140,18 +141,14 @@ impl Wire for Message {
     }
 }
 
-impl Service for Jobs {
-    type Message = Message;
-    type State = Queue;
-
-    fn initial() -> Queue {
-        Queue::default()
-    }
-
-    fn ask(request: &Message) -> Result<Ask<Queue>, Refusal> {
-        let change = |command| Ok(Ask::Change(command));
-        match request {
-            Message::Enqueue { job, priority, delay_ms, attempts, key, limit } => {
+impl Message {
+    /// Translates a request into the one that a protocol adapter would send. Returns `None` for a
+    /// response.
+    #[must_use]
+    pub fn to_word(&self) -> Option<Word> {
+        let change = |command| Some(Word::Command(command));
+        match self {
+            Self::Enqueue { job, priority, delay_ms, attempts, key, limit } => {
                 let retry = Retry {
                     attempts_max: *attempts,
                     backoff_ms: BACKOFF_MS,
@@ -170,7 +167,7 @@ impl Service for Jobs {
                     bytes_max: 0,
                 })))
             }
-            Message::Dequeue { lease_ms } => {
+            Self::Dequeue { lease_ms } => {
                 let wanted = Reserve {
                     tubes: vec![TUBE.to_owned()],
                     kinds: Vec::new(),
@@ -178,38 +175,56 @@ impl Service for Jobs {
                     // The token alone identifies the lease holder.
                     worker: Some(String::new()),
                 };
-                let topics = wanted.topics();
-                Ok(Ask::Wait { topics, wait_ms: WAIT_MS, command: Command::Reserve(wanted) })
+                Some(Word::Wait { wanted, wait_ms: WAIT_MS, held: Vec::new() })
             }
-            Message::Complete { id, token } => {
+            Self::Complete { id, token } => {
                 let (id, by, result) = (*id, By::Token(*token), Arc::default());
                 change(Command::Complete { id, by, result })
             }
-            Message::Fail { id, token } => {
+            Self::Fail { id, token } => {
                 let (id, by, error) = (*id, By::Token(*token), String::new());
                 change(Command::Fail { id, by, error })
             }
-            Message::Heartbeat { id, token } => {
+            Self::Heartbeat { id, token } => {
                 change(Command::Touch { id: *id, by: By::Token(*token) })
             }
-            Message::DeadLetters => {
+            Self::DeadLetters => {
                 let (tube, after, most) = (TUBE.to_owned(), 0, LISTED_MAX);
-                Ok(Ask::Read(Query::Buried { tube, after, most }))
+                Some(Word::Query(Query::Buried { tube, after, most }))
             }
-            Message::EnqueueOk { .. }
-            | Message::DequeueOk { .. }
-            | Message::CompleteOk
-            | Message::FailOk
-            | Message::HeartbeatOk
-            | Message::DeadLettersOk { .. } => {
-                let text = "expected a request, but received a response".to_owned();
-                Err(Refusal { code: code::NOT_SUPPORTED, text })
-            }
+            Self::EnqueueOk { .. }
+            | Self::DequeueOk { .. }
+            | Self::CompleteOk
+            | Self::FailOk
+            | Self::HeartbeatOk
+            | Self::DeadLettersOk { .. } => None,
         }
+    }
+}
+
+impl Service for Jobs {
+    type Message = Message;
+    type State = Queue;
+
+    fn initial() -> Queue {
+        Queue::default()
+    }
+
+    fn ask(request: &Message) -> Result<Ask<Queue>, Refusal> {
+        let text = "an answer, but nothing was asked".to_owned();
+        Doors::ask(&request.to_word().ok_or(Refusal { code: code::NOT_SUPPORTED, text })?)
     }
 
     fn may_free_space(request: &Message) -> bool {
-        !matches!(request, Message::Enqueue { .. })
+        request.to_word().is_none_or(|word| Doors::may_free_space(&word))
+    }
+
+    fn urgency(request: &Message) -> Urgency {
+        request.to_word().map_or(Urgency::Normal, |word| Doors::urgency(&word))
+    }
+
+    fn pauses_when_full() -> bool {
+        Doors::pauses_when_full()
     }
 
     fn answer(answer: Answer) -> Message {

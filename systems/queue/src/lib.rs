@@ -41,7 +41,7 @@ pub mod server;
 pub mod client;
 
 pub use command::{Answer, By, Command, Counts, Job, Put, Query, Reserve, Retry, Status, Tube};
-pub use node::node;
+pub use node::{launcher, node};
 pub use reason::Reason;
 pub use state::{
     COMPLETED_BYTES_MAX, COMPLETED_MAX, IDLE_TUBES_MAX, KEYS_MAX, KEYS_MS, KICKED_MAX, Known,

@@ -1,5 +1,6 @@
 //! A member: `squall-replica` with the key-value state machine and timeouts for a local network.
 
+use squall_node::Launcher;
 use squall_replica::{Options, Replicated, Service};
 
 use crate::state::Kv;
@@ -19,4 +20,10 @@ pub const fn node(recovers: bool) -> Node {
 #[must_use]
 pub const fn with_options<S: Service>(options: Options) -> Replicated<S> {
     Replicated::new(options)
+}
+
+/// Returns the production node for the simulator.
+#[must_use]
+pub fn launcher(options: Options) -> Launcher {
+    Launcher::cloneable(move || Node::new(options.clone()).stale_only_when_cut_off())
 }

@@ -9,9 +9,11 @@ mod scan;
 mod node;
 
 mod cluster;
+#[cfg(feature = "doors")]
 mod door;
 
+#[cfg(feature = "doors")]
 pub mod server;
 
-pub use node::{Node, Spreading};
+pub use node::{Node, Spreading, launcher};
 pub use squall_raft_kv::slot;

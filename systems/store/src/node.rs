@@ -1,6 +1,6 @@
 //! A member, which hosts some of the groups and knows where the others are.
 
-use squall_node::{Refusal, code};
+use squall_node::{Launcher, Refusal, code};
 use squall_raft_kv::message::Word;
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
@@ -14,6 +14,12 @@ use crate::scan;
 
 /// The sharded key-value node.
 pub type Node = Groups<Spreading>;
+
+/// Returns the production node for the simulator. `make` creates each incarnation.
+#[must_use]
+pub fn launcher(make: Box<dyn Fn() -> Node + Send + Sync>) -> Launcher {
+    Launcher::cloneable(make)
+}
 
 /// The service that routes client messages to groups by key.
 #[derive(Clone, Copy, Debug)]

@@ -569,7 +569,7 @@ fn verdict_is_never_held_without_a_model() {
     assert_eq!(outcome.verdict, Verdict::NotExercised);
     let text = outcome.reason.expect("a reason").text;
     assert_eq!(text, "no consistency model was specified");
-    // What nothing explains is wrong without a promise.
+    // A thin-air read is a violation even without a model.
     let air = serial(&[(0, Kind::Ok, "[[:r :x [1]]]")]);
     assert_eq!(list_append(&air, &Options::models([])).verdict, Verdict::Broken);
 }

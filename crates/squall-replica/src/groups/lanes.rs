@@ -19,6 +19,8 @@ pub(super) type Key = (ActorId, u16);
 pub(super) struct Lanes<M> {
     relayed: BTreeMap<Key, Lane>,
     held: BTreeMap<Key, VecDeque<(Sender, M, Level)>>,
+    /// See [`Groups::without_lanes`].
+    is_disabled: bool,
 }
 
 /// The requests that were relayed since the lane was last empty.
@@ -33,10 +35,13 @@ struct Lane {
 
 impl<M> Lanes<M> {
     pub(super) const fn new() -> Self {
-        Self { relayed: BTreeMap::new(), held: BTreeMap::new() }
+        Self { relayed: BTreeMap::new(), held: BTreeMap::new(), is_disabled: false }
     }
 
     pub(super) fn open(&mut self, key: Key, is_write: bool) {
+        if self.is_disabled {
+            return;
+        }
         let lane = self.relayed.entry(key).or_default();
         lane.is_pipelined |= lane.open > 0;
         lane.has_write |= is_write;
@@ -64,6 +69,14 @@ impl<M> Lanes<M> {
 }
 
 impl<S: Spread> Groups<S> {
+    /// Lets pipelined requests overtake each other when their route changes. This is a deliberate
+    /// bug, which only simulated members are given.
+    #[must_use]
+    pub const fn without_lanes(mut self) -> Self {
+        self.lanes.is_disabled = true;
+        self
+    }
+
     /// Dispatches a request now, or holds it behind earlier ones.
     pub(super) fn ask_in_order(
         &mut self,
@@ -72,7 +85,8 @@ impl<S: Spread> Groups<S> {
         request: (Sender, S::Message, Level),
     ) {
         let key = (request.0.actor, group);
-        if self.lanes.held.contains_key(&key) || self.has_other_route(key, ctx.now()) {
+        let must_wait = self.lanes.held.contains_key(&key) || self.has_other_route(key, ctx.now());
+        if must_wait && !self.lanes.is_disabled {
             ctx.reached("groups: a request waits for earlier ones on another route");
             self.lanes.held.entry(key).or_default().push_back(request);
         } else {

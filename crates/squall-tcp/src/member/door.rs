@@ -8,7 +8,7 @@ use crate::door::{Door, Step, Takes};
 use crate::requests::read_answer;
 
 /// Initial capacity of an encoded request, in bytes.
-const REQUEST_CAPACITY: usize = 64;
+const REQUEST_CAPACITY: usize = 256;
 
 /// A client request in the node's wire format.
 pub(super) struct Encoded {

@@ -25,6 +25,7 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const OPEN_BYTES_MAX: usize = 32 << 20;
 /// Size above which a request counts as large and is subject to [`OPEN_BYTES_MAX`].
 const LONG_BYTES: usize = 4 << 10;
+/// Capacity hint for the framing that a protocol adds to a response.
 const FRAMING_BYTES: usize = 16;
 /// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;

@@ -24,7 +24,6 @@
 
 mod cuts;
 mod sentences;
-mod systems;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
@@ -79,6 +78,7 @@ pub struct Scene {
     /// The latest term and its candidates, or `None` once one of them has won.
     votes: (u64, Option<Vec<String>>),
     end_us: u64,
+    wording: Option<crate::Wording>,
 }
 
 impl Scene {
@@ -99,6 +99,20 @@ impl Scene {
     /// # Errors
     /// Fails if the trace is unreadable or invalid.
     pub fn read(mut trace: impl BufRead) -> Result<(Header, Self), ReadError> {
+        Self::read_with(&mut trace, |_| |_, _| None)
+    }
+
+    /// Describes operations with a workload's or a system's own wording.
+    #[must_use]
+    pub fn with_wording(self, wording: crate::Wording) -> Self {
+        Self { wording: Some(wording), ..self }
+    }
+
+    /// Reads a whole trace, with the wording that its header selects.
+    ///
+    /// # Errors
+    /// Fails if the trace is unreadable or invalid.
+    pub fn read_with(trace: &mut dyn BufRead, wording: fn(&Header) -> crate::Wording) -> Result<(Header, Self), ReadError> {
         let (mut text, mut number) = (Vec::new(), 1);
         let mut next = |text: &mut Vec<u8>| {
             text.clear();
@@ -106,7 +120,7 @@ impl Scene {
         };
         next(&mut text)?;
         let header = serde_json::from_slice(&text).map_err(|error| ReadError::Line(1, error))?;
-        let mut scene = Self::new(&header);
+        let mut scene = Self::new(&header).with_wording(wording(&header));
         while next(&mut text)? > 0 {
             number += 1;
             let line = serde_json::from_slice(&text);

@@ -5,8 +5,10 @@ use std::borrow::Cow;
 use squall_history::trace::Line;
 use squall_history::{Value, plain};
 
+use crate::wording::{key_name, short};
 use super::cuts::links;
-use super::{LINE_CHARS_MAX, Scene, systems};
+use crate::wording::{key_name, short};
+use super::{LINE_CHARS_MAX, Scene};
 use crate::run::whom;
 use crate::text::cut;
 
@@ -209,7 +211,11 @@ impl Scene {
         let error = line.error.and_then(|error| Value::from_json(error.get()).ok());
         let error = error.unwrap_or_default();
         let (tone, text) = match (line.what_is_done.as_deref().unwrap_or_default(), name(&error)) {
-            ("ok", _) => (Tone::Ok, format!("{client} {} at {node}.", describe_operation(f, &value, has_key))),
+            ("ok", _) => {
+                let own = self.wording.and_then(|wording| wording(f, &value));
+                let done = own.unwrap_or_else(|| describe_operation(f, &value, has_key));
+                (Tone::Ok, format!("{client} {done} at {node}."))
+            }
             (_, MALFORMED_REPLY) => {
                 let why = reason(&error);
                 (Tone::Unknown, format!("The response from {node} to {whom} was invalid{why}."))
@@ -302,17 +308,9 @@ fn describe_operation(f: &str, value: &Value, has_key: bool) -> String {
             cut(&steps.join(", "), TRANSACTION_CHARS_MAX).into_owned()
         }
         ("add", _) => format!("added {}", short(value)),
-        ("broadcast", _) => format!("broadcast {}", short(value)),
-        ("echo", _) => format!("received the echo {}", short(value.get("echo").unwrap_or(value))),
-        ("generate", _) => format!("got the ID {}", short(value)),
-        ("enqueue", Some([id, kind])) => format!("added {} ({})", short(id), short(kind)),
-        ("look", Some([id, state])) => format!("saw that {} is {}", short(id), short(state)),
         ("say", _) if value.get("room").is_some() => format!("said {}", said(value)),
         ("history", _) if value.get("room").is_some() => read_room(value),
-        ("acquire", _) => "acquired the lock".to_owned(),
-        ("release", _) => "released the lock".to_owned(),
-        _ => systems::describe_operation(f, value)
-            .unwrap_or_else(|| format!("requested {f} and got {}", short(value))),
+        _ => format!("requested {f} and got {}", short(value)),
     }
 }
 
@@ -390,13 +388,6 @@ fn request(f: &str, value: &Value) -> String {
     }
 }
 
-/// Formats a key. Names appear as they are, and numbers get the prefix `key`.
-pub(super) fn key_name(key: &Value) -> String {
-    match key.as_text() {
-        Some(_) => short(key),
-        None => format!("key {}", short(key)),
-    }
-}
 
 /// Returns an error's name, which is either the whole value or its first element.
 fn name(error: &Value) -> &str {
@@ -412,11 +403,3 @@ fn reason(error: &Value) -> String {
     text.map(|text| format!(": {}", plain(&cut(text, 120)))).unwrap_or_default()
 }
 
-pub(super) fn short(value: &Value) -> String {
-    let text = match value.as_text() {
-        Some(text) => text.to_owned(),
-        None if value.is_nil() => "nothing".to_owned(),
-        None => value.to_json(),
-    };
-    plain(&cut(&text, 60)).into_owned()
-}

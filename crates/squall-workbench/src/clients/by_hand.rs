@@ -9,15 +9,13 @@ use serde_json::Value;
 use squall_node::{Duration, Lineage, Moment, Token, draw_key};
 use squall_world::{Output, Outputs, Plan};
 
-use super::{Clients, Due, Phase, Worker};
-use crate::workloads::{Turn, by_hand};
+use super::{ASKS, Clients, Due, Phase, Worker};
+use crate::workloads::{Request, Turn, descriptor};
 
 const DOMAIN_HAND: u64 = 0x6861_6e64_0000_0001;
 /// Slots and tokens from this value up are reserved for manual actions.
 const MANUAL_BASE: u64 = 1 << 48;
 
-/// Names of the knobs that hold manual actions.
-pub(crate) const ASKS: &str = "asks";
 pub(crate) const LOADS: &str = "loads";
 const FINISH: &str = "finish_us";
 
@@ -97,7 +95,7 @@ impl ByHand {
             if !plan.nodes.contains(node) {
                 return Err(format!("invalid knob {ASKS} in the plan: unknown node {node}"));
             }
-            by_hand::request(&plan.workload, f, args)
+            parse(&plan.workload, f, args)
                 .map_err(|why| format!("invalid knob {ASKS} in the plan: {why}"))?;
         }
         Ok(())
@@ -160,7 +158,7 @@ impl Clients {
             return;
         };
         let place = self.plan.nodes.iter().position(|name| *name == node);
-        let request = by_hand::request(self.workload.name, &f, &args);
+        let request = parse(self.workload.name, &f, &args);
         let (Some(place), Ok(request)) = (place, request) else {
             out.stale = true;
             return;
@@ -196,7 +194,7 @@ impl Clients {
 /// Returns the functions of `workload` that can be called manually, each with its argument names.
 #[must_use]
 pub fn functions_by_hand(workload: &str) -> &'static [(&'static str, &'static [&'static str])] {
-    by_hand::functions(workload)
+    descriptor(workload).map_or(&[], |it| it.manual.functions)
 }
 
 /// Checks that a manual request is valid for `workload`.
@@ -204,5 +202,89 @@ pub fn functions_by_hand(workload: &str) -> &'static [(&'static str, &'static [&
 /// # Errors
 /// Fails with a message that describes the problem and the correct usage.
 pub fn check_by_hand(workload: &str, f: &str, args: &[String]) -> Result<(), String> {
-    by_hand::request(workload, f, args).map(drop)
+    parse(workload, f, args).map(drop)
+}
+
+fn parse(workload: &str, f: &str, args: &[String]) -> Result<Request, String> {
+    let known = descriptor(workload).ok_or_else(|| format!("unknown workload {workload:?}"))?;
+    known.manual.parse(workload, f, args)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workloads::WORKLOADS;
+
+    fn asked(workload: &str, words: &str) -> Result<(String, String), String> {
+        let mut words = words.split(' ').map(str::to_owned);
+        let f = words.next().unwrap_or_default();
+        parse(workload, &f, &words.collect::<Vec<_>>()).map(|it| (it.body(1), it.value))
+    }
+
+    #[test]
+    fn words_become_requests() {
+        for (workload, words, body, value) in [
+            (
+                "lin-kv",
+                "write x 7",
+                r#""type":"write","msg_id":1,"key":"x","value":7"#,
+                r#"["x",7]"#,
+            ),
+            (
+                "lin-kv",
+                "write x two words",
+                r#""type":"write","msg_id":1,"key":"x","value":"two words""#,
+                r#"["x","two words"]"#,
+            ),
+            (
+                "lin-kv",
+                "write x 1.50",
+                r#""type":"write","msg_id":1,"key":"x","value":"1.50""#,
+                r#"["x","1.50"]"#,
+            ),
+            ("lin-kv", "read 0", r#""type":"read","msg_id":1,"key":0"#, "[0,null]"),
+            ("broadcast", "broadcast 7", r#""type":"broadcast","msg_id":1,"message":7"#, "7"),
+            ("broadcast", "read", r#""type":"read","msg_id":1"#, "null"),
+            (
+                "kafka",
+                "send 3 hi",
+                r#""type":"send","msg_id":1,"key":"3","msg":"hi""#,
+                r#"[["send","3","hi"]]"#,
+            ),
+            (
+                "txn-list-append",
+                "read x",
+                r#""type":"txn","msg_id":1,"txn":[["r","x",null]]"#,
+                r#"[["r","x",null]]"#,
+            ),
+        ] {
+            let expected = (format!("{{{body}}}"), value.to_owned());
+            assert_eq!(asked(workload, words), Ok(expected), "{workload}: {words}");
+        }
+    }
+
+    #[test]
+    fn every_workload_can_be_asked() {
+        for workload in WORKLOADS {
+            let functions = functions_by_hand(workload.name);
+            for (f, names) in functions {
+                let args = vec!["1".to_owned(); names.len()];
+                assert!(parse(workload.name, f, &args).is_ok(), "{} {f}", workload.name);
+            }
+        }
+    }
+
+    #[test]
+    fn who_says_it_wrong_is_told_how() {
+        for (workload, words, part) in [
+            ("lin-kv", "write x", "write KEY VALUE"),
+            ("lin-kv", "add 1", "read, write, cas"),
+            ("lin-kv", "read a,b", "not a valid key"),
+            ("broadcast", "broadcast x", "not a valid number"),
+            ("broadcast", "broadcast 1000", "below 1000"),
+        ] {
+            let why = asked(workload, words).expect_err(words);
+            assert!(why.contains(part), "{words}: {why}");
+        }
+    }
 }

@@ -3,12 +3,13 @@
 use squall_node::{ActorId, Bytes, Duration, Form, Lineage, Moment, Outgoing, draw_key, quoted};
 use squall_world::{Envelope, Finding, Op, Output, Outputs, Stage};
 
+use super::pipeline::Ending;
 use super::{Call, Clients, DOMAIN_SLOT, Due, Past, Phase, Purpose, Worker};
-use crate::body::Body;
+use squall_workload::Body;
 use crate::errors::{self, MALFORMED_REPLY, NET_TIMEOUT};
 use crate::nodes::recognise_repetitions;
 use crate::requests::REQUEST;
-use crate::workloads::{CRASH, Request, Turn, shown};
+use squall_workload::{CRASH, Request, Turn, shown};
 
 impl Clients {
     /// Sends a request from a client that has none pending.
@@ -20,6 +21,12 @@ impl Clients {
         (lineage, timeout): (Lineage, Duration),
         out: &mut Outputs,
     ) {
+        self.send(at, client, &call, (lineage, timeout), out);
+        self.calls.insert(client, call);
+    }
+
+    /// Sends a request and starts its timeout.
+    pub(super) fn send(&mut self, at: Moment, client: ActorId, call: &Call, (lineage, timeout): (Lineage, Duration), out: &mut Outputs) {
         let body = call.request.body(call.msg_id);
         let message = Outgoing {
             to: call.node,
@@ -35,7 +42,6 @@ impl Clients {
         out.list.push(Output::Send { from: client, message });
         self.arm(timeout, Due::Timeout(client, call.msg_id), lineage, out);
         self.pasts.entry(client).or_default().asked = call.msg_id;
-        self.calls.insert(client, call);
     }
 
     /// Starts an operation on a worker.
@@ -62,7 +68,7 @@ impl Clients {
     }
 
     /// Records an event of the call's operation in the history.
-    fn tell(
+    pub(super) fn tell(
         &mut self,
         client: ActorId,
         call: &Call,
@@ -107,6 +113,10 @@ impl Clients {
         };
         if envelope.in_reply_to != Some(call.msg_id) {
             let waits = (call.node, call.msg_id);
+            if let Some(queued) = self.queued(client, envelope.in_reply_to) {
+                queued.end = Some(Ending::Response(Box::new(envelope.clone()), name.to_owned()));
+                return;
+            }
             self.unexpected_message(client, envelope, Some(waits), out);
             return;
         }
@@ -204,7 +214,7 @@ impl Clients {
     /// Classifies a response as successful, an error or malformed.
     fn judge(&self, call: &Call, body: &Body<'_>, name: &str) -> Answer {
         if let Some(id) = body.field("msg_id")
-            && !crate::workloads::is_integer(id.get())
+            && !squall_workload::is_integer(id.get())
         {
             return Answer::Malformed(format!("msg_id must be an integer, got {}", id.get()));
         }
@@ -263,7 +273,10 @@ impl Clients {
     pub(super) fn timeout(&mut self, at: Moment, client: ActorId, msg_id: u64, out: &mut Outputs) {
         let is_open = self.calls.get(&client).is_some_and(|call| call.msg_id == msg_id);
         if !is_open {
-            out.stale = true;
+            match self.queued(client, Some(msg_id)) {
+                Some(queued) => queued.end = Some(Ending::Timeout),
+                None => out.stale = true,
+            }
             return;
         }
         let Some(call) = self.calls.get(&client).cloned() else { return };
@@ -333,6 +346,9 @@ impl Clients {
             let concurrency = i64::try_from(self.regular_workers).unwrap_or(i64::MAX);
             let next = self.workers[worker].process + concurrency;
             self.workers[worker].process = if is_hand { self.next_manual_process() } else { next };
+        }
+        if !self.workers[worker].queued.is_empty() {
+            return self.advance(at, (client, worker), out);
         }
         let row = &mut self.workers[worker];
         row.is_busy = false;

@@ -8,8 +8,9 @@
 mod by_hand;
 mod calls;
 mod phases;
+mod pipeline;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,14 +19,14 @@ use squall_node::{
 };
 use squall_world::{Finding, Host, HostInput, Life, Notice, Output, Outputs, Plan, Progress};
 
-use crate::workloads::{Machine, Request, Workload};
+use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
-pub(crate) use self::by_hand::{ASKS, LOADS};
+pub(crate) use self::pipeline::check as check_pipeline;
+pub(crate) use self::by_hand::LOADS;
+pub(crate) use squall_workload::manual::ASKS;
 pub use self::by_hand::{Asked, ByHand, Load, check_by_hand, functions_by_hand};
 
-const DOMAIN_SLOT: u64 = 0x736c_6f74_0000_0001;
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
-const PURPOSE_KIND: u64 = 0;
 const PURPOSE_GAP: u64 = 1;
 
 /// Client timeouts.
@@ -183,6 +184,8 @@ struct Worker {
     further: Option<Request>,
     /// The time at which the worker entered the final phase or last made progress in it.
     progressed_at: Instant,
+    /// Requests sent behind the open one, in order.
+    queued: VecDeque<pipeline::Queued>,
 }
 
 impl Worker {
@@ -197,15 +200,11 @@ impl Worker {
             has_finished: false,
             further: None,
             progressed_at: Instant(0),
+            queued: VecDeque::new(),
         }
     }
 }
 
-/// Returns the random number generator for a slot's operation type, key and value.
-#[must_use]
-pub(crate) fn slot_random(seed: u64, slot: u64) -> Random {
-    Random::new(draw_key(seed, DOMAIN_SLOT, slot, PURPOSE_KIND))
-}
 
 /// Returns the time between the previous slot and `slot`.
 #[must_use]

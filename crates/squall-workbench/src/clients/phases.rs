@@ -120,7 +120,7 @@ impl Clients {
         let is_random = self.plan.knobs.get("random_clients").is_some_and(|knob| knob == true);
         let turn = if is_random { draw_key(self.plan.seed, DOMAIN_SLOT, slot, 3) } else { slot };
         let first = usize::try_from(turn % count.max(1) as u64).unwrap_or(0);
-        let free = (0..count).map(|i| (first + i) % count).find(|&w| !self.workers[w].is_busy);
+        let free = (0..count).map(|i| (first + i) % count).find(|&w| self.has_room(w));
         let Some(worker) = free else {
             self.waiting = Some(slot);
             out.stale = out.list.is_empty();
@@ -129,7 +129,11 @@ impl Clients {
         let turn = self.turn_of(worker, slot);
         let mut random = slot_random(self.plan.seed, slot);
         if let Some(request) = self.machine.next(turn, &mut random) {
-            self.invoke(at, turn, request, out);
+            if self.workers[worker].is_busy {
+                self.send_behind(at, turn, request, out);
+            } else {
+                self.invoke(at, turn, request, out);
+            }
         }
         self.arm_slot(at, slot + 1, out);
     }
@@ -328,7 +332,7 @@ impl Clients {
             node: self.node_name(node).to_owned(),
             line_no: None,
             column: None,
-            raw: crate::workloads::shown(&sent),
+            raw: squall_workload::shown(&sent),
             what,
             help: help.to_owned(),
         };

@@ -8,10 +8,8 @@ mod lww_kv;
 mod seq_kv;
 mod timer;
 
-use std::sync::Arc;
-
-use squall_node::{Ctx, Node, Refusal, Sender};
-use squall_world::{ClockKind, Host, InProcess, Plan};
+use squall_node::{Ctx, Launcher, Node, Refusal, Sender};
+use squall_world::{ClockKind, Host, Plan};
 
 use crate::nodes::{Seat, kv::Message};
 
@@ -87,8 +85,7 @@ where
     N: Node + Clone + Send + Sync + 'static,
     N::Message: Clone,
 {
-    let Seat { me, roster, members, rules, .. } = seat;
-    Box::new(InProcess::new(me, roster, members, Arc::new(make), rules).cloneable())
+    seat.host(Launcher::cloneable(make))
 }
 
 /// Sends a key-value service's response or error to a client.

@@ -14,7 +14,7 @@ use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Instant, Never, Node, Sender, Wire, WireError, code,
 };
 
-use crate::nodes::decode;
+use squall_workload::decode;
 
 /// Every JSON library represents integers below this value exactly.
 const SAFE_END: u64 = 1 << 53;

@@ -31,7 +31,7 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor};
 ///
 /// Plans from earlier versions still run as before: all draws are the same, and nodes keep their
 /// old behavior.
-pub const GENERATOR: u32 = 2;
+pub const GENERATOR: u32 = 3;
 
 /// The complete description of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

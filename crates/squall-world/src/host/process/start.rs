@@ -97,6 +97,7 @@ impl ProcessSpec {
     /// Returns the idiom for printing and flushing a line, such as `print(…, flush=True)`, if the
     /// node's language can be guessed.
     #[must_use]
+    #[deprecated(note = "findings about unflushed output include this hint")]
     pub fn how_to_flush(&self) -> Option<&'static str> {
         Language::guess(&self.program, &self.args).print_a_line()
     }

@@ -1,0 +1,63 @@
+//! The built-in nodes of all workloads.
+
+use squall_workloads::DESCRIPTORS;
+
+pub use squall_workload::{Embedded, Rule, Seat, ServeError, kv};
+pub use squall_workloads::lin_kv::abd;
+pub use squall_workloads::lin_kv::abd_async;
+pub use squall_workloads::broadcast::node as broadcast;
+pub use squall_workloads::chat::node as chat;
+pub use squall_workloads::clocks::node as clocks;
+pub use squall_workloads::pn_counter::node as counter;
+pub use squall_workloads::echo::node as echo;
+pub use squall_workloads::election::node as election;
+pub use squall_workloads::kafka::node as kafka;
+pub use squall_workloads::kafka::naive as kafka_naive;
+pub use squall_workloads::lin_kv::proxy as lin_kv;
+pub use squall_workloads::txn_rw_register::node as local_txn;
+pub use squall_workloads::lock::node as lock;
+pub use squall_workloads::presence::node as presence;
+pub use squall_workloads::queue::node as queue;
+pub use squall_workloads::lin_kv::raft;
+pub use squall_workloads::txn_list_append::raft as raft_txn;
+pub use squall_workloads::pn_counter::seq_counter;
+pub use squall_workloads::unique_ids::tso;
+pub use squall_workloads::txn_list_append::node as txn;
+pub use squall_workloads::unique_ids::node as unique_ids;
+
+/// All built-in nodes, grouped by workload. The first node of a workload is its default.
+pub static NODES: &[Embedded] = &{
+    let mut nodes = [DESCRIPTORS[0].nodes[0]; count()];
+    let (mut filled, mut at) = (0, 0);
+    while at < DESCRIPTORS.len() {
+        let own = DESCRIPTORS[at].nodes;
+        nodes.split_at_mut(filled).1.split_at_mut(own.len()).0.copy_from_slice(own);
+        (filled, at) = (filled + own.len(), at + 1);
+    }
+    nodes
+};
+
+const fn count() -> usize {
+    let (mut count, mut at) = (0, 0);
+    while at < DESCRIPTORS.len() {
+        (count, at) = (count + DESCRIPTORS[at].nodes.len(), at + 1);
+    }
+    count
+}
+
+/// Returns the built-in nodes of a workload. The first is the default.
+pub fn of_workload(workload: &str) -> impl Iterator<Item = &'static Embedded> {
+    NODES.iter().filter(move |node| node.workload == workload)
+}
+
+/// Returns every rule that can be disabled, with its workload and the name of its node.
+pub fn rules() -> impl Iterator<Item = (&'static str, &'static str, &'static Rule)> {
+    NODES.iter().flat_map(|node| node.rules.iter().map(|rule| (node.workload, node.name, rule)))
+}
+
+/// Returns whether the plan's nodes deduplicate retried requests. For other than built-in nodes,
+/// passing `--retries` implies that they do.
+pub(crate) fn recognise_repetitions(plan: &squall_world::Plan) -> bool {
+    let known = crate::workloads::descriptor(&plan.workload).map_or(&[][..], |it| it.deduplicating);
+    plan.text_knob("impl").is_none_or(|name| known.contains(&name))
+}

@@ -1,0 +1,33 @@
+//! The registry of workloads, which are defined in the top-level directory `workloads/`.
+
+pub use squall_workload::{Consistency, Descriptor, Evidence, Function, Machine, Request, Starter, Turn, Workload};
+pub use squall_workloads::DESCRIPTORS;
+
+/// All workloads, sorted by name.
+pub static WORKLOADS: &[&Workload] = &{
+    let mut workloads = [DESCRIPTORS[0].workload; DESCRIPTORS.len()];
+    let mut at = 0;
+    while at < workloads.len() {
+        workloads[at] = DESCRIPTORS[at].workload;
+        at += 1;
+    }
+    workloads
+};
+
+/// Returns the workload called `name`.
+#[must_use]
+pub fn find(name: &str) -> Option<&'static Workload> {
+    descriptor(name).map(|descriptor| descriptor.workload)
+}
+
+/// Returns the descriptor of the workload called `name`.
+#[must_use]
+pub fn descriptor(name: &str) -> Option<&'static Descriptor> {
+    DESCRIPTORS.iter().find(|descriptor| descriptor.workload.name == name).copied()
+}
+
+/// Returns the family of consistency models that `--consistency` accepts for a workload.
+#[must_use]
+pub fn consistency(workload: &Workload) -> Consistency {
+    descriptor(workload.name).map_or(Consistency::Transactions, |it| it.consistency)
+}

@@ -1,0 +1,28 @@
+//! The interface between the workbench and a workload.
+//!
+//! A workload is a directory in `workloads/` that exports one [`Descriptor`]. The descriptor names
+//! the workload's clients and checker ([`Workload`], [`Machine`]), its built-in nodes
+//! ([`Embedded`]), its [`manual`] requests and its [`Starter`]. This crate knows no workload by
+//! name.
+
+mod body;
+mod built_in;
+mod descriptor;
+mod gateway;
+mod machine;
+mod workload;
+
+pub mod kv;
+pub mod manual;
+pub mod replicated;
+pub mod rules;
+pub mod topology;
+
+pub use body::{Body, field, integers, is_integer, shown};
+pub use built_in::{Embedded, Launch, Seat, ServeError, decode, no_args, plain, serve, tasks};
+pub use descriptor::{Consistency, Descriptor, Starter};
+pub use gateway::{Dialect, gateway};
+pub use machine::{CRASH, DOMAIN_SLOT, Machine, Request, Turn, slot_random};
+pub use rules::Rule;
+pub use squall_view::wording;
+pub use workload::{Evidence, Function, Workload, add_note};

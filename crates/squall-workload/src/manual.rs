@@ -1,0 +1,129 @@
+//! Manual requests, such as `write x 7`, which users type in `squall play`.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use crate::Request;
+
+/// Names of the knobs that hold manual actions.
+pub const ASKS: &str = "asks";
+
+/// The first number that a workload adds to a grow-only set when manual requests are enabled.
+/// Smaller numbers are reserved for the user.
+pub const FIRST_WORKLOAD_VALUE: u64 = 1_000;
+
+/// The requests that users can make by hand.
+#[derive(Clone, Copy, Debug)]
+pub struct Manual {
+    /// Function names, each with its argument names. Arguments called `key` and `number` are
+    /// validated. A last argument called `text`, `value`, `message` or `job` may contain spaces.
+    pub functions: &'static [(&'static str, &'static [&'static str])],
+    /// The values that a `number` argument accepts.
+    pub numbers: Numbers,
+    /// Builds a request from a function name and one value per argument.
+    pub request: fn(&'static str, &[Value]) -> Request,
+}
+
+/// The range of a `number` argument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Numbers {
+    /// Any integer.
+    Signed,
+    /// Zero or greater.
+    Unsigned,
+    /// Zero or greater, and below [`FIRST_WORKLOAD_VALUE`].
+    Reserved,
+}
+
+impl Manual {
+    /// Declares manual requests whose numbers are unsigned.
+    #[must_use]
+    pub const fn new(functions: &'static [(&'static str, &'static [&'static str])], request: fn(&'static str, &[Value]) -> Request) -> Self {
+        Self { functions, numbers: Numbers::Unsigned, request }
+    }
+
+    /// Sets the range of `number` arguments.
+    #[must_use]
+    pub const fn with_numbers(self, numbers: Numbers) -> Self {
+        Self { numbers, ..self }
+    }
+
+    /// Builds a request from what the user typed.
+    ///
+    /// # Errors
+    /// Fails with a message that describes the problem and the correct usage.
+    pub fn parse(&self, workload: &str, f: &str, args: &[String]) -> Result<Request, String> {
+        let known = self.functions;
+    let Some((f, names)) = known.iter().find(|(name, _)| *name == f) else {
+        let known: Vec<_> = known.iter().map(|(name, _)| *name).collect();
+        return Err(format!(
+            "{workload} has no request {f:?}; expected one of: {}",
+            known.join(", ")
+        ));
+    };
+    let how =
+        || [&[*f], *names].concat().join(" ").to_uppercase().replacen(&f.to_uppercase(), f, 1);
+    let args = &*joined(names, args);
+    if args.len() != names.len() {
+        return Err(format!("usage: {}", how()));
+    }
+    for (name, arg) in names.iter().zip(args) {
+        let is_number =
+            arg.parse::<i64>().is_ok_and(|number| number >= 0 || self.numbers == Numbers::Signed);
+        if *name == "number" && !is_number {
+            return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
+        }
+        if *name == "number" && self.numbers == Numbers::Reserved && arg.parse().is_ok_and(|it: u64| it >= FIRST_WORKLOAD_VALUE)
+        {
+            return Err(format!(
+                "{arg} is reserved for the workload: use a number below {FIRST_WORKLOAD_VALUE}"
+            ));
+        }
+        // The history stores a register's key inside a list, so it must not contain delimiters.
+        if *name == "key" && arg.contains([',', '[', ']', '{', '"']) {
+            return Err(format!("{arg:?} is not a valid key: use a word or a number"));
+        }
+    }
+        let values: Vec<Value> = args.iter().map(|arg| value(arg)).collect();
+        Ok((self.request)(f, &values))
+    }
+}
+
+/// Returns an argument as a string, whether it was typed as a word or as a number.
+#[must_use]
+pub fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Builds a request with this history value and these body fields.
+#[must_use]
+pub fn request(f: &'static str, value: &Value, fields: &[(&str, &Value)]) -> Request {
+    let fields: Vec<_> = fields.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect();
+    Request { f, value: value.to_string(), fields: fields.join(",") }
+}
+
+/// Builds a request whose only argument, if it has one, is sent in the field `name`.
+#[must_use]
+pub fn single(f: &'static str, name: &str, args: &[Value]) -> Request {
+    args.first().map_or_else(|| Request::bare(f), |value| request(f, value, &[(name, value)]))
+}
+
+/// Returns one argument per name, joining extra words into the last one if it is free text.
+fn joined<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String]> {
+    let Some((last, before)) = names.split_last() else { return Cow::Borrowed(args) };
+    let is_text = ["text", "value", "message", "job"].contains(last);
+    if !is_text || args.len() <= names.len() {
+        return Cow::Borrowed(args);
+    }
+    let (first, rest) = args.split_at(before.len());
+    Cow::Owned([first, &[rest.join(" ")]].concat())
+}
+
+/// Parses an argument as JSON, or else treats it as a string. A number that would not round-trip,
+/// such as 1.50 or one with too many digits, also becomes a string.
+fn value(word: &str) -> Value {
+    let value = serde_json::from_str(word).ok();
+    let is_whole = |value: &Value| !value.is_number() || format!("{value}") == word;
+    value.filter(is_whole).unwrap_or_else(|| Value::from(word))
+}

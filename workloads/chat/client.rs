@@ -1,0 +1,209 @@
+//! `chat`: clients post messages to rooms, and fetch the messages after the last one they have.
+//!
+//! A client that gets no response resends its message with the same id. In the final phase, every
+//! client reads both rooms from beginning to end.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use squall_check::checkers::Reading;
+use squall_node::{Duration, Random};
+use squall_world::Plan;
+
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::Body;
+
+/// The `chat` workload.
+pub(crate) static CHAT: Workload = Workload {
+    name: "chat",
+    help: "all clients see the same messages in the same order",
+    functions: &[
+        Function { name: "say", is_idempotent: false },
+        Function { name: "history", is_idempotent: true },
+    ],
+    has_final: true,
+    shows_progress: true,
+    keeps_client: false,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |_: &Plan| Box::new(ChatClients::default()),
+    check: |seen| seen.judged_as("chat", &Reading::usual()),
+    figures: &["say-count", "room-count", "read-count"],
+    options: &[],
+    promise: "all clients see the same messages in the same order, with no gaps or repeats",
+    rpcs: "say {\"room\":str,\"user\":str,\"text\":any,\"id\":str} -> say_ok {\"sequence\":int}: a \
+         room's messages are numbered from 1; history {\"room\":str,\"since\":int,\"limit\":int} \
+         -> history_ok {\"messages\":[[int, str, any]]}: the messages after \"since\", each with \
+         its number, user and text",
+};
+
+const ROOMS: [&str; 2] = ["lobby", "garden"];
+/// Maximum number of messages per response.
+const LIMIT: u64 = 10;
+/// One in this many messages may be resent even though it was acknowledged.
+const REPEATED: u64 = 8;
+/// In the final phase, the number of retries after a read finds nothing new, and the pause before
+/// each.
+const LAST_MAX: u32 = 2;
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Debug, Default)]
+struct ChatClients {
+    texts_count: u64,
+    /// By worker: the number of messages it has posted, and the message that it will resend.
+    said: BTreeMap<usize, u64>,
+    doubtful: BTreeMap<usize, Request>,
+    /// By process: its worker and its pending request.
+    asked: BTreeMap<i64, (usize, Request)>,
+    /// By worker and room: the sequence number of the last message read.
+    cursors: BTreeMap<(usize, usize), u64>,
+    /// By worker, in the final phase: the room it is reading, its number of empty reads, and
+    /// whether the last response had new messages.
+    ends: BTreeMap<usize, End>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct End {
+    room: usize,
+    in_vain: u32,
+    has_progressed: bool,
+}
+
+/// Builds a request that posts a message.
+pub(crate) fn say(room: &str, user: &str, text: &Value, id: &str) -> Request {
+    Request::of_map("say", &json!({ "room": room, "user": user, "text": text, "id": id }))
+}
+
+/// Builds a request for the messages after `since`.
+pub(crate) fn history(room: &str, since: u64) -> Request {
+    Request::of_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
+}
+
+impl ChatClients {
+    fn asks(&mut self, at: Turn, request: Request) -> Request {
+        self.asked.insert(at.process, (at.worker, request.clone()));
+        request
+    }
+
+    /// Queues the worker's last post for resending if it was not acknowledged.
+    fn handle_unfinished(&mut self, at: Turn) {
+        let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
+        let asked = self.asked.iter().find(is_mine).map(|(process, _)| *process);
+        if let Some((_, request)) = asked.and_then(|process| self.asked.remove(&process))
+            && request.f == "say"
+        {
+            self.doubtful.insert(at.worker, request);
+        }
+    }
+
+    fn read(&mut self, at: Turn, room: usize) -> Request {
+        let since = self.cursors.get(&(at.worker, room)).copied().unwrap_or(0);
+        self.asks(at, history(ROOMS[room], since))
+    }
+}
+
+impl Machine for ChatClients {
+    fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+        if at.is_down {
+            return None;
+        }
+        self.handle_unfinished(at);
+        if let Some(request) = self.doubtful.remove(&at.worker) {
+            return Some(self.asks(at, request));
+        }
+        let room = usize::from(random.below(4) == 0);
+        if random.below(2) == 0 {
+            return Some(self.read(at, room));
+        }
+        self.texts_count += 1;
+        let count = self.said.entry(at.worker).or_default();
+        *count += 1;
+        // Different users deliberately use the same ids.
+        let (user, id) = (format!("user-{}", at.worker), format!("m{count}"));
+        let request = say(ROOMS[room], &user, &json!(self.texts_count), &id);
+        Some(self.asks(at, request))
+    }
+
+    fn last(&mut self, at: Turn) -> Option<Request> {
+        self.handle_unfinished(at);
+        ROOMS.iter().enumerate().for_each(|(room, _)| {
+            self.cursors.insert((at.worker, room), 0);
+        });
+        Some(self.read(at, 0))
+    }
+
+    fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
+        self.handle_unfinished(at);
+        let end = self.ends.entry(at.worker).or_default();
+        let mut pause = Duration::ZERO;
+        if !std::mem::take(&mut end.has_progressed) {
+            end.in_vain += 1;
+            pause = PAUSE;
+            if end.in_vain > LAST_MAX {
+                *end = End { room: end.room + 1, ..End::default() };
+                pause = Duration::ZERO;
+            }
+        }
+        let room = end.room;
+        (room < ROOMS.len()).then(|| (pause, self.read(at, room)))
+    }
+
+    fn has_progressed(&self, at: Turn) -> bool {
+        self.ends.get(&at.worker).is_some_and(|end| end.has_progressed)
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        let name = if request.f == "say" { "sequence" } else { "messages" };
+        let told = field(reply, name)?.get();
+        reply.only(&[name])?;
+        let mut told = told.to_owned();
+        if request.f == "say" {
+            if !told.parse::<i64>().is_ok_and(|sequence| sequence > 0) {
+                let told = shown(&told);
+                return Err(format!("\"sequence\" must be an integer, 1 or greater, got {told}"));
+            }
+        } else {
+            let list: Value = serde_json::from_str(&told).unwrap_or_default();
+            let is_message = |it: &Value| {
+                it.as_array().is_some_and(|it| it.len() == 3 && it[0].is_u64() && it[1].is_string())
+            };
+            match &list {
+                // Go encodes a nil slice as null.
+                Value::Null if told == "null" => "[]".clone_into(&mut told),
+                Value::Array(list) if list.iter().all(is_message) => {}
+                _ => {
+                    return Err(format!(
+                        "\"messages\" must be a list of [number, user, text], got {}",
+                        shown(&told)
+                    ));
+                }
+            }
+        }
+        Ok(format!("{},\"{name}\":{told}}}", request.value.trim_end_matches('}')))
+    }
+
+    fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
+        let (worker, asked) = self.asked.remove(&process)?;
+        if request.f == "say" {
+            let sequence: u64 = reply.field("sequence")?.get().parse().ok()?;
+            // Occasionally resend an acknowledged message, to test deduplication.
+            if sequence.is_multiple_of(REPEATED) && self.said.get(&worker)? % 2 == 0 {
+                self.doubtful.insert(worker, asked);
+            }
+            return None;
+        }
+        let value: Value = serde_json::from_str(&request.value).ok()?;
+        let room = ROOMS.iter().position(|room| value["room"] == *room)?;
+        let messages: Value = serde_json::from_str(reply.field("messages")?.get()).ok()?;
+        let last = messages.as_array().and_then(|all| all.last()?[0].as_u64());
+        let cursor = self.cursors.entry((worker, room)).or_default();
+        let has_progressed = last.is_some_and(|last| last > *cursor);
+        *cursor = last.unwrap_or(0).max(*cursor);
+        self.ends.entry(worker).or_default().has_progressed = has_progressed;
+        None
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

@@ -1,0 +1,77 @@
+//! `election`: clients repeatedly ask each node for the current leader.
+
+use serde_json::{Value, json};
+use squall_check::checkers::Reading;
+use squall_node::Random;
+
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::Body;
+
+/// The `election` workload.
+pub(crate) static ELECTION: Workload = Workload {
+    name: "election",
+    help: "each term has at most one leader",
+    functions: &[Function { name: "leader", is_idempotent: true }],
+    has_final: true,
+    shows_progress: true,
+    keeps_client: false,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |plan| Box::new(Election { nodes: plan.nodes.clone() }),
+    check: |seen| seen.judged_as("election", &Reading::usual()),
+    figures: &["leader-count"],
+    options: &[],
+    promise: "each term has at most one leader, and all nodes eventually agree on it",
+    rpcs: "leader -> leader_ok {\"term\":int,\"leader\":node}: the node's current term and its \
+         leader, or null if the leader is unknown",
+};
+
+#[derive(Clone)]
+struct Election {
+    nodes: Vec<String>,
+}
+
+/// Builds a request for the current leader.
+pub(crate) fn leader() -> Request {
+    Request::bare("leader")
+}
+
+impl Machine for Election {
+    fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
+        (!at.is_down).then(leader)
+    }
+
+    fn last(&mut self, _at: Turn) -> Option<Request> {
+        Some(leader())
+    }
+
+    fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        let read = |name| {
+            let text = field(reply, name)?.get();
+            serde_json::from_str(text).map_err(|_| format!("{name:?} cannot be read"))
+        };
+        let (term, leader): (Value, Value) = (read("term")?, read("leader")?);
+        reply.only(&["term", "leader"])?;
+        if term.as_i64().is_none_or(|term| term < 0) {
+            let term = shown(&term.to_string());
+            return Err(format!("\"term\" must be an integer, 0 or greater, got {term}"));
+        }
+        if !leader.is_null() && !self.nodes.iter().any(|node| leader == *node) {
+            let leader = shown(&leader.to_string());
+            return Err(format!("\"leader\" must be the name of a node, or null, got {leader}"));
+        }
+        Ok(json!({ "term": term, "leader": leader }).to_string())
+    }
+
+    fn fields(&mut self, _process: i64, node: &str) -> Option<String> {
+        Some(json!({ "node": node }).to_string())
+    }
+
+    fn depends_on(&self, value: &squall_history::Value, absent: &str) -> bool {
+        value.get("leader").and_then(|leader| leader.as_text()).is_none_or(|name| name == absent)
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

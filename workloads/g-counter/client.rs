@@ -1,0 +1,13 @@
+//! The clients of `g-counter`: those of `pn-counter`, without negative amounts.
+
+use squall_workload::Workload;
+
+use crate::pn_counter::client::{COUNTER, Counter};
+
+/// A counter that only grows.
+pub(crate) static G_COUNTER: Workload = Workload {
+    name: "g-counter",
+    help: "all nodes converge on the same value of a grow-only counter",
+    machine: |_| Box::new(Counter { shrinks: false }),
+    ..COUNTER
+};

@@ -1,0 +1,52 @@
+//! The workloads. Each directory holds one: its descriptor (`mod.rs`), clients (`client.rs`),
+//! built-in nodes and starters. To add a workload, declare its module and list its descriptor here.
+
+pub mod broadcast;
+pub mod chat;
+pub mod clocks;
+pub mod echo;
+pub mod election;
+#[path = "g-counter/mod.rs"]
+pub mod g_counter;
+#[path = "g-set/mod.rs"]
+pub mod g_set;
+pub mod kafka;
+#[path = "lin-kv/mod.rs"]
+pub mod lin_kv;
+pub mod lock;
+pub mod placement;
+#[path = "pn-counter/mod.rs"]
+pub mod pn_counter;
+pub mod presence;
+pub mod queue;
+pub mod store;
+#[path = "txn-list-append/mod.rs"]
+pub mod txn_list_append;
+#[path = "txn-rw-register/mod.rs"]
+pub mod txn_rw_register;
+#[path = "unique-ids/mod.rs"]
+pub mod unique_ids;
+
+use squall_workload::Descriptor;
+
+/// All workloads, sorted by name.
+pub const DESCRIPTORS: &[&Descriptor] = &[
+    &broadcast::DESCRIPTOR,
+    &chat::DESCRIPTOR,
+    &clocks::DESCRIPTOR,
+    &echo::DESCRIPTOR,
+    &election::DESCRIPTOR,
+    &g_counter::DESCRIPTOR,
+    &g_set::DESCRIPTOR,
+    &kafka::DESCRIPTOR,
+    &lin_kv::DESCRIPTOR,
+    &lock::DESCRIPTOR,
+    &placement::DESCRIPTOR,
+    &pn_counter::DESCRIPTOR,
+    &presence::DESCRIPTOR,
+    &queue::DESCRIPTOR,
+    &store::DESCRIPTOR,
+    &txn_list_append::DESCRIPTOR,
+    &txn_rw_register::DESCRIPTOR,
+    &unique_ids::DESCRIPTOR,
+];

@@ -1,0 +1,389 @@
+//! `abd`: a quorum register (Attiya, Bar-Noy and Dolev, JACM 1995; multi-writer version by Lynch
+//! and Shvartsman, 1997).
+//!
+//! - *Write*: query a majority for their tags, choose a larger tag, and store the value and tag on
+//!   a majority.
+//! - *Read*: query a majority, take the value with the largest tag, store it on a majority, and
+//!   respond. Without this *write-back*, a later read could miss the value.
+//! - A replica stores the largest tag it has seen and its value, and makes them durable before it
+//!   acknowledges them.
+//!
+//! There is no compare-and-set, because that would require consensus.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use squall_node::{
+    ActorId, Ctx, Duration, Form, Input, Need, Never, Node, Policy, QuorumOutcome, QuorumResult,
+    Sender, View, Wire, WireError, code, quoted,
+};
+
+use squall_workload::decode;
+use squall_workload::kv;
+
+/// Options for the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Options {
+    /// Whether a read writes its result back before responding. Without this, the register is not
+    /// linearizable.
+    pub write_back: bool,
+}
+
+impl Options {
+    /// Parses the arguments. The only option is `--no-write-back`.
+    ///
+    /// # Errors
+    /// If any other argument is given.
+    pub fn parse(args: &[String]) -> Result<Self, String> {
+        match args.iter().find(|arg| *arg != "--no-write-back") {
+            None => Ok(Self { write_back: args.is_empty() }),
+            Some(arg) => Err(format!("abd accepts only --no-write-back, got {arg:?}")),
+        }
+    }
+}
+
+/// Orders the writes to a key by counter, then by writer, then by the writer's incarnation.
+///
+/// A node uses each counter value once per incarnation, so no two writes have the same tag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
+pub struct Tag(pub u64, pub u32, pub u32);
+
+/// Messages exchanged with clients and replicas. Keys and values are JSON text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    /// A client request or response.
+    Kv(kv::Message),
+    /// Requests a replica's value for a key.
+    Query {
+        /// The key.
+        key: String,
+    },
+    /// A replica's value, or `null` with the smallest tag if the key was never written.
+    Held {
+        /// The value's tag.
+        tag: Tag,
+        /// The value.
+        value: String,
+    },
+    /// Asks a replica to store a value if it is newer than the current one.
+    Store {
+        /// The key.
+        key: String,
+        /// The value's tag.
+        tag: Tag,
+        /// The value.
+        value: String,
+    },
+    /// Acknowledges that the value, or a newer one, is stored.
+    Stored,
+}
+
+#[derive(Deserialize)]
+struct Fields<'b> {
+    #[serde(borrow, default)]
+    key: Option<Cow<'b, str>>,
+    #[serde(default)]
+    tag: Tag,
+    #[serde(borrow, default)]
+    value: Option<Cow<'b, str>>,
+}
+
+impl Wire for Message {
+    fn name(&self) -> Cow<'static, str> {
+        match self {
+            Self::Kv(message) => message.name(),
+            Self::Query { .. } => "query".into(),
+            Self::Held { .. } => "held".into(),
+            Self::Store { .. } => "store".into(),
+            Self::Stored => "stored".into(),
+        }
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        let tag = |Tag(counter, node, life): &Tag| format!("[{counter},{node},{life}]");
+        let body = match self {
+            Self::Kv(message) => return message.encode(out),
+            Self::Query { key } => format!("{{\"type\":\"query\",\"key\":{}}}", quoted(key)),
+            Self::Held { tag: t, value } => {
+                format!("{{\"type\":\"held\",\"tag\":{},\"value\":{}}}", tag(t), quoted(value))
+            }
+            Self::Store { key, tag: t, value } => format!(
+                "{{\"type\":\"store\",\"key\":{},\"tag\":{},\"value\":{}}}",
+                quoted(key),
+                tag(t),
+                quoted(value)
+            ),
+            Self::Stored => "{\"type\":\"stored\"}".to_owned(),
+        };
+        out.extend_from_slice(body.as_bytes());
+    }
+
+    fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
+        let text = |field: Option<Cow<'_, str>>, name: &str| match field {
+            Some(text) => Ok(text.into_owned()),
+            None => Err(WireError::Malformed(format!("{name} is missing"))),
+        };
+        Ok(match name {
+            "query" => Self::Query { key: text(decode::<Fields<'_>>(body)?.key, "key")? },
+            "held" => {
+                let Fields { tag, value, .. } = decode(body)?;
+                Self::Held { tag, value: text(value, "value")? }
+            }
+            "store" => {
+                let Fields { key, tag, value } = decode(body)?;
+                Self::Store { key: text(key, "key")?, tag, value: text(value, "value")? }
+            }
+            "stored" => Self::Stored,
+            _ => Self::Kv(kv::Message::decode(name, form, body)?),
+        })
+    }
+}
+
+/// The in-memory state of a replica, which mirrors its disk.
+#[derive(Clone, Debug, Default)]
+pub struct Replica {
+    values: BTreeMap<String, (Tag, String)>,
+    /// The largest counter issued in this incarnation.
+    issued: u64,
+}
+
+/// The name of a replica's log, which has one record per stored value. `term` is unused.
+pub const LOG: &str = "stores";
+
+impl Replica {
+    /// Replays a log record.
+    pub fn load(&mut self, payload: &[u8]) {
+        if let Ok(Message::Store { key, tag, value }) =
+            Message::decode("store", Form::Json, payload)
+        {
+            self.keep(key, tag, value);
+        }
+    }
+
+    /// Returns the value and tag of a key.
+    #[must_use]
+    pub fn held(&self, key: &str) -> Message {
+        let held = self.values.get(key).cloned();
+        let (tag, value) = held.unwrap_or_else(|| (Tag::default(), "null".to_owned()));
+        Message::Held { tag, value }
+    }
+
+    /// Returns whether `tag` is newer than the tag stored for `key`.
+    #[must_use]
+    pub fn is_news(&self, key: &str, tag: Tag) -> bool {
+        self.values.get(key).is_none_or(|(held, _)| *held < tag)
+    }
+
+    /// Stores a value if it is newer than the current one.
+    pub fn keep(&mut self, key: String, tag: Tag, value: String) {
+        if self.is_news(&key, tag) {
+            self.values.insert(key, (tag, value));
+        }
+    }
+
+    /// Returns the largest tag and its value, among the responses and this replica's own state.
+    #[must_use]
+    pub fn latest(&self, key: &str, answers: &[(ActorId, Message)]) -> (Tag, String) {
+        let held = |message: &Message| match message {
+            Message::Held { tag, value } => Some((*tag, value.clone())),
+            _ => None,
+        };
+        let answers = answers.iter().filter_map(|(_, answer)| held(answer));
+        answers.chain(held(&self.held(key))).max().unwrap_or_default()
+    }
+
+    /// Returns whether any response has a different tag, which means that a write is in progress or
+    /// was interrupted.
+    #[must_use]
+    pub fn is_half_done(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
+        answers
+            .iter()
+            .any(|(_, answer)| matches!(answer, Message::Held { tag: t, .. } if *t != tag))
+    }
+
+    /// Returns the number of keys stored on this replica.
+    #[must_use]
+    pub fn keys(&self) -> usize {
+        self.values.len()
+    }
+
+    /// Returns a unique tag that is greater than `latest`.
+    pub fn next_tag(&mut self, latest: Tag, me: ActorId, life: u32) -> Tag {
+        self.issued = self.issued.max(latest.0) + 1;
+        Tag(self.issued, me.0, life)
+    }
+}
+
+/// The ABD node, written in handler style.
+#[derive(Clone, Debug)]
+pub struct Abd {
+    options: Options,
+    replica: Replica,
+}
+
+/// The round that a pending request is in.
+#[derive(Clone, Debug)]
+pub enum Round {
+    /// The first round, which queries a majority.
+    Asked(Sender, Job),
+    /// The second round, which stores the value on a majority. Holds the response to send
+    /// afterwards.
+    Stored(Sender, kv::Message),
+}
+
+/// The operation that a client requested.
+#[derive(Clone, Debug)]
+pub enum Job {
+    /// Reads a key.
+    Read(String),
+    /// Writes a value to a key.
+    Write(String, String),
+}
+
+/// The coverage goal for reads: a read encounters a write that has not reached every replica.
+pub const HALF_DONE: &str = "a read met a write that was not everywhere";
+
+/// The retry policy for a round. It retries four times in the first second, the client timeout on a
+/// fast network, and then backs off. The node cannot know the link latency, and late responses
+/// still count, so in total it waits for minutes, longer than any client.
+pub const POLICY: Policy = Policy {
+    timeout: Duration::from_millis(250),
+    retries: 20,
+    backoff_min: Duration::from_millis(10),
+    backoff_max: Duration::from_secs(60),
+    hedge_after: None,
+};
+
+impl Abd {
+    /// Creates the node from its arguments.
+    ///
+    /// # Errors
+    /// If an argument is unknown.
+    pub fn new(args: &[String]) -> Result<Self, String> {
+        let options = Options::parse(args)?;
+        Ok(Self { options, replica: Replica::default() })
+    }
+
+    fn ask(ctx: &mut Ctx<'_, Self>, message: &Message, round: Round) {
+        let members = ctx.members().to_vec();
+        ctx.call_quorum(&members, message, Need::Majority(members.clone()), POLICY, round);
+    }
+
+    /// Stores a value if it is newer. The write is durable before any reply is sent.
+    fn store(&mut self, ctx: &mut Ctx<'_, Self>, message: &Message) -> bool {
+        let Message::Store { key, tag, value } = message else { return false };
+        if !self.replica.is_news(key, *tag) {
+            return true;
+        }
+        let mut record = Vec::new();
+        message.encode(&mut record);
+        let is_written = ctx.disk().append(LOG, 0, 0, &record).is_ok();
+        if is_written {
+            self.replica.keep(key.clone(), *tag, value.clone());
+        }
+        is_written
+    }
+
+    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+        match body {
+            // A client request starts by querying a majority.
+            Message::Kv(kv::Message::Read { key }) => {
+                let query = Message::Query { key: key.clone() };
+                Self::ask(ctx, &query, Round::Asked(from, Job::Read(key)));
+            }
+            Message::Kv(kv::Message::Write { key, value }) => {
+                let query = Message::Query { key: key.clone() };
+                Self::ask(ctx, &query, Round::Asked(from, Job::Write(key, value)));
+            }
+            Message::Kv(_) => {
+                ctx.refuse(from, code::NOT_SUPPORTED, "this register can read and write only");
+            }
+            // Another node is querying this replica.
+            Message::Query { key } => ctx.reply(from, &self.replica.held(&key)),
+            // Another node is replicating a value.
+            Message::Store { .. } => {
+                if self.store(ctx, &body) {
+                    ctx.reply(from, &Message::Stored);
+                } else {
+                    ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
+                }
+            }
+            Message::Held { .. } | Message::Stored => {}
+        }
+    }
+
+    fn round(&mut self, ctx: &mut Ctx<'_, Self>, round: Round, end: QuorumOutcome<Message>) {
+        let (Round::Asked(client, _) | Round::Stored(client, _)) = round;
+        if end.result != QuorumResult::Reached {
+            ctx.refuse(client, code::TIMEOUT, "no majority answered");
+            return;
+        }
+        match round {
+            // A majority has responded to the query.
+            Round::Asked(client, Job::Read(key)) => {
+                let (tag, value) = self.replica.latest(&key, &end.answers);
+                let answer = kv::Message::ReadOk { value: value.clone() };
+                ctx.sometimes(Replica::is_half_done(tag, &end.answers), HALF_DONE);
+                if tag == Tag::default() || !self.options.write_back {
+                    ctx.reply(client, &Message::Kv(answer));
+                    return;
+                }
+                self.spread(ctx, Message::Store { key, tag, value }, (client, answer));
+            }
+            Round::Asked(client, Job::Write(key, value)) => {
+                let (latest, _) = self.replica.latest(&key, &end.answers);
+                let tag = self.replica.next_tag(latest, ctx.me(), ctx.incarnation());
+                let store = Message::Store { key, tag, value };
+                self.spread(ctx, store, (client, kv::Message::WriteOk));
+            }
+            // A majority has stored the value, so no later read can miss it.
+            Round::Stored(client, answer) => ctx.reply(client, &Message::Kv(answer)),
+        }
+    }
+
+    fn spread(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        store: Message,
+        (client, answer): (Sender, kv::Message),
+    ) {
+        if self.store(ctx, &store) {
+            Self::ask(ctx, &store, Round::Stored(client, answer));
+        } else {
+            ctx.refuse(client, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
+        }
+    }
+}
+
+impl Node for Abd {
+    type Message = Message;
+    type Timer = Never;
+    type Pending = Round;
+
+    fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
+        match input {
+            // Restore the stored values from the log.
+            Input::Start => {
+                let replica = &mut self.replica;
+                let read = ctx.disk().read_all(LOG, |record| replica.load(record.payload));
+                // A node must not start without the data that it has acknowledged.
+                if let Err(error) = read {
+                    ctx.halt(format!("the log of stores cannot be read: {error}"));
+                }
+            }
+            Input::Message { from, body } => self.message(ctx, from, body),
+            Input::Quorum { pending, outcome } => self.round(ctx, pending, outcome),
+            Input::Timer(_)
+            | Input::Synced(_)
+            | Input::Reply { .. }
+            | Input::Disk(_)
+            | Input::PeerGone { .. }
+            | Input::Stop => {}
+        }
+    }
+
+    fn view(&self, out: &mut View) {
+        out.set("keys", self.replica.keys());
+    }
+}

@@ -1,0 +1,145 @@
+//! `lin-kv`: linearizable registers, which behave as if there were a single copy of each.
+//!
+//! With N nodes, workers form groups of 2N. Each group uses one key: N workers only read, and the
+//! rest write and compare-and-set. A group moves to a new key once more than `max(20, 2N)`
+//! processes have used it, which bounds each key's history.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_check::Outcome;
+use squall_check::checkers::Reading;
+use squall_check::linear::NilRead;
+use squall_node::Random;
+use squall_world::Plan;
+
+use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, field};
+use squall_workload::Body;
+
+/// The `lin-kv` workload.
+pub(crate) static LIN_KV: Workload = Workload {
+    name: "lin-kv",
+    help: "every key is a linearizable register",
+    functions: &[
+        Function { name: "read", is_idempotent: true },
+        Function { name: "write", is_idempotent: false },
+        Function { name: "cas", is_idempotent: false },
+    ],
+    has_final: false,
+    shows_progress: true,
+    keeps_client: true,
+    concurrency_per_node: 2,
+    timeout_ms: Some(|latency_ms| (10 * latency_ms).max(1_000)),
+    machine: |plan| Box::new(LinKv::new(plan)),
+    check,
+    figures: &[],
+    options: &[],
+    promise: "every key is a linearizable register",
+    rpcs: "read {\"key\":K} -> read_ok {\"value\":V}; write {\"key\":K,\"value\":V} -> write_ok; \
+           cas {\"key\":K,\"from\":A,\"to\":B} -> cas_ok",
+};
+
+const VALUES: u64 = 5;
+
+fn check(seen: &Evidence<'_>) -> Outcome {
+    let is_initial = seen.plan.text_knob("nil_read") == Some("initial");
+    let nil_read = if is_initial { NilRead::Initial } else { NilRead::Any };
+    let reading = Reading { nil_read, is_keyed: Some(true), ..Reading::usual() };
+    seen.judged_as("register", &reading)
+}
+
+fn read(key: u64) -> Request {
+    Request { f: "read", value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
+}
+
+fn write(key: u64, value: u64) -> Request {
+    let fields = format!("\"key\":{key},\"value\":{value}");
+    Request { f: "write", value: format!("[{key},{value}]"), fields }
+}
+
+#[derive(Clone)]
+struct LinKv {
+    nodes: usize,
+    has_cas: bool,
+    next_key: u64,
+    groups: BTreeMap<usize, Group>,
+}
+
+#[derive(Clone)]
+struct Group {
+    key: u64,
+    processes: BTreeSet<i64>,
+}
+
+impl LinKv {
+    fn new(plan: &Plan) -> Self {
+        let functions = plan.text_knob("functions").unwrap_or("read,write,cas");
+        let has_cas = functions.split(',').any(|f| f == "cas");
+        Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: BTreeMap::new() }
+    }
+
+    fn key(&mut self, at: Turn) -> u64 {
+        let size = 2 * self.nodes;
+        let limit = size.max(20);
+        let group = self.groups.entry(at.worker / size).or_insert_with(|| {
+            self.next_key += 1;
+            Group { key: self.next_key - 1, processes: BTreeSet::new() }
+        });
+        group.processes.insert(at.process);
+        if group.processes.len() > limit {
+            *group = Group { key: self.next_key, processes: [at.process].into() };
+            self.next_key += 1;
+        }
+        group.key
+    }
+}
+
+impl Machine for LinKv {
+    fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+        let key = self.key(at);
+        let is_reader = at.worker % (2 * self.nodes) < self.nodes;
+        if is_reader {
+            return Some(read(key));
+        }
+        let (writes, a, b) = (random.below(3) == 0, random.below(VALUES), random.below(VALUES));
+        Some(if writes || !self.has_cas {
+            write(key, a)
+        } else {
+            let fields = format!("\"key\":{key},\"from\":{a},\"to\":{b}");
+            Request { f: "cas", value: format!("[{key},[{a},{b}]]"), fields }
+        })
+    }
+
+    fn last(&mut self, at: Turn) -> Option<Request> {
+        let key = self.key(at);
+        if at.worker % (2 * self.nodes) < self.nodes {
+            return Some(read(key));
+        }
+        Some(write(key, at.slot % VALUES))
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        if request.f != "read" {
+            reply.only(&[])?;
+            return Ok(request.value.clone());
+        }
+        let value = field(reply, "value")?.get();
+        reply.only(&["value"])?;
+        let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
+        Ok(format!("[{key},{value}]"))
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        f == "read"
+    }
+
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        matches!(
+            (f, error),
+            ("read" | "cas", "key-does-not-exist") | ("cas", "precondition-failed")
+        )
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

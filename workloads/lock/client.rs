@@ -1,0 +1,88 @@
+//! `lock`: a single lock that at most one client holds at a time.
+//!
+//! Every client alternates between locking and unlocking. The history calls these operations
+//! `acquire` and `release`, as other tools do.
+//!
+//! Clients send no requests to a node that is down. A client that held the lock when its node was
+//! killed therefore still holds it after the restart, and other clients can test whether the node
+//! remembers that.
+
+use std::collections::BTreeSet;
+
+use squall_check::checkers::Reading;
+use squall_node::Random;
+
+use squall_workload::{Function, Machine, Request, Turn, Workload};
+use squall_workload::Body;
+
+/// The `lock` workload.
+pub(crate) static LOCK: Workload = Workload {
+    name: "lock",
+    help: "a lock is held by one client at a time",
+    functions: &[
+        Function { name: "lock", is_idempotent: false },
+        Function { name: "unlock", is_idempotent: false },
+    ],
+    has_final: false,
+    shows_progress: false,
+    keeps_client: false,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |_| Box::new(Lock::default()),
+    check: |seen| seen.judged_as("owner-mutex", &Reading::usual()),
+    figures: &[],
+    options: &[],
+    promise: "one client at a time holds the lock, and only the holder releases it",
+    rpcs: "lock -> lock_ok; unlock -> unlock_ok",
+};
+
+#[derive(Clone, Default)]
+struct Lock {
+    /// Processes that have acquired the lock and not yet released it.
+    holders: BTreeSet<i64>,
+}
+
+impl Machine for Lock {
+    fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
+        if at.is_down {
+            return None;
+        }
+        let f = if self.holders.contains(&at.process) { "unlock" } else { "lock" };
+        Some(Request::bare(f))
+    }
+
+    fn name_of(&self, f: &'static str) -> &'static str {
+        if f == "lock" { "acquire" } else { "release" }
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        reply.only(&[]).map(|()| request.value.clone())
+    }
+
+    fn more(&mut self, process: i64, request: &Request, _reply: &Body<'_>) -> Option<Request> {
+        if request.f == "lock" {
+            self.holders.insert(process);
+        } else {
+            self.holders.remove(&process);
+        }
+        None
+    }
+
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        // Any definite error may mean that another client holds the lock.
+        f == "acquire"
+            && matches!(
+                error,
+                "precondition-failed"
+                    | "temporarily-unavailable"
+                    | "key-already-exists"
+                    | "not-yet"
+                    | "abort"
+                    | "txn-conflict"
+            )
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

@@ -1,0 +1,81 @@
+//! `g-counter` and `pn-counter`: every node eventually returns the sum of all additions.
+
+use squall_check::checkers::Reading;
+use squall_node::Random;
+
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, is_integer, shown};
+use squall_workload::Body;
+
+/// A counter that can increase and decrease.
+pub(crate) static PN_COUNTER: Workload = COUNTER;
+
+
+pub(crate) const COUNTER: Workload = Workload {
+    name: "pn-counter",
+    help: "all nodes converge on the same value of a counter",
+    functions: &[
+        Function { name: "add", is_idempotent: false },
+        Function { name: "read", is_idempotent: true },
+    ],
+    has_final: true,
+    shows_progress: false,
+    keeps_client: false,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |_| Box::new(Counter { shrinks: true }),
+    check: |seen| seen.judged_as("counter", &Reading::usual()),
+    figures: &[],
+    options: &[],
+    promise: "every node eventually reads the sum of all additions",
+    rpcs: "add {\"delta\":int} -> add_ok; read -> read_ok {\"value\":int}",
+};
+
+/// The workload state for a counter. Half of the slots add a number from -5 to 4, and the rest
+/// read.
+#[derive(Clone)]
+pub(crate) struct Counter {
+    pub(crate) shrinks: bool,
+}
+
+const READ: Request = Request { f: "read", value: String::new(), fields: String::new() };
+
+impl Machine for Counter {
+    fn next(&mut self, _at: Turn, random: &mut Random) -> Option<Request> {
+        loop {
+            if random.below(2) == 0 {
+                return Some(Request { value: "null".to_owned(), ..READ });
+            }
+            let delta = i64::try_from(random.below(10)).unwrap_or(0) - 5;
+            // A grow-only counter uses the same random stream, but skips negative deltas.
+            if delta >= 0 || self.shrinks {
+                let fields = format!("\"delta\":{delta}");
+                return Some(Request { f: "add", value: delta.to_string(), fields });
+            }
+        }
+    }
+
+    fn last(&mut self, _at: Turn) -> Option<Request> {
+        Some(Request { value: "null".to_owned(), ..READ })
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        if request.f == "add" {
+            reply.only(&[])?;
+            return Ok(request.value.clone());
+        }
+        let value = field(reply, "value")?.get();
+        reply.only(&["value"])?;
+        if !is_integer(value) {
+            return Err(format!("\"value\" must be an integer, got {}", shown(value)));
+        }
+        Ok(value.to_owned())
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        f == "read"
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

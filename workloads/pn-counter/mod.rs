@@ -1,0 +1,25 @@
+//! `pn-counter`: a replicated counter that increases and decreases.
+
+pub(crate) mod client;
+pub mod node;
+pub mod seq_counter;
+
+use squall_workload::manual::{Manual, Numbers, single};
+use squall_workload::{Descriptor, Embedded, Starter, plain, starters, tasks};
+
+/// The workload's descriptor.
+pub static DESCRIPTOR: Descriptor = Descriptor {
+    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args)).with_numbers(Numbers::Signed),
+    starter: Some(Starter { does: "Maintains a counter that can increase and decrease.", to_do: Some("send each node's own sum to the others; a read adds up all the sums."), programs: STARTERS }),
+    checker: Some("counter"),
+    former_promises: &["what was added, and no more, is read everywhere in the end"],
+    table: "sums",
+    ..Descriptor::new(&client::PN_COUNTER, NODES)
+};
+
+pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
+
+const NODES: &[Embedded] = &[
+    Embedded { rules: node::RULES, ..built_in!("pn-counter", "pn-counter", "a CRDT that merges per-node totals", |args| node::Counter::new(args).map(plain)) },
+    Embedded { rules: seq_counter::RULES, ..built_in!("pn-counter", "seq-counter", "one sum in the seq-kv service, updated by compare-and-set", |args| seq_counter::SeqCounter::new(args).map(tasks)) },
+];

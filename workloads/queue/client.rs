@@ -1,0 +1,346 @@
+//! `queue`: producers enqueue jobs, and workers process them.
+//!
+//! A worker usually completes its job. Sometimes it fails the job, extends the lease, overruns the
+//! lease, or crashes. A producer that gets no response enqueues the job again with the same key. In
+//! the final phase, workers drain the queue until the outcome of every accepted job is known.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use squall_check::checkers::Reading;
+use squall_node::{Duration, Random};
+use squall_world::Plan;
+
+use squall_workload::{CRASH, Function, Machine, Request, Turn, Workload, field, is_integer, shown};
+use squall_workload::Body;
+
+/// The `queue` workload.
+pub(crate) static QUEUE: Workload = Workload {
+    name: "queue",
+    help: "every job is processed, by one worker at a time",
+    functions: &[
+        Function { name: "enqueue", is_idempotent: false },
+        Function { name: "dequeue", is_idempotent: false },
+        Function { name: "complete", is_idempotent: false },
+        Function { name: "fail", is_idempotent: false },
+        Function { name: "heartbeat", is_idempotent: false },
+        Function { name: "dead_letters", is_idempotent: true },
+    ],
+    has_final: true,
+    shows_progress: false,
+    keeps_client: false,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |plan| Box::new(Work::new(plan)),
+    check: |seen| seen.judged_as("queue", &Reading::usual()),
+    figures: &["accepted-count", "completed-count", "dead-count", "attempt-count", "late-count"],
+    options: &[],
+    promise: "every accepted job is done, by one worker at a time",
+    rpcs: "enqueue {\"job\":any,\"priority\":int,\"delay_ms\":int,\"attempts\":int,\
+         \"key\":str,\"limit\":int} \
+         -> enqueue_ok {\"id\":int}, or error 22 if the queue is at its limit; dequeue \
+         {\"lease_ms\":int} -> dequeue_ok {\"id\":int,\"job\":any,\"token\":int}, or error 15 if \
+         no job is ready; complete {\"id\":int,\"token\":int} -> complete_ok, or error 22 if the \
+         lease has expired; fail {\"id\":int,\"token\":int} -> fail_ok; heartbeat \
+         {\"id\":int,\"token\":int} -> heartbeat_ok; dead_letters -> dead_letters_ok \
+         {\"jobs\":[any]}",
+};
+
+/// The lease time as a number of worker operations, and its bounds in ms.
+const LEASE: u64 = 4;
+const LEASE_MS_MIN: u64 = 100;
+const LEASE_MS_MAX: u64 = 3_000;
+/// Maximum attempts per job, and maximum number of waiting jobs.
+const ATTEMPTS: u64 = 3;
+const LIMIT: u64 = 10;
+/// One in this many jobs is enqueued again even though it was acknowledged.
+const REPEATED: u64 = 8;
+/// Maximum number of requests for a job before a worker gives up on completing or failing it.
+const REPORTS_MAX: u32 = 2;
+/// In the final phase, the pause after an empty dequeue and the maximum number of retries.
+const PAUSE: Duration = Duration::from_millis(200);
+const LAST_MAX: u32 = 50;
+
+#[derive(Clone, Debug)]
+struct Work {
+    lease_ms: u64,
+    jobs_count: u64,
+    /// The job that each process holds.
+    held: BTreeMap<i64, Held>,
+    /// Each worker's last request, unless it succeeded.
+    asked: BTreeMap<usize, (i64, Request)>,
+    /// The job that each worker will enqueue again.
+    doubtful: BTreeMap<usize, Request>,
+    /// Accepted jobs that are not yet known to be finished.
+    open: BTreeSet<String>,
+    /// Jobs that are known to be finished or are dead letters.
+    settled: BTreeSet<String>,
+    /// Clients that have just completed a job.
+    fresh: BTreeSet<i64>,
+    /// Each worker's number of empty responses in the final phase.
+    in_vain: BTreeMap<usize, u32>,
+    /// Number of jobs completed in the final phase.
+    drained: usize,
+}
+
+/// A job leased to a worker.
+#[derive(Clone, Debug)]
+struct Held {
+    job: Value,
+    id: Value,
+    token: Value,
+    /// Number of slots that the worker skips before its next request.
+    sleeps: u64,
+    said: u32,
+}
+
+impl Work {
+    fn new(plan: &Plan) -> Self {
+        let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
+        let gap_ms = (plan.ops.gap_max_ns / 2).saturating_mul(workers) / 1_000_000;
+        Self {
+            lease_ms: gap_ms.saturating_mul(LEASE).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
+            jobs_count: 0,
+            held: BTreeMap::new(),
+            asked: BTreeMap::new(),
+            doubtful: BTreeMap::new(),
+            open: BTreeSet::new(),
+            settled: BTreeSet::new(),
+            fresh: BTreeSet::new(),
+            in_vain: BTreeMap::new(),
+            drained: 0,
+        }
+    }
+
+    fn enqueue(&mut self, at: Turn, random: &mut Random) -> Request {
+        if let Some(request) = self.doubtful.remove(&at.worker) {
+            return request;
+        }
+        self.jobs_count += 1;
+        let job = self.jobs_count;
+        let delay_ms = if random.below(6) == 0 { self.lease_ms / 2 + random.below(500) } else { 0 };
+        enqueue(&json!(job), random.below(3), delay_ms)
+    }
+
+    /// Builds a `complete`, `fail` or `heartbeat` request for the job that `process` holds.
+    fn say(&mut self, process: i64, f: &'static str) -> Option<Request> {
+        let held = self.held.get_mut(&process)?;
+        held.said += 1;
+        let value = json!({ "job": held.job, "id": held.id, "token": held.token }).to_string();
+        let fields = format!("\"id\":{},\"token\":{}", held.id, held.token);
+        if held.said >= REPORTS_MAX && f != "heartbeat" {
+            self.held.remove(&process);
+        }
+        Some(Request { f, value, fields })
+    }
+
+    /// Handles a worker's last request if it did not succeed. An enqueue is retried. A job whose
+    /// completion has an unknown outcome is no longer waited for.
+    fn handle_unfinished(&mut self, at: Turn) {
+        let Some((process, request)) = self.asked.remove(&at.worker) else { return };
+        match request.f {
+            "enqueue" => drop(self.doubtful.insert(at.worker, request)),
+            "complete" if process != at.process => self.settle(job_of(&request)),
+            _ => {}
+        }
+    }
+
+    /// Marks jobs as finished.
+    fn settle(&mut self, jobs: impl IntoIterator<Item = String>) {
+        for job in jobs {
+            self.open.remove(&job);
+            self.settled.insert(job);
+        }
+    }
+
+    fn asks(&mut self, at: Turn, request: Request) -> Request {
+        self.asked.insert(at.worker, (at.process, request.clone()));
+        request
+    }
+}
+
+/// Builds a request to enqueue a job.
+pub(crate) fn enqueue(job: &Value, priority: u64, delay_ms: u64) -> Request {
+    let fields = [
+        ("job", job.to_string()),
+        ("priority", priority.to_string()),
+        ("delay_ms", delay_ms.to_string()),
+        ("attempts", ATTEMPTS.to_string()),
+        ("key", json!(format!("k{job}")).to_string()),
+        ("limit", LIMIT.to_string()),
+    ];
+    request("enqueue", &fields)
+}
+
+/// Builds a request to lease a job for `lease_ms`.
+pub(crate) fn dequeue(lease_ms: u64) -> Request {
+    request("dequeue", &[("lease_ms", lease_ms.to_string())])
+}
+
+/// Builds a request whose value in the history has the same fields as its body.
+fn request(f: &'static str, fields: &[(&str, String)]) -> Request {
+    let fields: Vec<String> =
+        fields.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect();
+    let fields = fields.join(",");
+    Request { f, value: format!("{{{fields}}}"), fields }
+}
+
+/// Returns the job that a request refers to, as JSON.
+fn job_of(request: &Request) -> Option<String> {
+    let value: Value = serde_json::from_str(&request.value).ok()?;
+    value.get("job").map(Value::to_string)
+}
+
+/// Returns the request's value, extended with the given fields of the reply.
+fn with(request: &Request, reply: &Body<'_>, keys: &[&str]) -> Result<String, String> {
+    let mut value = request.value.trim_end_matches('}').to_owned();
+    for key in keys {
+        value.push_str(&format!(",\"{key}\":{}", field(reply, key)?.get()));
+    }
+    reply.only(keys)?;
+    Ok(value + "}")
+}
+
+impl Machine for Work {
+    fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+        if at.is_down {
+            return None;
+        }
+        self.handle_unfinished(at);
+        if let Some(held) = self.held.get_mut(&at.process) {
+            if held.sleeps > 0 {
+                held.sleeps -= 1;
+                return None;
+            }
+            let f = match random.below(16) {
+                0..=8 => "complete",
+                9..=11 => "fail",
+                12..=14 => "heartbeat",
+                _ => {
+                    return Some(Request {
+                        f: CRASH,
+                        value: "null".to_owned(),
+                        fields: String::new(),
+                    });
+                }
+            };
+            let request = self.say(at.process, f)?;
+            return Some(self.asks(at, request));
+        }
+        let puts = random.below(2) == 0;
+        let request = if puts { self.enqueue(at, random) } else { dequeue(self.lease_ms) };
+        Some(self.asks(at, request))
+    }
+
+    fn last(&mut self, at: Turn) -> Option<Request> {
+        self.handle_unfinished(at);
+        self.held.remove(&at.process);
+        Some(dequeue(self.lease_ms))
+    }
+
+    fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
+        self.handle_unfinished(at);
+        if self.held.contains_key(&at.process) {
+            let request = self.say(at.process, "complete")?;
+            return Some((Duration::ZERO, self.asks(at, request)));
+        }
+        if self.fresh.remove(&at.process) {
+            // A node that hands out completed jobs again would keep the workers going forever.
+            self.drained += 1;
+            let known = self.open.len() + self.settled.len() + LAST_MAX as usize;
+            let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
+            return (self.drained <= jobs).then(|| (Duration::ZERO, dequeue(self.lease_ms)));
+        }
+        let in_vain = self.in_vain.entry(at.worker).or_default();
+        *in_vain += 1;
+        // On every other attempt, check whether the missing jobs are dead letters.
+        if *in_vain % 2 == 1 {
+            let request = Request::bare("dead_letters");
+            return Some((Duration::ZERO, request));
+        }
+        let is_over = self.open.is_empty() || *in_vain > 2 * LAST_MAX;
+        (!is_over).then(|| (PAUSE, dequeue(self.lease_ms)))
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        match request.f {
+            "enqueue" => with(request, reply, &["id"]),
+            "dequeue" => {
+                let token = field(reply, "token")?.get();
+                if !is_integer(token) {
+                    return Err(format!("\"token\" must be an integer, got {}", shown(token)));
+                }
+                with(request, reply, &["job", "id", "token"])
+            }
+            "dead_letters" => {
+                let jobs = field(reply, "jobs")?.get();
+                reply.only(&["jobs"])?;
+                match serde_json::from_str(jobs) {
+                    Ok(Value::Array(_)) => Ok(jobs.to_owned()),
+                    // Go encodes a nil slice as null.
+                    Ok(Value::Null) => Ok("[]".to_owned()),
+                    _ => Err(format!("\"jobs\" must be a list of jobs, got {}", shown(jobs))),
+                }
+            }
+            _ => reply.only(&[]).map(|()| request.value.clone()),
+        }
+    }
+
+    fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
+        let asked = self.asked.iter().find(|(_, (other, _))| *other == process);
+        let worker = asked.map(|(worker, _)| *worker);
+        let asked = worker.and_then(|worker| self.asked.remove(&worker));
+        let value =
+            |key: &str| -> Option<Value> { serde_json::from_str(reply.field(key)?.get()).ok() };
+        match request.f {
+            "enqueue" => {
+                let job = job_of(request)?;
+                let is_chosen = job.parse().is_ok_and(|job: u64| job.is_multiple_of(REPEATED));
+                let is_new = !self.settled.contains(&job) && self.open.insert(job);
+                // Occasionally enqueue an accepted job again, to test deduplication.
+                if let Some((worker, (_, asked))) = worker.zip(asked)
+                    && is_new
+                    && is_chosen
+                {
+                    self.doubtful.insert(worker, asked);
+                }
+            }
+            "dequeue" => {
+                let (job, id, token) = (value("job")?, value("id")?, value("token")?);
+                // One lease in eight simulates a slow worker, and expires before the worker
+                // responds.
+                let sleeps = if token.as_u64()?.is_multiple_of(8) { 2 * LEASE } else { 0 };
+                self.held.insert(process, Held { job, id, token, sleeps, said: 0 });
+            }
+            "complete" => {
+                self.held.remove(&process);
+                self.fresh.insert(process);
+                self.settle(job_of(request));
+            }
+            "fail" => drop(self.held.remove(&process)),
+            "dead_letters" => {
+                let dead = value("jobs")?;
+                self.settle(dead.as_array()?.iter().map(Value::to_string));
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// A retried `dequeue` may lease a second job, and a retried `fail` is rejected.
+    fn may_repeat(&self, f: &str) -> bool {
+        f != "dequeue" && f != "fail"
+    }
+
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        match f {
+            "dequeue" => error == "not-yet",
+            "dead_letters" => false,
+            _ => error == "precondition-failed",
+        }
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

@@ -1,0 +1,82 @@
+//! `queue`: the replicated work queue of `squall run queue`, with JSON messages.
+//!
+//! The implementation is in `systems/queue`. This module lists the anomaly that clients see when
+//! each of its rules is disabled.
+
+use squall_queue::door::Word;
+use squall_queue::jobs::{Jobs, Message};
+use squall_queue::{Queue, Rule as Law};
+use squall_node::{Launcher, Sender};
+use squall_replica::{Options, Replicated, Service};
+use squall_workload::{Dialect, gateway, replicated};
+
+use squall_workload::rules::{self, Rule};
+
+/// The node: `Replicated<Jobs>`.
+pub type Node = Replicated<Jobs>;
+
+const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
+    let known = law.known();
+    Rule { name: known.name, without: known.without, anomaly, flags }
+}
+
+/// The rules that can be disabled.
+pub(crate) const RULES: &[Rule] = &[
+    rule(Law::TakeAway, "two-workers", ""),
+    rule(Law::Tokens, "late-worker", ""),
+    rule(Law::RunOut, "lost-job", ""),
+    rule(Law::Priorities, "wrong-priority", ""),
+    rule(Law::Age, "order", ""),
+    rule(Law::Delays, "too-early", ""),
+    rule(Law::Attempts, "too-many-attempts", ""),
+    rule(Law::DeadLetters, "lost-job", ""),
+    rule(Law::Keys, "duplicate", ""),
+    rule(Law::Refuse, "lost-job", ""),
+    rule(Law::GiveBack, "lost-job", ""),
+    rule(Law::Heartbeats, "two-workers", ""),
+    rule(Law::KeepReserved, "lost-job", "--nemesis kill"),
+];
+
+/// Creates the node from its arguments: those of every replicated node, or `--without` and one of
+/// its own rules.
+///
+/// # Errors
+/// If an argument is unknown or invalid.
+pub fn new(args: &[String]) -> Result<Node, String> {
+    settings(args).map(|(options, initial)| Node::new(options).beginning_with(initial))
+}
+
+/// Launches the production node behind a gateway, with the same arguments as [`new`].
+pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
+    settings(args).map(|(options, initial)| gateway::<Json>(squall_queue::launcher(options, initial)))
+}
+
+/// The replication options, and the constructor of the initial state.
+type Settings = (Options, fn() -> Queue);
+
+fn settings(args: &[String]) -> Result<Settings, String> {
+    let Some(law) = rules::without(args, RULES)?.and_then(Law::find) else {
+        return Ok((replicated::options(args)?, Queue::default));
+    };
+    let needs_snapshots = law == Law::KeepReserved;
+    let options = if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
+    Ok((options, law.known().initial))
+}
+
+#[derive(Clone, Default)]
+struct Json;
+
+impl Dialect for Json {
+    type Json = Message;
+    type Native = Word;
+
+    fn request(&mut self, _: Sender, request: &Message) -> Option<Word> {
+        request.to_word()
+    }
+
+    fn response(&mut self, _: Sender, response: Word) -> Message {
+        let Word::Answer(answer) = response else { unreachable!("a member sends only answers") };
+        Jobs::answer(answer)
+    }
+}
+

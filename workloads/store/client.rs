@@ -1,0 +1,137 @@
+//! `store`: clients read, write and delete keys, with the consistency that `--consistency` selects.
+//!
+//! Only a few keys are active at a time, and they are replaced continuously, so every fault
+//! coincides with the last write to some key. In the final phase, each key is read from several
+//! nodes.
+
+use squall_check::Outcome;
+use squall_check::checkers::Reading;
+use squall_check::store::Promise;
+use squall_node::{Duration, Random};
+use squall_world::Plan;
+
+use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field};
+use squall_workload::Body;
+
+/// The `store` workload.
+pub(crate) static STORE: Workload = Workload {
+    name: "store",
+    help: "keys have the chosen consistency: linearizable, fresh, durable or eventual",
+    functions: &[
+        Function { name: "read", is_idempotent: true },
+        Function { name: "write", is_idempotent: false },
+        Function { name: "delete", is_idempotent: false },
+    ],
+    has_final: true,
+    shows_progress: true,
+    keeps_client: false,
+    concurrency_per_node: 2,
+    timeout_ms: Some(|latency_ms| (10 * latency_ms).max(1_500)),
+    machine: |plan| Box::new(Keys::new(plan)),
+    check,
+    figures: &[],
+    options: &["consistency_models", "pipeline"],
+    promise: "every key meets the chosen consistency level",
+    rpcs: "read {\"key\":K} -> read_ok {\"value\":V}, with null if the key has no value; write \
+           {\"key\":K,\"value\":V} -> write_ok; delete {\"key\":K} -> delete_ok",
+};
+
+/// Number of active keys, and the number of operations after which the oldest is replaced.
+const KEYS_IN_USE: u64 = 2;
+const SLOTS_PER_KEY: u64 = 16;
+/// Number of workers that read each key in the final phase. Adjacent workers use different nodes.
+const FINAL_READERS: u64 = 5;
+
+fn check(seen: &Evidence<'_>) -> Outcome {
+    let named = seen.plan.text_knob("consistency_models").and_then(Promise::named);
+    let promise = named.unwrap_or(Promise::Linearizable);
+    let reading = Reading { is_keyed: Some(true), ..Reading::usual() };
+    let mut outcome = seen.judged_as(promise.checker(), &reading);
+    add_note(&mut outcome, format!("checked as {}: {}", promise.name(), promise.text()));
+    outcome
+}
+
+#[derive(Clone)]
+struct Keys {
+    /// One more than the largest key so far.
+    keys: u64,
+    /// Each worker's progress in the final phase: all smaller keys have been read or left to other
+    /// workers.
+    read_upto: Vec<u64>,
+    /// Whether each key belongs to one worker, as pipelining requires.
+    has_private_keys: bool,
+}
+
+fn of_key(f: &'static str, key: u64) -> Request {
+    Request { f, value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
+}
+
+impl Keys {
+    fn new(plan: &Plan) -> Self {
+        let workers = plan.knobs.get("concurrency").and_then(serde_json::Value::as_u64);
+        let workers = workers.and_then(|count| usize::try_from(count).ok());
+        let read_upto = vec![0; workers.unwrap_or(2 * plan.nodes.len())];
+        Self { keys: 0, read_upto, has_private_keys: plan.knobs.contains_key("pipeline") }
+    }
+
+    fn final_read(&mut self, worker: usize) -> Option<Request> {
+        let workers = self.read_upto.len() as u64;
+        let upto = self.read_upto.get_mut(worker)?;
+        let key = (*upto..self.keys).find(|key| (key + worker as u64) % workers < FINAL_READERS)?;
+        *upto = key + 1;
+        Some(of_key("read", key))
+    }
+}
+
+impl Machine for Keys {
+    fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+        let key = if self.has_private_keys {
+            let workers = self.read_upto.len() as u64;
+            at.slot / (SLOTS_PER_KEY * workers) * workers + at.worker as u64
+        } else {
+            at.slot / SLOTS_PER_KEY + random.below(KEYS_IN_USE)
+        };
+        self.keys = self.keys.max(key + 1);
+        let value = at.slot + 1;
+        let request = match random.below(8) {
+            0 => of_key("delete", key),
+            1..4 => {
+                let fields = format!("\"key\":{key},\"value\":{value}");
+                Request { f: "write", value: format!("[{key},{value}]"), fields }
+            }
+            _ => of_key("read", key),
+        };
+        (!at.is_down).then_some(request)
+    }
+
+    fn last(&mut self, at: Turn) -> Option<Request> {
+        self.final_read(at.worker).or_else(|| Some(of_key("read", 0)))
+    }
+
+    fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
+        self.final_read(at.worker).map(|request| (Duration::ZERO, request))
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        if request.f != "read" {
+            return reply.only(&[]).map(|()| request.value.clone());
+        }
+        // JavaScript omits undefined fields.
+        let value = field(reply, "value").map_or("null", |value| value.get());
+        reply.only(&["value"])?;
+        let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
+        Ok(format!("[{key},{value}]"))
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        f == "read"
+    }
+
+    fn is_result(&self, f: &str, error: &str) -> bool {
+        f != "write" && error == "key-does-not-exist"
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}

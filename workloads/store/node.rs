@@ -1,0 +1,50 @@
+//! `store`: the node of `squall run store` at each consistency level, adapted to the messages of
+//! the `lin-kv` and `store` workloads.
+
+use squall_node::Launcher;
+use squall_replica::groups::{Layout, Level, Levels};
+use squall_workload::replicated::options;
+use squall_workload::rules::without;
+use squall_workload::{Rule, gateway};
+
+use super::dialect::Json;
+use super::rules::{self, OF_LEADER, OF_R1W1, OF_R2W2, UNORDERED};
+
+/// Uses few enough groups that a run's keys cover all of them.
+const LAYOUT: Layout = Layout { groups: 4, copies: 3 };
+
+/// Quorum levels: R2W2 quorums overlap, and R1W1 quorums are always available.
+pub(crate) const R2W2: Level = Level::Quorums { read: 2, write: 2 };
+pub(crate) const R1W1: Level = Level::Quorums { read: 1, write: 1 };
+
+/// Launches the production node at a consistency level. Its arguments are those of every replicated
+/// node, optionally after `--without` and one of its rules.
+pub(crate) fn launch(args: &[String], level: Level) -> Result<Launcher, String> {
+    let rules: &'static [Rule] = match level {
+        Level::Leader => OF_LEADER,
+        R2W2 => OF_R2W2,
+        R1W1 => OF_R1W1,
+        _ => &[],
+    };
+    let (first, rest) = args.split_at(args.len().min(2));
+    let rule = without(first, rules)?;
+    let options = options(if rule.is_some() { rest } else { args })?;
+    let (level, mistake) = rule.map_or((level, None), |rule| rules::changed(rule, level));
+    let levels = match level {
+        Level::Leader => Levels::new(),
+        level => Levels::new().with(b"", level),
+    };
+    let node = squall_store::launcher(Box::new(move || {
+        let node = squall_store::Node::new(options.clone(), LAYOUT, String::new());
+        let node = node.with_levels(levels.clone()).making(mistake);
+        if rule == Some(UNORDERED) { node.without_lanes() } else { node }
+    }));
+    Ok(gateway::<Json>(node))
+}
+
+/// Launches the production node of `raft-kv`, which keeps all keys in one group.
+pub(crate) fn launch_raft_kv(args: &[String]) -> Result<Launcher, String> {
+    options(args).map(|options| gateway::<Json>(squall_raft_kv::node::launcher(options)))
+}
+
+

@@ -1,0 +1,226 @@
+//! `txn-list-append` and `txn-rw-register`: transactions that are isolated from each other.
+//!
+//! A transaction has one to four reads and writes. Its keys are drawn from ten active keys, the
+//! last of which is chosen about half the time. The values written to a key are consecutive
+//! integers from 1, and a key that reaches its write limit is replaced by a new one.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use squall_check::Outcome;
+use squall_check::checkers::Reading;
+use squall_check::consistency::Model;
+use squall_history::Event;
+use squall_node::Random;
+use squall_world::Plan;
+
+use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field, shown};
+use squall_workload::Body;
+use squall_workload::slot_random;
+
+/// Transactions that append to lists.
+pub(crate) static LIST_APPEND: Workload = APPENDS;
+
+pub(crate) const APPENDS: Workload = Workload {
+    name: "txn-list-append",
+    help: "transactions that append to lists are isolated from each other",
+    functions: &[Function { name: "txn", is_idempotent: false }],
+    has_final: false,
+    shows_progress: true,
+    keeps_client: true,
+    concurrency_per_node: 1,
+    timeout_ms: None,
+    machine: |plan| Box::new(Transactions::new(plan, "append")),
+    check: |seen| check(seen, "list-append"),
+    figures: &[],
+    options: &["consistency_models", "key_count", "max_txn_length", "max_writes_per_key"],
+    promise: "transactions that append to lists are isolated from each other",
+    rpcs: "txn {\"txn\":[[\"r\",K,null],[\"append\",K,V]]} -> txn_ok {\"txn\":\
+           [[\"r\",K,[V]],[\"append\",K,V]]}",
+};
+
+
+pub(crate) fn check(seen: &Evidence<'_>, checker: &str) -> Outcome {
+    let names = seen.plan.text_knob("consistency_models").unwrap_or_default();
+    let models = names.split(',').filter_map(|name| Model::named(name.trim())).collect();
+    let mut outcome = seen.judged_as(checker, &Reading { models, ..Reading::usual() });
+    let is_zero = |event: &Event| event.other.iter().any(|(name, _)| name == ZERO_READS);
+    let count = seen.history.events.iter().filter(|event| is_zero(event)).count();
+    if count > 0 {
+        let text = format!(
+            "{count} transactions read 0 from a key that was never written; this was treated as \
+             null, which the protocol requires"
+        );
+        add_note(&mut outcome, text);
+    }
+    outcome
+}
+
+/// The event field that counts a transaction's reads of 0.
+const ZERO_READS: &str = "zero-reads";
+
+/// The workload state. It advances through all slots, including omitted ones, so omitting a slot
+/// does not change any other request.
+#[derive(Clone)]
+pub(crate) struct Transactions {
+    seed: u64,
+    write: &'static str,
+    next_slot: u64,
+    keys: Keys,
+    length_max: u64,
+    /// Number of reads of 0 in each client's last transaction, if there were any.
+    zero_reads: BTreeMap<i64, usize>,
+}
+
+impl Transactions {
+    pub(crate) fn new(plan: &Plan, write: &'static str) -> Self {
+        let length_max = plan.number_knob("max_txn_length").unwrap_or(4).max(1);
+        let (seed, next_slot) = (plan.seed, plan.ops.from);
+        let (keys, zero_reads) = (Keys::new(plan), BTreeMap::new());
+        Self { seed, write, next_slot, keys, length_max, zero_reads }
+    }
+
+    /// Returns the indices of the reads that returned 0. No client writes 0, but integer maps in Go
+    /// and C++ return it for a missing key.
+    fn zeros(&self, steps: &[[Value; 3]]) -> Vec<usize> {
+        let is_zero = |step: &[Value; 3]| self.write == "w" && step[0] == "r" && step[2] == 0;
+        (0..steps.len()).filter(|&at| is_zero(&steps[at])).collect()
+    }
+
+    fn transaction(&mut self, random: &mut Random) -> Value {
+        let length = 1 + random.below(self.length_max);
+        let steps = (0..length).map(|_| match random.below(2) {
+            0 => json!(["r", self.keys.draw(random), null]),
+            _ => {
+                let (key, value) = self.keys.write(random);
+                json!([self.write, key, value])
+            }
+        });
+        steps.collect()
+    }
+}
+
+/// The active keys, each with its number of writes.
+#[derive(Clone, Debug)]
+pub(crate) struct Keys {
+    keys: Vec<(u64, u64)>,
+    writes_max: u64,
+}
+
+impl Keys {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let knob = |name: &str, usual: u64| plan.number_knob(name).unwrap_or(usual).max(1);
+        let keys = (0..knob("key_count", 10)).map(|key| (key, 0)).collect();
+        Self { keys, writes_max: knob("max_writes_per_key", 16) }
+    }
+
+    /// Draws a key to read.
+    pub(crate) fn draw(&self, random: &mut Random) -> u64 {
+        self.keys[self.place(random)].0
+    }
+
+    /// Draws a key to write, and returns it with its next value. A key that has reached its write
+    /// limit is replaced, and the draw is repeated.
+    pub(crate) fn write(&mut self, random: &mut Random) -> (u64, u64) {
+        let mut place = self.place(random);
+        while self.keys[place].1 >= self.writes_max {
+            let newest = self.keys.iter().map(|(key, _)| *key).max().unwrap_or(0);
+            self.keys[place] = (newest + 1, 0);
+            place = self.place(random);
+        }
+        let (key, count) = &mut self.keys[place];
+        *count += 1;
+        (*key, *count)
+    }
+
+    /// Draws a key index. Each index is twice as likely as the one before it.
+    fn place(&self, random: &mut Random) -> usize {
+        let mut place = self.keys.len() - 1;
+        while place > 0 && random.below(2) == 0 {
+            place -= 1;
+        }
+        place
+    }
+}
+
+impl Machine for Transactions {
+    fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
+        let mut steps = Value::Null;
+        while self.next_slot <= at.slot {
+            let mut random = slot_random(self.seed, self.next_slot);
+            steps = self.transaction(&mut random);
+            self.next_slot += 1;
+        }
+        Some(request(&steps))
+    }
+
+    /// Reads all active keys one last time.
+    fn last(&mut self, _at: Turn) -> Option<Request> {
+        let keys = self.keys.keys.iter();
+        Some(request(&keys.map(|(key, _)| json!(["r", key, null])).collect()))
+    }
+
+    fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
+        let done = field(reply, "txn")?.get();
+        reply.only(&["txn"])?;
+        let asked: Vec<[Value; 3]> =
+            serde_json::from_str(&request.value).map_err(|error| error.to_string())?;
+        let steps: Option<Vec<[Value; 3]>> = serde_json::from_str(done)
+            .map_err(|_| format!("\"txn\" must be a list of steps, got {}", shown(done)))?;
+        let mut steps = steps.unwrap_or_default();
+        if steps.len() != asked.len() {
+            let (got, wanted) = (steps.len(), asked.len());
+            return Err(format!("the transaction has {wanted} steps, and its answer has {got}"));
+        }
+        for (number, (asked, done)) in (1..).zip(asked.iter().zip(&steps)) {
+            let is_read = asked[0] == "r";
+            if asked[..2] != done[..2] || !is_read && asked[2] != done[2] {
+                let (asked, done) = (json!(asked).to_string(), json!(done).to_string());
+                return Err(format!("step {number} was {asked}, and its answer is {done}"));
+            }
+            if is_read && self.write == "append" && !done[2].is_array() && !done[2].is_null() {
+                let read = shown(&done[2].to_string());
+                return Err(format!("step {number} must read a list or null, got {read}"));
+            }
+        }
+        let zeros = self.zeros(&steps);
+        if zeros.is_empty() {
+            return Ok(done.to_owned());
+        }
+        for at in zeros {
+            steps[at][2] = Value::Null;
+        }
+        Ok(json!(steps).to_string())
+    }
+
+    fn more(&mut self, process: i64, _: &Request, reply: &Body<'_>) -> Option<Request> {
+        let steps: Vec<[Value; 3]> = serde_json::from_str(reply.field("txn")?.get()).ok()?;
+        let count = self.zeros(&steps).len();
+        if count > 0 {
+            self.zero_reads.insert(process, count);
+        }
+        None
+    }
+
+    fn fields(&mut self, process: i64, _node: &str) -> Option<String> {
+        let count = self.zero_reads.remove(&process)?;
+        Some(json!({ ZERO_READS: count }).to_string())
+    }
+
+    fn may_repeat(&self, _f: &str) -> bool {
+        false
+    }
+
+    fn is_result(&self, _f: &str, error: &str) -> bool {
+        matches!(error, "txn-conflict" | "abort" | "precondition-failed")
+    }
+
+    fn copy(&self) -> Box<dyn Machine> {
+        Box::new(self.clone())
+    }
+}
+
+fn request(steps: &Value) -> Request {
+    let value = steps.to_string();
+    Request { f: "txn", fields: format!("\"txn\":{value}"), value }
+}
