@@ -1,4 +1,5 @@
-//! Histories of any events for every checker: an answer that can be told, soon.
+//! Feeds arbitrary histories to every checker, which must quickly return a result that can be
+//! serialized.
 #![no_main]
 
 use arbitrary::{Result, Unstructured};
@@ -10,15 +11,15 @@ use squall_check::isolation::Registers;
 use squall_check::linear::{FailedCas, NilRead};
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// Events of one history.
+/// The maximum number of events in a history.
 const EVENTS_MAX: usize = 200;
-/// Steps of one search: a checker that takes long in spite of them is a finding.
+/// The step budget of a search. A checker that is slow despite this limit has a bug.
 const STEPS_MAX: u64 = 2_000;
 const CLIENTS: usize = 4;
-/// Lists in lists.
+/// The maximum nesting depth of lists.
 const DEPTH_MAX: u32 = 2;
 
-/// What clients call. A history has few of them, so that they meet.
+/// The operation names. Each history uses only a few, so that its operations interact.
 const FUNCTIONS: &[&str] = &[
     "read",
     "write",
@@ -47,14 +48,14 @@ const FUNCTIONS: &[&str] = &[
     "echo",
     "strange",
 ];
-/// What a transaction does.
+/// The micro-operations that a transaction can contain.
 const MICRO_OPERATIONS: &[&str] = &["r", "w", "append", "send", "poll"];
-/// From what nearly every history satisfies to what few do; none: the usual one.
+/// Consistency models from weakest to strongest. The empty string selects the default.
 const MODELS: &[&str] = &["", "read-committed", "snapshot-isolation", "serializable"];
 
 fuzz_target!(|bytes: &[u8]| {
     let mut source = Unstructured::new(bytes);
-    // No bytes are too few: what is missing counts as zeros.
+    // The input is never too short, because missing bytes are read as zeros.
     let Ok(reading) = reading(&mut source) else { return };
     let Ok(checker) = source.choose(CHECKERS) else { return };
     let Ok(history) = history(&mut source) else { return };
@@ -88,7 +89,7 @@ fn reading(source: &mut Unstructured<'_>) -> Result<Reading> {
     })
 }
 
-/// Clients that do one thing after the other, and mostly are told that it was done.
+/// Generates a history of sequential clients whose operations mostly succeed.
 fn history(source: &mut Unstructured<'_>) -> Result<History> {
     let functions = [(); 3].map(|()| source.choose(FUNCTIONS));
     let mut open = [const { None }; CLIENTS];
@@ -98,7 +99,8 @@ fn history(source: &mut Unstructured<'_>) -> Result<History> {
         let mut event = match open[client].take() {
             Some(asked) => answer(source, asked)?,
             None => {
-                let process = Process::Client(i64::try_from(client).expect("few clients"));
+                let process =
+                    Process::Client(i64::try_from(client).expect("the client count is small"));
                 let f = (*source.choose(&functions)?)?;
                 let asked = Event::new(Kind::Invoke, process, *f, value(source, 0)?);
                 open[client].insert(asked).clone()
@@ -110,12 +112,12 @@ fn history(source: &mut Unstructured<'_>) -> Result<History> {
     Ok(history)
 }
 
-/// How an operation ended: with what was asked, or with something else.
+/// Generates an operation's completion, with either the invocation's value or a different one.
 fn answer(source: &mut Unstructured<'_>, asked: Event) -> Result<Event> {
     let kind = match source.int_in_range(0..=9)? {
         0 => Kind::Fail,
         1 => Kind::Info,
-        // A client that forgot to wait.
+        // Simulate a client that does not wait for its response.
         2 => Kind::Invoke,
         _ => Kind::Ok,
     };
@@ -124,7 +126,8 @@ fn answer(source: &mut Unstructured<'_>, asked: Event) -> Result<Event> {
     Ok(Event { kind, value, is_final, ..asked })
 }
 
-/// Few numbers and texts, so that they meet, in the shapes that some checker reads.
+/// Generates a value in a shape that some checker accepts. There are few distinct numbers and
+/// strings, so that values collide.
 fn value(source: &mut Unstructured<'_>, depth: u32) -> Result<Value> {
     let shapes = if depth < DEPTH_MAX { 7 } else { 3 };
     Ok(match source.int_in_range(0..=shapes)? {

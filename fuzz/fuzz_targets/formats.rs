@@ -1,5 +1,5 @@
-//! Any bytes as a history of every form: a history or a problem with its place. What can be read is
-//! written in our own form and in EDN, and nothing is lost on the way back.
+//! Parses arbitrary bytes in every history format. The result must be a history or an error with a
+//! location, and a history must survive a round trip through JSON lines and EDN.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -22,7 +22,8 @@ fuzz_target!(|text: &[u8]| {
     }
 });
 
-/// Forms differ in what they keep: JSON has no keywords. So the texts are compared, not the events.
+/// Checks a round trip by comparing the serialized text rather than the events, because formats
+/// preserve different details. For example, JSON has no keywords.
 fn same(
     history: &History,
     write: fn(&History) -> String,
@@ -31,9 +32,9 @@ fn same(
     let text = write(history);
     let again = match read(text.as_bytes()) {
         Ok(read) => read.history,
-        // JSON may be nested deeper than EDN.
+        // JSON allows deeper nesting than EDN.
         Err(problem) if problem.hint.starts_with("nested more than") => return,
-        Err(problem) => panic!("what was written can't be read: {problem:?}"),
+        Err(problem) => panic!("cannot parse the serialized history: {problem:?}"),
     };
     assert_eq!(history.events.len(), again.events.len(), "{text}");
     assert_eq!(text, write(&again));

@@ -1,4 +1,4 @@
-//! Any bytes as JSON and as EDN: what can be read is written, and read again as an equal value.
+//! Parses arbitrary bytes as JSON and as EDN. Every value that parses must survive a round trip.
 #![no_main]
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -17,8 +17,8 @@ fuzz_target!(|text: &[u8]| {
 });
 
 fn same<E: std::fmt::Debug>(value: &Value, text: &str, read: fn(String) -> Result<Value, E>) {
-    let again = read(text.to_owned()).expect("what was written can be read");
+    let again = read(text.to_owned()).expect("a serialized value can be parsed");
     assert_eq!(*value, again, "written as {text}");
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
-    assert_eq!(hasher.hash_one(value), hasher.hash_one(&again), "equal values, equal hashes");
+    assert_eq!(hasher.hash_one(value), hasher.hash_one(&again), "equal values have equal hashes");
 }

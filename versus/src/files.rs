@@ -1,5 +1,5 @@
-//! How long it takes to judge real histories: squall's checkers beside porcupine-rs 0.1 and
-//! todc-utils 0.1, and beside adya 0.1 for transactions. All begin with the history in memory.
+//! Times squall's checkers on real-world histories, against porcupine-rs 0.1 and todc-utils 0.1,
+//! and against adya 0.1 for transactions. All start with the history in memory.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,16 +14,16 @@ use todc_utils::linearizability::WGLChecker;
 
 use crate::registers::{Op, Theirs, Timed, actions, operations};
 
-/// Each history is judged so often at least, and for so long; the least time counts, the others
-/// were disturbed, or came before the processor knew its way.
+/// The minimum number of runs per history, and their minimum total duration. Only the fastest run
+/// counts, because the others include noise or warm-up.
 const RUNS: usize = 7;
 const LASTS: Duration = Duration::from_millis(50);
 
-/// Maximum bytes of a history of texts. porcupine-rs has not judged the broken one of 50 clients
-/// (318 kB) after ten minutes, so that one has a row without peers.
+/// The size limit for key-value histories, in bytes. porcupine-rs does not finish the invalid
+/// 50-client history (318 kB) within ten minutes, so the scorecard measures it without peers.
 const TEXTS_MAX: u64 = 100_000;
 
-/// Milliseconds, and what was said.
+/// Returns the best time in milliseconds and the checker's result.
 fn timed<T>(judge: impl Fn() -> T) -> (f64, T) {
     let mut least = Duration::MAX;
     let begun = Instant::now();
@@ -35,11 +35,11 @@ fn timed<T>(judge: impl Fn() -> T) -> (f64, T) {
             return (least.as_secs_f64() * 1_000.0, said);
         }
     }
-    unreachable!("there is always another run")
+    unreachable!("the range of runs is unbounded")
 }
 
-/// Prints a line of JSON for each file, by what is done with each register and each store of texts.
-/// Ends with 1 if somebody disagrees.
+/// Calls `register` or `texts` on each history file, which prints a line of JSON. Exits with 1 if
+/// the checkers disagree.
 pub(crate) fn run(
     folder: &str,
     register: fn(&Path, &History, &Options) -> bool,
@@ -53,30 +53,30 @@ pub(crate) fn run(
     };
     let mut all_agree = true;
     for path in files(&folder.join("etcd-register"), "log") {
-        let history = etcd_log::read(&read(&path)).expect("a log").history;
+        let history = etcd_log::read(&read(&path)).expect("the etcd log is valid").history;
         all_agree &= register(&path, &history, &observed);
     }
     for kind in ["good", "bad"] {
         for path in files(&folder.join("cas-register").join(kind), "edn") {
-            let history = edn::read(&read(&path)).expect("a history").history;
+            let history = edn::read(&read(&path)).expect("the history is valid").history;
             all_agree &= register(&path, &history, &Options::register());
         }
     }
     let is_short = |path: &PathBuf| path.metadata().is_ok_and(|file| file.len() <= TEXTS_MAX);
     for path in files(&folder.join("kv"), "txt").into_iter().filter(is_short) {
-        let history = edn::read(&read(&path)).expect("a history").history;
+        let history = edn::read(&read(&path)).expect("the history is valid").history;
         all_agree &= texts(&path, &history);
     }
     if all_agree { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Prints how long adya takes to read and judge a history of list-append.
+/// Prints how long adya takes to read and check a list-append history.
 pub(crate) fn large(file: &str) -> ExitCode {
     let begun = Instant::now();
-    let text = std::fs::read_to_string(file).expect("a file");
-    // The first line is squall's own, about the run.
+    let text = std::fs::read_to_string(file).expect("the file can be opened");
+    // Skip the first line, which is squall's header for the run.
     let text = text.split_once('\n').map_or("", |(_, events)| events);
-    let history = adya::History::from_json(text).expect("a history");
+    let history = adya::History::from_json(text).expect("the history is valid");
     let report = adya::check(&history, adya::Workload::ListAppend, &adya::Opts::default());
     let (seconds, valid) = (begun.elapsed().as_secs_f64(), report.valid);
     println!("{{\"peer\":\"adya\",\"seconds\":{seconds:.2},\"valid\":\"{valid:?}\"}}");
@@ -84,8 +84,8 @@ pub(crate) fn large(file: &str) -> ExitCode {
 }
 
 fn files(folder: &Path, end: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("a folder of histories");
-    let paths = entries.map(|entry| entry.expect("an entry").path());
+    let entries = std::fs::read_dir(folder).expect("the history directory is readable");
+    let paths = entries.map(|entry| entry.expect("the directory entry is readable").path());
     let mut paths: Vec<PathBuf> =
         paths.filter(|path| path.extension().is_some_and(|e| e == end)).collect();
     paths.sort();
@@ -93,7 +93,7 @@ fn files(folder: &Path, end: &str) -> Vec<PathBuf> {
 }
 
 fn read(path: &Path) -> Vec<u8> {
-    std::fs::read(path).expect("a file")
+    std::fs::read(path).expect("the file can be opened")
 }
 
 fn tell(path: &Path, ours: (f64, Outcome), theirs: &[(&str, (f64, bool))]) -> bool {
@@ -112,7 +112,7 @@ fn tell(path: &Path, ours: (f64, Outcome), theirs: &[(&str, (f64, bool))]) -> bo
 }
 
 pub(crate) fn time_register(path: &Path, history: &History, options: &Options) -> bool {
-    // The others say yes or no and nothing else.
+    // Disable explanations, because the other checkers only return a boolean.
     let briefly = Options { explains: false, ..options.clone() };
     let ours = timed(|| linear::check(history, &briefly));
     let ops = ops(history, options);
@@ -125,7 +125,8 @@ pub(crate) fn time_register(path: &Path, history: &History, options: &Options) -
     tell(path, ours, &theirs)
 }
 
-/// The operations that count, with numbers for values: 0 for nil, which the register has at first.
+/// Returns the relevant operations, with values mapped to integers. The initial value, nil, maps to
+/// 0.
 fn ops(history: &History, options: &Options) -> Vec<Timed> {
     let mut known: BTreeMap<Value, i64> = BTreeMap::from([(Value::Nil, 0)]);
     let mut id = |value: &Value| {
@@ -141,7 +142,7 @@ fn ops(history: &History, options: &Options) -> Vec<Timed> {
             ("read", Kind::Ok) if is_known => Op::Read(Some(id(value))),
             ("write", Kind::Ok | Kind::Info) => Op::Write(id(value)),
             ("cas", _) if kind != Kind::Fail || options.failed_cas == FailedCas::Observe => {
-                let (from, to) = value.as_pair().expect("a pair");
+                let (from, to) = value.as_pair().expect("a cas value is a pair");
                 let was = (kind != Kind::Info).then_some(kind == Kind::Ok);
                 Op::Cas(id(from), id(to), was)
             }
@@ -152,17 +153,17 @@ fn ops(history: &History, options: &Options) -> Vec<Timed> {
     ops
 }
 
-/// An open operation ends after all others.
+/// An operation that never completed is treated as ending after all others.
 fn span(number: usize, operation: &Operation<'_>, history: &History, op: Op) -> Timed {
     let end = operation.end.unwrap_or(history.events.len() + number);
     Timed { process: number, begin: operation.start, end, op }
 }
 
-/// A store of texts, each key by itself.
+/// The model of a single key in a store of strings.
 #[derive(Clone)]
 struct Text;
 
-/// What was done to one key, and what a read returned.
+/// An operation on one key. `Get` holds the value that was read.
 #[derive(Clone, Debug)]
 enum Edit {
     Get(String),
@@ -189,12 +190,12 @@ impl porcupine_rs::Model for Text {
 }
 
 pub(crate) fn time_texts(path: &Path, history: &History) -> bool {
-    let spec = linear::named("kv").expect("a name");
+    let spec = linear::named("kv").expect("the kv model exists");
     let briefly = Options { explains: false, ..Options::register() };
     let ours = timed(|| spec.check(history, &briefly));
     let mut by_key: BTreeMap<Value, Vec<porcupine_rs::Operation<Text>>> = BTreeMap::new();
     for (number, operation) in (0_u32..).zip(&history.operations().list) {
-        let (key, text) = operation.value().as_pair().expect("a key and a text");
+        let (key, text) = operation.value().as_pair().expect("the value is a key and a string");
         let text = text.as_text().unwrap_or_default().to_owned();
         let op = match operation.f() {
             "get" => Edit::Get(text),
@@ -237,11 +238,11 @@ pub(crate) fn print_register(path: &Path, history: &History, options: &Options) 
 }
 
 pub(crate) fn print_texts(path: &Path, history: &History) -> bool {
-    let spec = linear::named("kv").expect("a name");
+    let spec = linear::named("kv").expect("the kv model exists");
     let verdict = spec.check(history, &Options::register()).verdict;
     let list = history.operations().list;
     let operations = list.iter().enumerate().map(|(number, operation)| {
-        let (key, text) = operation.value().as_pair().expect("a key and a text");
+        let (key, text) = operation.value().as_pair().expect("the value is a key and a string");
         let end = operation.end.unwrap_or(history.events.len() + number);
         let mut fields = span_fields(operation.start, end);
         let f = Value::str(operation.f());

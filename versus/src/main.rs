@@ -1,21 +1,20 @@
-//! squall beside others. Checkers on the same histories: do they agree, and if not, who is right?
-//! Raft on the same loop: what does an entry cost? Simulators under the same loads: how fast are
-//! they?
+//! Compares squall with other tools: the checkers' verdicts and speed on the same histories, Raft's
+//! CPU time per entry in the same loop, and the simulators' speed under the same loads.
 //!
 //! ```console
-//! cargo run --release -- transactions [HISTORIES]   # adya, on histories of its own simulator
+//! cargo run --release -- transactions [HISTORIES]   # adya, on histories from its simulator
 //! cargo run --release -- registers [HISTORIES]      # porcupine-rs and todc-utils
-//! cargo run --release -- files FOLDER               # the same two, on real histories: times
-//! cargo run --release -- operations FOLDER          # what porcupine/main.go reads
-//! cargo run --release -- large FILE                 # adya, on one history of list-append
+//! cargo run --release -- files FOLDER               # times both on real histories
+//! cargo run --release -- operations FOLDER          # input for porcupine/main.go
+//! cargo run --release -- large FILE                 # adya, on one list-append history
 //! cargo run --release -- replication                # TiKV's raft
 //! cargo run --release -- simulators                 # turmoil and madsim
 //! ```
 //!
-//! Each prints a line for every kind of disagreement with its count and one seed, then a line of
-//! JSON; `files`, `large`, `replication` and `simulators` print measurements instead. A
-//! disagreement has a reason in the code that finds it, or the program ends with 1.
-#![allow(clippy::print_stdout, reason = "a program that prints what it has measured")]
+//! `transactions` and `registers` print each kind of disagreement with its count and an example
+//! seed, followed by a line of JSON. They exit with 1 if the code knows no reason for a
+//! disagreement. `files`, `large`, `replication` and `simulators` print measurements instead.
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod files;
 mod registers;

@@ -1,5 +1,5 @@
-//! porcupine-rs 0.1 and todc-utils 0.1, on random histories of a register with compare-and-set. The
-//! specification is the same for all three.
+//! Compares squall with porcupine-rs 0.1 and todc-utils 0.1 on random histories of a
+//! compare-and-set register. All three use the same specification.
 
 use porcupine_rs::{Model, Operation};
 use squall_check::Verdict;
@@ -13,14 +13,14 @@ use crate::tally::Tally;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Op {
-    /// What was read; nothing is known before it has ended.
+    /// The value read, or `None` until the read completes.
     Read(Option<i64>),
     Write(i64),
-    /// Expected, new, and whether it was so, if that is known.
+    /// The expected value, the new value, and whether the comparison succeeded, if known.
     Cas(i64, i64, Option<bool>),
 }
 
-/// Legal or not, and the state after it.
+/// Returns whether the operation is legal, and the resulting state.
 fn step(state: i64, op: Op) -> (bool, i64) {
     match op {
         Op::Read(value) => (value == Some(state), state),
@@ -62,7 +62,7 @@ impl Specification for Theirs {
     }
 }
 
-/// An operation with its place in time.
+/// An operation with its start and end times.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timed {
     pub(crate) process: usize,
@@ -102,7 +102,7 @@ fn options() -> Options {
     Options { failed_cas: linear::FailedCas::Observe, ..Options::register() }
 }
 
-/// SplitMix64, for histories that are the same everywhere.
+/// A SplitMix64 generator, so that histories are the same on every machine.
 struct Random(u64);
 
 impl Random {
@@ -118,8 +118,8 @@ impl Random {
     }
 }
 
-/// Operations that take effect at a random moment while they run; of every second history one
-/// answer is changed.
+/// Generates operations that each take effect at a random point during their execution. For odd
+/// seeds, one operation is then corrupted.
 fn random(seed: u64) -> Vec<Timed> {
     let random = &mut Random(seed);
     let count = 4 + random.below(16);
@@ -178,7 +178,7 @@ pub(crate) fn operations(ops: &[Timed]) -> Vec<Operation<Theirs>> {
     ops.iter().map(operation).collect()
 }
 
-/// Begins and ends in order of time.
+/// Returns the invocations and completions in chronological order.
 fn in_order(ops: &[Timed]) -> Vec<(usize, &Timed, bool)> {
     let ends = |op| [(op, false), (op, true)];
     let mut all: Vec<(usize, &Timed, bool)> = Vec::new();
@@ -197,7 +197,8 @@ pub(crate) fn actions(ops: &[Timed]) -> Actions<Op> {
     Actions::from_actions(in_order(ops).into_iter().map(action).collect())
 }
 
-/// The register begins with nil here, and with 0 there: a first write makes them equal.
+/// Converts operations to a squall history. It starts with a write of 0, because squall's register
+/// is initially nil while the peers' is 0.
 fn history(ops: &[Timed]) -> History {
     let mut history = History::default();
     let mut push = |kind, process: usize, f: &'static str, value: Value| {

@@ -1,10 +1,10 @@
-//! The crate `raft` 0.7 (that of TiKV), on the same loop: what does an entry cost until three
-//! members have applied it?
+//! Compares squall's Raft with TiKV's `raft` crate (0.7) in the same loop, measuring the CPU time
+//! until three members have applied an entry.
 //!
-//! One thread, no disk: what is written is durable at once. Messages travel as bytes, as between
-//! any two machines. Both are used as their authors mean it and to their best: all proposals of a
-//! turn are handed in together, and no message is sent only to tell how far the leader has
-//! committed.
+//! The benchmark is single-threaded and has no disk, so writes are durable immediately. Messages
+//! are serialized, as they would be between machines. Both libraries are used as intended and tuned
+//! for speed: each turn's proposals are batched, and no message is sent only to announce the commit
+//! index.
 
 mod ours;
 mod theirs;
@@ -15,29 +15,29 @@ use std::process::ExitCode;
 use cpu_time::ProcessTime;
 
 const MEMBERS: usize = 3;
-/// What a client has to say: about the size of a small write.
+/// The client's command, about the size of a small write.
 const COMMAND: [u8; 100] = [b'x'; 100];
-/// So many entries a measurement, and so many pairs of them. The median is told.
+/// The number of entries per measurement, and of measurement pairs. The median is reported.
 const ENTRIES: usize = 100_000;
 const PAIRS: usize = 15;
-/// So many proposals wait when the leader's turn comes.
+/// The batch sizes: how many proposals are waiting at the start of the leader's turn.
 const TOGETHER: [usize; 3] = [1, 16, 256];
 
-/// A member of a group, whoever has written it. The first one leads.
+/// A group member in either implementation. The first member is the leader.
 trait Member {
-    /// What travels.
+    /// The type of a message between members.
     type Letter;
 
     fn new(me: usize) -> Self;
-    /// Wants to lead.
+    /// Starts an election.
     fn stand(&mut self);
-    /// Says that it still leads, and how far it has committed.
+    /// Sends a heartbeat, which carries the commit index.
     fn beat(&mut self);
     fn propose(&mut self, count: usize);
     fn hear(&mut self, from: usize, letter: &Self::Letter);
-    /// The turn ends: everything is written, and what may leave does.
+    /// Ends the turn: persists all writes and collects the outgoing messages.
     fn finish(&mut self, out: &mut Vec<(usize, Self::Letter)>);
-    /// How many commands it has applied.
+    /// Returns the number of commands applied.
     fn applied(&self) -> usize;
 }
 
@@ -57,7 +57,7 @@ impl<M: Member> Group<M> {
         group
     }
 
-    /// Turns, until nobody has anything to say.
+    /// Runs turns until no messages are in flight.
     fn settle(&mut self) {
         let mut is_first = true;
         while is_first || self.inboxes.iter().any(|inbox| !inbox.is_empty()) {
@@ -75,7 +75,7 @@ impl<M: Member> Group<M> {
     }
 }
 
-/// Microseconds of processor time for an entry, `together` at a time.
+/// Returns the CPU time per entry in microseconds, for batches of `together` proposals.
 fn cost<M: Member>(together: usize) -> f64 {
     let mut group = Group::<M>::new();
     let rounds = ENTRIES / together;
@@ -88,12 +88,12 @@ fn cost<M: Member>(together: usize) -> f64 {
     group.settle();
     let spent = begun.elapsed();
     for member in &group.members {
-        assert_eq!(member.applied(), rounds * together, "everybody has applied everything");
+        assert_eq!(member.applied(), rounds * together, "every member has applied every entry");
     }
     spent.as_secs_f64() * 1e6 / (rounds * together) as f64
 }
 
-/// Prints the costs of both, and the median of what ours is of theirs.
+/// Prints the cost of both implementations and the median ratio between them.
 pub(crate) fn run() -> ExitCode {
     let mut all = Vec::new();
     for together in TOGETHER {

@@ -1,5 +1,5 @@
-//! Runs the program in `simulators/`: one of the simulators wants a flag for all crates, and then
-//! answers for the clock of the whole program.
+//! Runs the benchmark in `simulators/`. It is a separate program because madsim needs a compiler
+//! flag on all crates, and then replaces the clock of the whole process.
 
 use std::process::{Command, ExitCode};
 
@@ -7,7 +7,7 @@ pub(crate) fn run() -> ExitCode {
     let mut cargo = Command::new("cargo");
     cargo.args(["run", "--release", "--quiet", "--locked"]);
     cargo.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/simulators"));
-    // Either of them would hide the flags of that folder.
+    // Either variable would override the flags in that directory's Cargo configuration.
     cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");
     let ended = cargo.status().expect("cargo runs");
     if ended.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -1,16 +1,16 @@
-//! Who agreed how often.
+//! Counts agreements and disagreements between checkers.
 
 use std::collections::BTreeMap;
 
-/// The judgements of two checkers, compared.
+/// A running comparison of two checkers' verdicts.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
-    /// How many histories there were, and judgements.
+    /// The number of histories checked. Each can yield several verdicts.
     pub(crate) histories: u64,
     judgements: u64,
-    /// How many of them said that it is broken, both.
+    /// The number of comparisons in which both checkers found a violation.
     broken: u64,
-    /// Kind of disagreement to count, one example, and why it is theirs.
+    /// The count, an example and any known reason for each kind of disagreement.
     apart: BTreeMap<String, Apart>,
 }
 
@@ -22,28 +22,28 @@ struct Apart {
 }
 
 impl Tally {
-    /// Both say the same.
+    /// Records that both checkers reached the same verdict.
     pub(crate) fn agree(&mut self, is_broken: bool) {
         self.judgements += 1;
         self.broken += u64::from(is_broken);
     }
 
-    /// They say different things: which, where, and why, if that is known.
+    /// Records a disagreement with its kind, an example and the reason, if known.
     pub(crate) fn differ(&mut self, kind: String, example: String, reason: Option<&'static str>) {
         self.judgements += 1;
         let apart = self.apart.entry(kind).or_insert(Apart { count: 0, example, reason });
         apart.count += 1;
     }
 
-    /// Whether every disagreement has a reason.
+    /// Returns whether every disagreement has a known reason.
     pub(crate) fn is_explained(&self) -> bool {
         self.apart.values().all(|apart| apart.reason.is_some())
     }
 
-    /// Prints all of it.
+    /// Prints the disagreements, followed by a JSON summary.
     pub(crate) fn tell(&self) {
         for (kind, apart) in &self.apart {
-            println!("{:>7} times {kind}", apart.count);
+            println!("{:>7} times: {kind}", apart.count);
             println!("        first at {}", apart.example);
             println!("        {}", apart.reason.unwrap_or("NOT EXPLAINED"));
         }

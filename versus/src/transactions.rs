@@ -1,4 +1,5 @@
-//! adya 0.1, on the histories of its own simulator: five isolation levels, lists and registers.
+//! Compares squall with adya 0.1 on list and register histories from adya's own simulator, at five
+//! isolation levels.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +21,7 @@ const LEVELS: [Isolation; 5] = [
     Isolation::LostUpdate,
 ];
 
-/// What every history is judged for.
+/// The consistency models that every history is checked against.
 const MODELS: [&str; 6] = [
     "strict-serializable",
     "serializable",
@@ -50,7 +51,7 @@ pub(crate) fn run(histories: u64) -> Tally {
         };
         tally.histories += 1;
         for model in MODELS {
-            let place = format!("{level:?}, {kind:?}, seed {number}, judged for {model}");
+            let place = format!("{level:?}, {kind:?}, seed {number}, checked against {model}");
             compare(&mut tally, (&theirs, &ours.history), kind, model, place);
         }
     }
@@ -68,7 +69,8 @@ fn compare(
         Kind::ListAppend => Workload::ListAppend,
         Kind::RwRegister => Workload::RwRegister,
     };
-    // The same sources of order for both: what is strictly serializable has linearizable keys.
+    // Give both checkers the same ordering assumptions: strict serializability implies linearizable
+    // keys.
     let options = Opts {
         models: vec![model.to_owned()],
         wfr_keys: true,
@@ -96,7 +98,7 @@ fn compare(
         report.valid,
         report.anomaly_types,
     );
-    // The reads of some key contradict each other, so there is no order of its versions.
+    // If the reads of a key contradict each other, that key has no version order.
     let all = judge(history, kind, "strict-serializable");
     let has_no_order = all.anomalies.iter().any(|found| found.class.name == "incompatible-order");
     let is_g0 = report.anomaly_types.iter().all(|name| name == "G0");
@@ -120,8 +122,8 @@ fn compare(
     tally.differ(what, place, reason);
 }
 
-/// Transactions that read two values of a register, neither of them their own; by the index of
-/// their last event.
+/// Returns the completion indices of transactions that read two different values from one register,
+/// neither of which they wrote.
 fn torn_reads(history: &History) -> BTreeSet<u64> {
     let is_torn = |event: &&Event| {
         let steps = event.value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
@@ -140,28 +142,29 @@ fn torn_reads(history: &History) -> BTreeSet<u64> {
     done.filter(is_torn).map(|event| event.index).collect()
 }
 
-/// Why squall finds a circle where adya finds none.
-const READ_ONCE: &str = "adya takes from the first read of a register what a transaction saw of \
-    others; squall also takes what it read later and had not written itself: who reads two \
-    versions misses a write that it also sees";
+/// Explains why squall finds a cycle where adya finds none.
+const READ_ONCE: &str = "adya infers dependencies only from a transaction's first read of a \
+     register; squall also uses later reads of other transactions' writes, and a transaction \
+     that reads two versions both misses and observes the same write";
 
-/// Why it finds none if a transaction takes part of which nobody knows how it ended.
-const READ_ALL_THE_SAME: &str = "adya puts a version after another only if the transaction that \
-    wrote it is known to have succeeded; squall also if somebody read what it wrote, as it has \
-    happened then";
+/// Explains why adya misses a cycle that involves a transaction with an unknown outcome.
+const READ_ALL_THE_SAME: &str = "adya orders a version only if the transaction that wrote it is \
+     known to have committed; squall also does so if the version was read, which proves that the \
+     write took effect";
 
-/// Why squall finds a history without any order that adya holds for strictly serializable.
-const SEARCHED: &str = "adya looks for circles among the dependencies that reads tell; where these \
-    leave the order of some writes open, squall tries all orders of a small history, and there is \
-    none";
+/// Explains why squall finds no valid order for a history that adya accepts as strictly
+/// serializable.
+const SEARCHED: &str = "adya looks for cycles among the dependencies that reads reveal; when \
+     these leave some writes unordered, squall tries every order of a small history, and none is \
+     valid here";
 
-/// Why adya finds a circle of writes where squall finds none, or does not vouch for it.
-const CONTRADICTED: &str = "adya takes the longest read of a key as the order of its versions, \
-    also where another read contradicts it (incompatible-order in squall's report): an order of \
-    which nobody knows that it was so proves no circle of writes, nor that there is none";
+/// Explains why adya finds a write cycle where squall finds none or returns `unknown`.
+const CONTRADICTED: &str = "adya takes the longest read of a key as its version order even if \
+     another read contradicts it (incompatible-order in squall's report); such an uncertain \
+     order can neither prove nor rule out a write cycle";
 
 fn judge(history: &History, kind: Kind, model: &str) -> Outcome {
-    let model = Model::named(model).expect("a model of both");
+    let model = Model::named(model).expect("both checkers support the model");
     let options = isolation::Options::models([model]);
     match kind {
         Kind::ListAppend => isolation::list_append(history, &options),

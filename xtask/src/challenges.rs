@@ -1,5 +1,5 @@
-//! The challenges of Gossip Glomers (<https://fly.io/dist-sys>), as they are published, with squall's own
-//! nodes in the place of the program: in virtual time, and as processes in real time.
+//! Runs the published Gossip Glomers challenges (<https://fly.io/dist-sys>) against the built-in
+//! nodes, both in virtual time and as processes in real time.
 
 use std::fs;
 use std::path::Path;
@@ -9,12 +9,12 @@ use serde_json::Value;
 use crate::measure::{Program, Ran, Scratch, number_at, squall};
 use crate::{Error, root, tell};
 
-/// A published command without its program, and what it has to reach.
+/// A challenge's published command, without `--bin`, and its target.
 struct Challenge {
     number: &'static str,
     flags: &'static str,
     target: &'static str,
-    /// The same as squall can test it.
+    /// The target, expressed as `--assert` arguments.
     asserts: &'static [&'static str],
 }
 
@@ -26,7 +26,7 @@ const SPREAD: &str = "-w broadcast --node-count 25 --time-limit 20 --rate 100 --
 const REGISTERS: &str = "-w txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 \
     --rate 1000 --consistency-models";
 
-/// In their order.
+/// All challenges, in their published order.
 const CHALLENGES: &[Challenge] = &[
     challenge("1", "-w echo --node-count 1 --time-limit 10"),
     challenge(
@@ -81,10 +81,11 @@ impl Challenge {
         if is_short { format!("{REGISTERS} {}", self.flags) } else { self.flags.to_owned() }
     }
 
-    /// Runs it once. With a program it takes as long as it says, and ten seconds to recover.
+    /// Runs the challenge once. In real time, this takes the time limit plus ten seconds of
+    /// recovery.
     fn run(&self, squall: &Path, is_real: bool) -> Result<(Ran, Value), Error> {
         let (line, scratch) = (self.line(), Scratch::new("challenge")?);
-        // Who must always succeed asks nobody.
+        // Total availability requires a node that responds without contacting any other.
         let node = match line.split_whitespace().nth(1).unwrap_or_default() {
             "txn-rw-register" => "local-txn",
             workload => workload,
@@ -108,7 +109,7 @@ impl Challenge {
     }
 }
 
-/// What a cell of the table says.
+/// Formats a result as a table cell.
 fn cell((ran, verdict): &(Ran, Value)) -> String {
     let word = verdict["verdict"].as_str().unwrap_or("no verdict");
     let figure = |pointer: &str| number_at(verdict, &format!("/results{pointer}")).ok();
@@ -124,11 +125,11 @@ fn cell((ran, verdict): &(Ran, Value)) -> String {
     parts.join(", ")
 }
 
-/// Runs them all and prints the table; with `out`, also puts it into that file, between two marks.
-/// Says whether every one held.
+/// Runs all challenges, prints the table and returns whether they all held. If `out` is given, the
+/// table also replaces the text between the two markers in that file.
 ///
 /// # Errors
-/// If squall does not build or start, or the file has no marks.
+/// Fails if squall cannot be built or started, or if the file lacks the markers.
 pub fn run(is_real: bool, out: Option<&Path>) -> Result<bool, Error> {
     let squall = squall()?;
     let columns = if is_real { " as processes, real time |" } else { "" };
@@ -155,7 +156,8 @@ pub fn run(is_real: bool, out: Option<&Path>) -> Result<bool, Error> {
         let parts = text.split_once(BEGIN).and_then(|(before, rest)| {
             rest.split_once(END).map(|(_, after)| format!("{before}{BEGIN}\n{table}\n{END}{after}"))
         });
-        let no_marks = || Error::Usage(format!("{} has no place for the table", path.display()));
+        let no_marks =
+            || Error::Usage(format!("{} lacks the markers that delimit the table", path.display()));
         fs::write(&path, parts.ok_or_else(no_marks)?).map_err(failed)?;
     }
     Ok(all_held)

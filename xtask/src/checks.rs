@@ -1,11 +1,11 @@
-//! `verify` and `fix`.
+//! The `verify`, `fix` and `oracles` commands.
 
 use std::time::Instant;
 
 use crate::measure::command;
 use crate::{Error, tell};
 
-/// One command of a check.
+/// One `cargo` invocation.
 #[derive(Debug)]
 struct Step {
     name: &'static str,
@@ -13,7 +13,8 @@ struct Step {
     environment: &'static [(&'static str, &'static str)],
 }
 
-/// The whole check, cheapest first. `--locked`, since a check never writes.
+/// The steps of `verify`, cheapest first. They use `--locked` so that `Cargo.lock` is never
+/// modified.
 const VERIFY: &[Step] = &[
     Step { name: "formatting", arguments: &["fmt", "--all", "--check"], environment: &[] },
     Step {
@@ -38,7 +39,7 @@ const VERIFY: &[Step] = &[
     Step { name: "tests", arguments: &["test", "--workspace", "--locked"], environment: &[] },
 ];
 
-/// What a program can mend.
+/// The steps of `fix`, which apply automatic fixes.
 const FIX: &[Step] = &[
     Step {
         name: "lints",
@@ -55,11 +56,11 @@ const FIX: &[Step] = &[
     Step { name: "formatting", arguments: &["fmt", "--all"], environment: &[] },
 ];
 
-/// The tests that compare checkers with brute force, on many more histories. Each seed stands for
-/// the same history everywhere.
+/// The tests that compare the checkers with brute force, run on many more histories than usual. A
+/// given seed generates the same history on every machine.
 const ORACLES: &[Step] = &[
     Step {
-        name: "registers and queues, 10,000,000 histories each, and all small ones",
+        name: "registers and queues: all small histories and 10,000,000 random ones each",
         arguments: &[
             "test",
             "--release",
@@ -73,7 +74,7 @@ const ORACLES: &[Step] = &[
         environment: &[("SQUALL_ORACLE_HISTORIES", "10000000")],
     },
     Step {
-        name: "all others, 1,000,000 histories each",
+        name: "all other checkers: 1,000,000 histories each",
         arguments: &[
             "test",
             "--release",
@@ -101,23 +102,23 @@ const ORACLES: &[Step] = &[
 /// Compares the checkers with brute force on millions of histories, which takes half an hour.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn oracles() -> Result<bool, Error> {
     run(ORACLES)
 }
 
-/// Formatting, lints, documentation, tests. The first that fails ends it.
+/// Checks formatting, lints, documentation and tests, stopping at the first failure.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn verify() -> Result<bool, Error> {
     run(VERIFY)
 }
 
-/// Applies what lints suggest, then formats.
+/// Applies Clippy's suggestions, then formats the code.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn fix() -> Result<bool, Error> {
     run(FIX)
 }

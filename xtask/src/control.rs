@@ -1,5 +1,5 @@
-//! The positive control: faults that happen hardly ever, in a program on somebody else's library.
-//! Who never finds them need not be believed when they find nothing.
+//! The positive control: checks that squall finds rare bugs planted in a program that uses a
+//! third-party library. If squall missed these, its passing verdicts would mean little.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,21 +8,21 @@ use std::thread;
 use crate::measure::{Program, Scratch, squall};
 use crate::{Error, root, tell};
 
-/// One stale read in 10,000; one forgotten value.
+/// The runs for the two planted bugs: one stale read in 10,000, and one lost broadcast value.
 const RUNS: [&str; 2] = [
     "-w lin-kv --node-count 1 --rate 1000 --time-limit 60 --recovery 0",
     "-w broadcast --node-count 1 --rate 100 --time-limit 5 --recovery 1",
 ];
 const SEEDS: usize = 10;
-/// So many of them have to find it.
+/// The minimum number of seeds that must find each bug.
 const FOUND_MIN: usize = 9;
-/// They are in real time, and mostly wait.
+/// The number of concurrent runs. They run in real time and are mostly idle.
 const AT_ONCE: usize = 5;
 
-/// Says whether the faults were found often enough.
+/// Returns whether enough seeds found each bug.
 ///
 /// # Errors
-/// If the program or squall does not build or start.
+/// Fails if the control program or squall cannot be built or started.
 pub fn run() -> Result<bool, Error> {
     let (squall, scratch) = (squall()?, Scratch::new("control")?);
     let program = build(&scratch)?;
@@ -39,17 +39,18 @@ pub fn run() -> Result<bool, Error> {
             let ended: Result<Vec<_>, Error> = thread::scope(|scope| {
                 let seeds = first..(first + AT_ONCE).min(SEEDS);
                 let runs: Vec<_> = seeds.map(|seed| scope.spawn(move || test(seed))).collect();
-                runs.into_iter().map(|run| run.join().expect("a test does not panic")).collect()
+                runs.into_iter().map(|run| run.join().expect("test threads do not panic")).collect()
             });
             found += ended?.iter().filter(|ran| ran.code == Some(1)).count();
         }
-        tell(&format!("broken {found} of {SEEDS}: {flags}"));
+        tell(&format!("{found} of {SEEDS} seeds found the bug: {flags}"));
         is_good &= found >= FOUND_MIN;
     }
     Ok(is_good)
 }
 
-/// Builds it outside of this workspace, whose settings are not for it.
+/// Builds the control program outside this workspace, so that the workspace's settings do not apply
+/// to it.
 fn build(scratch: &Scratch) -> Result<PathBuf, Error> {
     let (from, to) = (root().join("testscripts/control"), scratch.path().join("program"));
     let failed = |error| Error::Io(to.display().to_string(), error);

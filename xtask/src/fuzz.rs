@@ -1,8 +1,8 @@
-//! `fuzz`: runs each target of `fuzz/` for a short time.
+//! The `fuzz` command, which briefly runs each target in `fuzz/`.
 //!
-//! `cargo fuzz` can do more, but wants to be installed. What it asks of the compiler for a target
-//! without a sanitizer are flags that the stable one has, too. What is fuzzed has no `unsafe` code,
-//! so that a sanitizer would find nothing.
+//! `cargo fuzz` has more features, but must be installed separately. Without a sanitizer, it only
+//! needs compiler flags that stable Rust also supports. The fuzzed code has no `unsafe`, so a
+//! sanitizer would find nothing.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::time::Instant;
 use crate::measure::{Program, Ran, Scratch};
 use crate::{Error, root, say, tell};
 
-/// Marks what is executed and what is compared, so that the fuzzer can learn from it.
+/// Compiler flags that instrument branches and comparisons to guide the fuzzer.
 const FLAGS: &[&str] = &[
     "--cfg=fuzzing",
     "-Cpasses=sancov-module",
@@ -20,23 +20,24 @@ const FLAGS: &[&str] = &[
     "-Cllvm-args=-sanitizer-coverage-pc-table",
     "-Cllvm-args=-sanitizer-coverage-trace-compares",
 ];
-/// An input that takes longer has found a hang.
+/// An input that takes longer than this counts as a hang.
 const INPUT_SECONDS_MAX: u64 = 10;
 
-/// How long to look.
+/// How long to fuzz.
 #[derive(Clone, Copy, Debug)]
 pub enum Budget {
-    /// For all targets together.
+    /// A time limit shared by all targets.
     Seconds(u64),
-    /// For each target, and nearly the same inputs each time: hash tables have their own dice, and
-    /// the fuzzer learns from what is executed.
+    /// A number of inputs per target. The inputs are not fully reproducible, because randomly
+    /// seeded hash tables affect the coverage that guides the fuzzer.
     Runs(u64),
 }
 
-/// Runs every target. Whether no input was found that fails. One that failed before is tried first.
+/// Runs every target and returns `true` if no failing input was found. Inputs that failed in
+/// earlier runs are tried first.
 ///
 /// # Errors
-/// If the targets can't be built, for example without a C++ compiler.
+/// Fails if the targets cannot be built, for example because there is no C++ compiler.
 pub fn run(budget: Budget) -> Result<bool, Error> {
     let folder = root().join("fuzz");
     let host = Program::new("rustc").args(["--print", "host-tuple"]).run()?;
@@ -46,7 +47,7 @@ pub fn run(budget: Budget) -> Result<bool, Error> {
     tell("fuzz: building the targets");
     let built = cargo(&folder, host, "build").run()?;
     if built.code != Some(0) {
-        return Err(Error::Program(format!("fuzz/ can't be built:\n{}", built.stderr)));
+        return Err(Error::Program(format!("cannot build fuzz/:\n{}", built.stderr)));
     }
     tell(&format!("fuzz: built in {:.1} s", started.elapsed().as_secs_f64()));
 
@@ -62,7 +63,7 @@ pub fn run(budget: Budget) -> Result<bool, Error> {
     Ok(is_well)
 }
 
-/// A target is a file.
+/// Returns the sorted target names, one per file in the directory.
 fn targets(folder: &Path) -> Result<Vec<String>, Error> {
     let failed = |error| Error::Io(folder.display().to_string(), error);
     let files = fs::read_dir(folder).map_err(failed)?.collect::<Result<Vec<_>, _>>();
@@ -73,7 +74,7 @@ fn targets(folder: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-/// Runs one target and tells how that went.
+/// Runs one target and prints its result.
 fn run_target(folder: &Path, host: &str, target: &str, budget: Budget) -> Result<bool, Error> {
     let artifacts = format!("artifacts/{target}");
     let scratch;
@@ -81,7 +82,7 @@ fn run_target(folder: &Path, host: &str, target: &str, budget: Budget) -> Result
         Budget::Seconds(seconds) => {
             (format!("corpus/{target}"), vec![format!("-max_total_time={seconds}")])
         }
-        // What earlier runs have found would lead to other inputs.
+        // Start with an empty corpus, because one from earlier runs would change the inputs.
         Budget::Runs(count) => {
             scratch = Scratch::new("fuzz")?;
             let corpus = scratch.path().display().to_string();
@@ -96,30 +97,30 @@ fn run_target(folder: &Path, host: &str, target: &str, budget: Budget) -> Result
         .args(limits)
         .args([&format!("-timeout={INPUT_SECONDS_MAX}"), "-dict=dictionary"])
         .args([&format!("-artifact_prefix={artifacts}/")])
-        // New inputs are written to the first folder; the others are only read.
+        // New inputs are written to the first directory; the others are only read.
         .args([&corpus, &artifacts, "seeds"])
         .run()?;
     say(&format!("{target}: {}", ending(&ran)))?;
     Ok(ran.code == Some(0))
 }
 
-/// How a target ended, from what libFuzzer says.
+/// Summarizes a target's result from libFuzzer's output.
 fn ending(ran: &Ran) -> String {
     let after = |words| ran.stderr.lines().find_map(|line| Some(line.split_once(words)?.1));
     if ran.code == Some(0) {
         return after("Done ").unwrap_or("done").to_owned();
     }
-    // Lines with a number tell of progress.
+    // Lines that start with `#` only report progress.
     let story = ran.stderr.lines().filter(|line| !line.starts_with('#'));
     tell(&story.collect::<Vec<_>>().join("\n"));
     match after("Test unit written to ") {
-        Some(input) => format!("failed with the input fuzz/{input}"),
+        Some(input) => format!("failed on input fuzz/{input}"),
         None => "failed".to_owned(),
     }
 }
 
-/// A command of cargo for the targets. As `--target` is given, the flags are for them alone and
-/// not for what runs while they are built.
+/// Returns a `cargo` command for the fuzz targets. Passing `--target` keeps the instrumentation
+/// flags from applying to build scripts and procedural macros.
 fn cargo(folder: &Path, host: &str, verb: &str) -> Program {
     Program::new("cargo")
         .in_folder(folder)

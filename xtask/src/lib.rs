@@ -1,13 +1,13 @@
-//! Automation of the workspace, as a library so that tests can reach it.
+//! Workspace automation, built as a library so that tests can use it.
 //!
-//! - [`cases`]: small inputs of other people, each with the result that is right for it.
-//! - [`checks`]: `verify`, the whole check, and `fix`, what a program can mend.
-//! - [`fuzz`]: inputs that nobody thought of, for a short time.
-//! - [`lessons`]: whether the course tells the truth.
-//! - [`long`]: Raft under faults, for as long as one likes.
+//! - [`cases`]: small third-party inputs with their expected results.
+//! - [`checks`]: `verify`, which runs all checks, and `fix`, which applies automatic fixes.
+//! - [`fuzz`]: short fuzzing runs.
+//! - [`lessons`]: tests of the course.
+//! - [`long`]: long-running tests under faults.
 //! - [`mutants`]: mistakes in the checkers, and whether their tests notice them.
-//! - [`scorecard`]: every figure that is claimed, measured.
-//! - [`measure`]: the pieces that rows of the scorecard share, such as running a program.
+//! - [`scorecard`]: benchmarks for every performance claim.
+//! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 
 pub mod cases;
 pub mod challenges;
@@ -24,16 +24,16 @@ use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Why a command of the workspace did not do its work. It changed nothing that was not a build.
+/// The reason why a task failed. A failed task changes nothing but build artifacts.
 #[derive(Debug)]
 pub enum Error {
-    /// What was typed makes no sense: type something else.
+    /// The command-line arguments are invalid.
     Usage(String),
-    /// A program that was needed failed, or is missing.
+    /// A required program failed or is missing.
     Program(String),
     /// A file or pipe could not be read or written.
     Io(String, io::Error),
-    /// A program answered something that this one does not understand.
+    /// A program produced unexpected output.
     Answer(String),
 }
 
@@ -48,8 +48,8 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// The root of the workspace. Cargo says at run time which one it is, since two clones may share
-/// what was built.
+/// Returns the workspace root. It is read from Cargo's environment at run time, because two clones
+/// may share a target directory.
 #[must_use]
 pub fn root() -> PathBuf {
     let xtask = std::env::var_os("CARGO_MANIFEST_DIR");
@@ -57,16 +57,16 @@ pub fn root() -> PathBuf {
     xtask.parent().map_or_else(|| xtask.clone(), Path::to_path_buf)
 }
 
-/// Writes a line of the result to standard output.
+/// Writes a line of results to standard output.
 ///
 /// # Errors
-/// If nobody reads it any more.
+/// Fails if standard output is closed.
 pub fn say(line: &str) -> Result<(), Error> {
     writeln!(io::stdout().lock(), "{line}")
         .map_err(|error| Error::Io("standard output".into(), error))
 }
 
-/// Writes a line about what is going on to standard error, if there is somebody to read it.
+/// Writes a progress message to standard error, ignoring write errors.
 pub fn tell(line: &str) {
     drop(writeln!(io::stderr().lock(), "{line}"));
 }

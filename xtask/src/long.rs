@@ -1,18 +1,18 @@
-//! Raft under faults, for as long as one likes.
+//! Long-running tests under faults, in the simulator and on real members.
 
 use std::thread;
 
 use crate::measure::{Program, Scratch, command, example, squall};
 use crate::{Error, tell};
 
-/// A short and hard run: three nodes, two seconds of faults, then they heal.
+/// A short, intense run: three nodes and two seconds of faults, followed by recovery.
 const SOAK: &str = "test -w lin-kv --impl raft --node-count 3 --rate 100 --time-limit 2 \
     --nemesis partition,kill,pause,disk --nemesis-interval 0.5 --nil-read initial";
 
-/// Runs so many seeds in the World. Says how many that were for each minute and core.
+/// Simulates the given number of seeds and prints the rate in seeds per minute per core.
 ///
 /// # Errors
-/// If squall does not build or start.
+/// Fails if squall cannot be built or started.
 pub fn soak(seeds: u64) -> Result<bool, Error> {
     let (squall, scratch) = (squall()?, Scratch::new("soak")?);
     let range = format!("0..{seeds}");
@@ -22,60 +22,60 @@ pub fn soak(seeds: u64) -> Result<bool, Error> {
     tell(ran.stderr.trim_end());
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let minutes = ran.wall.as_secs_f64() / 60.0;
-    #[allow(clippy::cast_precision_loss, reason = "no count of seeds is that large")]
+    #[allow(clippy::cast_precision_loss, reason = "seed counts are small enough to be exact")]
     let pace = seeds as f64 / minutes / cores as f64;
     tell(&format!("{seeds} seeds in {minutes:.1} min on {cores} cores: {pace:.0}/min/core"));
     let ran_alone = Program::new(example("squall-workbench", "pace")?).run_well()?;
     let said = ran_alone.json_lines()?.pop().unwrap_or_default();
     let (with, without) = (&said["with"], &said["without"]);
-    tell(&format!("alone on one core: {with}/min, {without} without comparing what members claim"));
+    tell(&format!("single core: {with}/min, or {without}/min without cross-checking the members"));
     Ok(ran.code == Some(0))
 }
 
-/// Runs every embedded node under every fault that it has to bear, and under three at a time.
+/// Runs every built-in node under each fault that it must tolerate, and under three faults at once.
 ///
 /// # Errors
-/// If the example does not build or start.
+/// Fails if the example cannot be built or started.
 pub fn matrix(seeds: u64, mixed: u64) -> Result<bool, Error> {
     shown("matrix", &[seeds, mixed])
 }
 
-/// Sweeps embedded nodes without each of their rules in turn, for so many seconds each, and makes
-/// the first broken plan smaller.
+/// Disables each rule of the built-in nodes in turn, sweeps for up to `seconds`, and shrinks the
+/// first failing plan.
 ///
 /// # Errors
-/// If the example does not build or start.
+/// Fails if the example cannot be built or started.
 pub fn bugs(seconds: u64) -> Result<bool, Error> {
     shown("bugs", &[seconds])
 }
 
-/// Runs an example of the workbench, which says itself what it finds. Whether it is content.
+/// Runs a workbench example, which prints its own results, and returns whether it succeeded.
 fn shown(name: &str, args: &[u64]) -> Result<bool, Error> {
     let mut command = command(example("squall-workbench", name)?);
     let status = command.args(args.iter().map(u64::to_string)).status();
     Ok(status.map_err(|error| Error::Io(name.into(), error))?.success())
 }
 
-/// Kills real members under load so many times, and lets so many of their syncs fail.
+/// Kills real members under load `count` times, and injects the same number of sync failures.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn rounds(count: u64) -> Result<bool, Error> {
     members(count, 1, "members::")
 }
 
-/// Lets so many faults of all kinds strike real members under load, and prints what became of it.
+/// Injects `count` faults of all kinds into real members under load, and prints the results.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn faults(count: u64, seed: u64) -> Result<bool, Error> {
     members(count, seed, "faults::members_under_any_faults")
 }
 
-/// Runs tests of real members with so many rounds.
+/// Runs the real-member tests that match `tests`, for `count` rounds.
 ///
 /// # Errors
-/// If `cargo` can't be started.
+/// Fails if `cargo` cannot be started.
 pub fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
     let mut cargo = command("cargo");
     cargo.env("ROUNDS", count.to_string()).env("SEED", seed.to_string());

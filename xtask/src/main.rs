@@ -1,4 +1,4 @@
-//! `cargo xtask`: what is typed, and which exit code it ends with.
+//! The command-line interface and exit codes of `cargo xtask`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Order};
 use xtask::{Error, cases, challenges, checks, control, fuzz, long, mutants, tell};
 
-/// Automation of the workspace.
+/// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]
 struct Cli {
@@ -19,9 +19,9 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Formatting, lints, documentation and tests. Never writes.
+    /// Checks formatting, lints, documentation and tests without modifying any files.
     Verify,
-    /// Formats, and applies what lints suggest.
+    /// Formats the code and applies Clippy's suggestions.
     Fix,
     /// Compares the checkers with brute force on millions of histories. Takes half an hour.
     Oracles,
@@ -37,122 +37,122 @@ enum Verb {
         #[arg(long, value_name = "FILE", requires = "drawn")]
         again: Option<PathBuf>,
     },
-    /// Looks for inputs at which readers or checkers fail. Ends with 1 if there is one.
+    /// Fuzzes the parsers and checkers. Exits with 1 if an input makes one fail.
     Fuzz {
-        /// For how long in all, after the build.
+        /// Total fuzzing time in seconds, excluding the build.
         #[arg(default_value_t = 20)]
         seconds: u64,
-        /// So many inputs for each target instead, and nearly the same ones each time.
+        /// Run this many inputs per target instead; they are nearly the same each time.
         #[arg(long, value_name = "COUNT", conflicts_with = "seconds")]
         runs: Option<u64>,
     },
-    /// Runs Raft under faults in virtual time, seed after seed. Ends with 1 if one breaks it.
+    /// Runs Raft under faults in virtual time with many seeds. Exits with 1 if any seed fails.
     Soak {
-        /// What to run.
+        /// The system to test.
         #[arg(value_parser = ["raft"])]
         system: String,
-        /// How many seeds.
+        /// Number of seeds.
         #[arg(long, default_value_t = 100_000)]
         seeds: u64,
     },
-    /// Runs every embedded node under every fault. Ends with 1 if a node does not hold.
+    /// Runs every built-in node under every fault. Exits with 1 if a node fails.
     Matrix {
-        /// How many seeds under each fault.
+        /// Number of seeds per fault.
         #[arg(long, default_value_t = 200)]
         seeds: u64,
-        /// How many under partition, kill and pause at a time.
+        /// Number of seeds with partitions, kills and pauses combined.
         #[arg(long, default_value_t = 1_000)]
         mixed: u64,
     },
-    /// Leaves out one rule of an embedded node after the other, and tells how soon a sweep finds
-    /// out, and how little is needed to see it. Ends with 1 if that is too much.
+    /// Disables each rule of the built-in nodes in turn, and reports how quickly a sweep finds the
+    /// bug and how far its plan shrinks. Exits with 1 if either exceeds its limit.
     Bugs {
-        /// How long it may look for each, in seconds.
+        /// Search time per rule, in seconds.
         #[arg(default_value_t = 60)]
         seconds: u64,
     },
-    /// Kills members of raft-kv and of the queue under load so many times, and lets as many syncs
-    /// of raft-kv fail.
+    /// Repeatedly kills raft-kv and queue members under load, and injects the same number of sync
+    /// failures into raft-kv.
     Rounds {
-        /// How many times.
+        /// Number of rounds.
         #[arg(default_value_t = 200)]
         count: u64,
     },
-    /// Kills members of a store under pipelining clients, lets one join, and counts stale reads.
+    /// Kills store members while clients pipeline requests, adds a member, and counts stale reads.
     Pipelines {
-        /// How many kills.
+        /// Number of kills.
         #[arg(default_value_t = 50)]
         kills: u64,
     },
     /// Sends every command of every system with extreme arguments.
     Extremes {
-        /// How many times as many requests as in the test suite.
+        /// Number of requests, as a multiple of the number in the test suite.
         #[arg(default_value_t = 20)]
         times: u64,
-        /// Selects the arguments.
+        /// Seed for choosing the arguments.
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// Kills, pauses and cuts off members of raft-kv, fills their disks and lets their syncs fail,
-    /// in any order. Prints how often, and what was lost. Ends with 1 if anything was.
+    /// Kills, pauses and partitions raft-kv members, fills their disks and makes their syncs fail,
+    /// in random order. Prints the fault counts, and exits with 1 if any data was lost.
     Faults {
-        /// How many faults.
+        /// Number of faults.
         #[arg(default_value_t = 100)]
         count: u64,
-        /// Decides which faults come, when, and whom they strike.
+        /// Seed for the kind, timing and target of each fault.
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// Looks for faults that hardly ever happen, in a program on somebody else's library. Takes
-    /// four minutes; ends with 1 if they are not found.
+    /// Checks that squall finds rare bugs planted in a program that uses a third-party library.
+    /// Takes four minutes, and exits with 1 if they are missed.
     Control,
-    /// Runs small inputs of other people, and compares the results with the right ones. Ends with 1
-    /// if one differs.
+    /// Runs small third-party inputs and compares the results with the expected ones. Exits with 1
+    /// if any differ.
     Cases {
-        /// Only those of this topic.
+        /// Run only the cases of this topic.
         #[arg(value_parser = cases::NAMES.to_vec())]
         topic: Option<String>,
-        /// With the debug build.
+        /// Use the debug build.
         #[arg(long)]
         quick: bool,
     },
-    /// Proves the course: its texts, its programs and its hints. Ends with 1 if something is not
-    /// true.
+    /// Tests the course's transcripts, programs and hints. Exits with 1 if a check fails.
     Lessons {
-        /// Only the lesson of this number.
+        /// Test only the lesson with this number.
         lesson: Option<u32>,
-        /// Only this part of it.
+        /// Test only this part of each lesson.
         #[arg(long, value_parser = ["text", "programs", "mistakes"])]
         part: Option<String>,
-        /// With the debug build.
+        /// Use the debug build.
         #[arg(long)]
         quick: bool,
-        /// With this squall, which needs no build then.
+        /// Use this squall binary instead of building one.
         #[arg(long, value_name = "FILE", conflicts_with = "quick")]
         bin: Option<PathBuf>,
-        /// Only a piece of each lesson, as CI does it.
+        /// Run only the subset of checks that CI runs.
         #[arg(long)]
         piece: bool,
     },
-    /// Runs the published challenges of Gossip Glomers with our own nodes. Ends with 1 if one is
-    /// not met.
+    /// Runs the published Gossip Glomers challenges with the built-in nodes. Exits with 1 if one
+    /// fails.
     Challenges {
-        /// Also with the nodes as processes, which takes seven minutes.
+        /// Also run the nodes as processes, which takes seven minutes.
         #[arg(long)]
         real: bool,
-        /// Puts the table into this file, usually docs/maelstrom.md.
+        /// Write the table to this file, usually docs/maelstrom.md.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Measures the figures that are claimed, beside their targets. Ends with 1 if one is short.
+    /// Runs the benchmarks and compares the results with their targets. Exits with 1 if a target is
+    /// missed.
     Scorecard {
-        /// Only the rows of this topic.
+        /// Measure only the rows of this topic.
         topic: Option<String>,
-        /// Only rows that have a quick form, in that form.
+        /// Run scaled-down benchmarks, and skip rows that have none.
         #[arg(long)]
         quick: bool,
-        /// Also writes the table to this file, usually docs/scorecard.md. Rows that are not
-        /// run keep what an earlier commit measured, with that commit.
+        /// Also write the results to this file, usually docs/scorecard.md. Rows that are not
+        /// measured keep their previous result and commit.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
@@ -180,7 +180,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether all is well.
+/// Runs a subcommand and returns whether it succeeded.
 fn run(verb: Verb) -> Result<bool, Error> {
     match verb {
         Verb::Verify => checks::verify(),

@@ -1,5 +1,5 @@
-//! The pieces that rows of the scorecard share: running programs, their wall time and memory,
-//! what `squall` says as JSON, and instruction counts.
+//! Helpers for benchmarks: running programs, measuring their wall time, memory and instruction
+//! counts, and parsing squall's JSON output.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -13,27 +13,27 @@ use serde_json::Value;
 
 use crate::{Error, root};
 
-/// How often the memory of a program is looked at.
+/// The interval at which a program's memory usage is sampled.
 const MEMORY_LOOK_EVERY: Duration = Duration::from_millis(2);
 
-/// A program to be run with nothing on its standard input.
+/// A builder for a child process with an empty standard input.
 #[derive(Debug)]
 pub struct Program {
     command: Command,
     name: String,
 }
 
-/// How a program ended, and what that took.
+/// The output and resource usage of a finished program.
 #[derive(Clone, Debug)]
 pub struct Ran {
-    /// From its start to its end.
+    /// The wall-clock time from start to exit.
     pub wall: Duration,
-    /// The most memory that it had resident, its children not counted. `None` where there is no
-    /// `/proc`, or if it ended before it could be looked at.
+    /// The peak resident memory, excluding child processes. `None` if `/proc` is unavailable or the
+    /// program exited before the first sample.
     pub resident_bytes_max: Option<u64>,
-    /// The most threads that it had, under the same conditions.
+    /// The peak number of threads, or `None` if it could not be sampled.
     pub threads_max: Option<u64>,
-    /// Exit code; `None` if a signal ended it.
+    /// The exit code, or `None` if the program was killed by a signal.
     pub code: Option<i32>,
     /// Standard output.
     pub stdout: String,
@@ -41,8 +41,8 @@ pub struct Ran {
     pub stderr: String,
 }
 
-/// A command in the root of the workspace, without the variables that `cargo xtask` sets for this
-/// program. Build scripts watch them, so a build that inherits them compiles much of it again.
+/// Returns a command that runs in the workspace root, without the variables that Cargo sets for
+/// xtask. Build scripts watch those variables, so inheriting them would trigger large rebuilds.
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
@@ -56,7 +56,7 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
 }
 
 impl Program {
-    /// A program by path or name, in the root of the workspace.
+    /// Creates a builder for the program with this path or name, to be run in the workspace root.
     pub fn new(program: impl AsRef<OsStr>) -> Self {
         let name = program.as_ref().to_string_lossy().into_owned();
         let mut command = command(program);
@@ -64,31 +64,31 @@ impl Program {
         Self { command, name }
     }
 
-    /// With these arguments.
+    /// Appends arguments.
     #[must_use]
     pub fn args<A: AsRef<OsStr>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
         self.command.args(arguments);
         self
     }
 
-    /// In another folder.
+    /// Sets the working directory.
     #[must_use]
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.command.current_dir(folder);
         self
     }
 
-    /// With this in its environment.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, key: &str, value: impl AsRef<OsStr>) -> Self {
         self.command.env(key, value);
         self
     }
 
-    /// Runs it to its end, however that is.
+    /// Runs the program to completion, regardless of its exit status.
     ///
     /// # Errors
-    /// If it can't be started.
+    /// Fails if the program cannot be started.
     pub fn run(mut self) -> Result<Ran, Error> {
         self.command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let failed = |error| Error::Io(self.name.clone(), error);
@@ -109,10 +109,10 @@ impl Program {
         Ok(Ran { wall, resident_bytes_max, threads_max, code, stdout, stderr })
     }
 
-    /// Runs it to a good end.
+    /// Runs the program to completion and requires it to succeed.
     ///
     /// # Errors
-    /// If it can't be started, or its exit code is not 0.
+    /// Fails if the program cannot be started or does not exit with 0.
     pub fn run_well(self) -> Result<Ran, Error> {
         let name = self.name.clone();
         let ran = self.run()?;
@@ -127,34 +127,34 @@ impl Program {
 }
 
 impl Ran {
-    /// Standard output as JSON lines, as `squall --json` writes it.
+    /// Parses standard output as JSON lines, the format of `squall --json`.
     ///
     /// # Errors
-    /// If a line is no JSON.
+    /// Fails if a line is not valid JSON.
     pub fn json_lines(&self) -> Result<Vec<Value>, Error> {
         let lines = self.stdout.lines().filter(|line| !line.trim().is_empty());
         lines
             .map(|line| {
                 let parsed = serde_json::from_str(line);
-                parsed.map_err(|error| Error::Answer(format!("no JSON ({error}): {line}")))
+                parsed.map_err(|error| Error::Answer(format!("invalid JSON ({error}): {line}")))
             })
             .collect()
     }
 }
 
-/// The number at a JSON pointer, for example `/net/servers/msgs-per-op`.
+/// Returns the number at a JSON pointer, such as `/net/servers/msgs-per-op`.
 ///
 /// # Errors
-/// If there is none.
+/// Fails if the value is missing or not a number.
 pub fn number_at(value: &Value, pointer: &str) -> Result<f64, Error> {
     let number = value.pointer(pointer).and_then(Value::as_f64);
-    number.ok_or_else(|| Error::Answer(format!("there is no number at {pointer}")))
+    number.ok_or_else(|| Error::Answer(format!("expected a number at {pointer}")))
 }
 
-/// The results of the newest run kept in the store of a folder.
+/// Returns the results of the latest saved run under `folder`.
 ///
 /// # Errors
-/// If there is none, or it can't be read.
+/// Fails if there is no saved run or its results cannot be read.
 pub fn latest_results(folder: &Path) -> Result<Value, Error> {
     let path = folder.join("store/latest/results.json");
     let text = fs::read(&path).map_err(|error| Error::Io(path.display().to_string(), error))?;
@@ -162,20 +162,20 @@ pub fn latest_results(folder: &Path) -> Result<Value, Error> {
         .map_err(|error| Error::Answer(format!("{}: {error}", path.display())))
 }
 
-/// The middle one of several measurements, and all of them.
+/// A set of measurements and their median.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Median {
-    /// The middle one.
+    /// The median.
     pub value: f64,
-    /// All, ascending.
+    /// All measurements, in ascending order.
     pub all: Vec<f64>,
 }
 
 impl Median {
-    /// Of what was measured; of an even number, the lower of the middle two.
+    /// Computes the median. For an even count, this is the lower of the two middle values.
     ///
     /// # Errors
-    /// If nothing was measured.
+    /// Fails if `all` is empty.
     pub fn of(mut all: Vec<f64>) -> Result<Self, Error> {
         all.sort_by(f64::total_cmp);
         match all.get(all.len().saturating_sub(1) / 2) {
@@ -185,16 +185,16 @@ impl Median {
     }
 }
 
-/// The median wall time, in seconds, of a program that is run so often and ends well.
+/// Runs a program `times` times and returns its median wall time in seconds.
 ///
 /// # Errors
-/// If one run does not end well.
+/// Fails if any run fails.
 pub fn median_wall(times: usize, program: impl Fn() -> Program) -> Result<Median, Error> {
     let walls = (0..times).map(|_| Ok(program().run_well()?.wall.as_secs_f64()));
     Median::of(walls.collect::<Result<_, Error>>()?)
 }
 
-/// How busy the machine was during the last minute: what a figure in wall time is read beside.
+/// Describes the one-minute load average, as context for wall-clock measurements.
 #[must_use]
 pub fn load() -> String {
     let averages = fs::read_to_string("/proc/loadavg").unwrap_or_default();
@@ -204,45 +204,45 @@ pub fn load() -> String {
     format!("load {last_minute} on {cores} cores")
 }
 
-/// The binary as users get it, built if need be.
+/// Builds the release binary if necessary and returns its path.
 ///
 /// # Errors
-/// If it does not build.
+/// Fails if the build fails.
 pub fn squall() -> Result<PathBuf, Error> {
     build(&["--release", "--package", "squall"])
 }
 
-/// The binary as developers get it, built if need be.
+/// Builds the debug binary if necessary and returns its path.
 ///
 /// # Errors
-/// If it does not build.
+/// Fails if the build fails.
 pub fn squall_for_debugging() -> Result<PathBuf, Error> {
     build(&["--package", "squall"])
 }
 
-/// An example of a package, optimised, built if need be.
+/// Builds a package's example in release mode if necessary and returns its path.
 ///
 /// # Errors
-/// If it does not build.
+/// Fails if the build fails.
 pub fn example(package: &str, name: &str) -> Result<PathBuf, Error> {
     build(&["--release", "--package", package, "--example", name])
 }
 
-/// Builds, and says which program came of it.
+/// Runs `cargo build` and returns the path of the resulting executable.
 fn build(what: &[&str]) -> Result<PathBuf, Error> {
     let build = Program::new("cargo").args(["build", "--message-format=json", "--locked"]);
     let built = build.args(what).run_well()?;
     let artifacts = built.json_lines()?;
     let mut binaries = artifacts.iter().filter_map(|line| line.get("executable")?.as_str());
     let binary = binaries.next_back().map(PathBuf::from);
-    binary.ok_or_else(|| Error::Answer("cargo named no binary".into()))
+    binary.ok_or_else(|| Error::Answer("cargo did not report an executable".into()))
 }
 
-/// How many instructions a program runs, by `valgrind`'s callgrind: a figure that a busy machine
-/// does not disturb. `None` where there is no valgrind.
+/// Counts the instructions that a program executes, using callgrind. Unlike time, this count is
+/// unaffected by machine load. Returns `None` if `valgrind` is not installed.
 ///
 /// # Errors
-/// If the program fails under valgrind.
+/// Fails if the program fails under valgrind.
 pub fn instructions(program: &Path, arguments: &[&str]) -> Result<Option<u64>, Error> {
     if Program::new("valgrind").args(["--version"]).run().is_err() {
         return Ok(None);
@@ -253,34 +253,35 @@ pub fn instructions(program: &Path, arguments: &[&str]) -> Result<Option<u64>, E
     let counted = counted.in_folder(scratch.path()).run_well()?;
     match collected(&counted.stderr) {
         Some(count) => Ok(Some(count)),
-        None => Err(Error::Answer("callgrind printed no count".into())),
+        None => Err(Error::Answer("callgrind did not print an instruction count".into())),
     }
 }
 
-/// The count in callgrind's `==1== Collected : 123`.
+/// Extracts the count from a callgrind line such as `==1== Collected : 123`.
 fn collected(report: &str) -> Option<u64> {
     let line = report.lines().rev().find(|line| line.contains("Collected"))?;
     line.rsplit(':').next()?.trim().parse().ok()
 }
 
-/// Where the real histories are: `$HISTORIES_DIR`, else beside the workspace.
+/// Returns the directory of real-world histories: `$HISTORIES_DIR`, or a default location next to
+/// the workspace.
 #[must_use]
 pub fn histories() -> PathBuf {
     let folder = std::env::var_os("HISTORIES_DIR").map(PathBuf::from);
     folder.unwrap_or_else(|| root().join("../shared/data/histories"))
 }
 
-/// A folder of its own, removed at the end.
+/// A temporary directory that is removed on drop.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
 }
 
 impl Scratch {
-    /// An empty folder for this purpose.
+    /// Creates an empty directory whose name includes `purpose`.
     ///
     /// # Errors
-    /// If it can't be made.
+    /// Fails if the directory cannot be created.
     pub fn new(purpose: &str) -> Result<Self, Error> {
         let name = format!("squall-xtask-{purpose}-{}", std::process::id());
         let path = std::env::temp_dir().join(name);
@@ -289,7 +290,7 @@ impl Scratch {
         Ok(Self { path })
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -302,7 +303,8 @@ impl Drop for Scratch {
     }
 }
 
-/// The most memory in bytes, and the most threads, that a process had as long as it could be asked.
+/// Samples a process until it exits, and returns its peak memory in bytes and its peak thread
+/// count.
 fn looked_until(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
     let path = format!("/proc/{process}/status");
     let (mut memory, mut threads) = (None, None);
@@ -327,9 +329,9 @@ mod tests {
 
     #[test]
     fn the_median_is_the_middle_one() {
-        let median = Median::of(vec![3.0, 1.0, 2.0]).expect("there are three");
+        let median = Median::of(vec![3.0, 1.0, 2.0]).expect("the list is not empty");
         assert_eq!(median, Median { value: 2.0, all: vec![1.0, 2.0, 3.0] });
-        let median = Median::of(vec![4.0, 1.0, 3.0, 2.0]).expect("there are four");
+        let median = Median::of(vec![4.0, 1.0, 3.0, 2.0]).expect("the list is not empty");
         assert!((median.value - 2.0).abs() < 1e-9);
         assert!(Median::of(Vec::new()).is_err());
     }
@@ -351,7 +353,7 @@ mod tests {
     #[test]
     fn numbers_are_found_by_pointer() {
         let value = serde_json::json!({"net": {"servers": {"msgs-per-op": 22.5}}});
-        let number = number_at(&value, "/net/servers/msgs-per-op").expect("it is there");
+        let number = number_at(&value, "/net/servers/msgs-per-op").expect("the pointer exists");
         assert!((number - 22.5).abs() < 1e-9);
         assert!(number_at(&value, "/net/all").is_err());
     }

@@ -1,14 +1,14 @@
-//! A bank: a read finds money that was not there before.
+//! Checks a bank history in which a read sees more money than the accounts started with.
 //!
 //! `cargo run -p squall-check --example bank`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::bank;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = bank::check(&history, &bank::Options::default());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,14 @@
-//! A counter: the last read is no sum of what was added.
+//! Checks a counter history whose final read is not a possible sum of the additions.
 //!
 //! `cargo run -p squall-check --example counter`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::counter;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = counter::check(&history, &counter::Options::default());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,14 @@
-//! Echo: a client gets the reply to another request.
+//! Checks an echo history in which a client receives the response to a different request.
 //!
 //! `cargo run -p squall-check --example echo`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::echo;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = echo::check(&history, &echo::Options::default());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

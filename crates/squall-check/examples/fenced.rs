@@ -1,14 +1,15 @@
-//! A lock with tokens: a store accepts a write of a client that has lost the lock.
+//! Checks a lock with fencing tokens, where a store accepts a write from a client that has lost the
+//! lock.
 //!
 //! `cargo run -p squall-check --example fenced`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::{linear, lock};
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = lock::check(&history, lock::Kind::Fenced, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,16 +1,16 @@
-//! A queue: what was enqueued second is dequeued first.
+//! Checks a FIFO queue history in which the second element is dequeued first.
 //!
 //! `cargo run -p squall-check --example fifo`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::linear;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = linear::named("fifo")
-        .expect("a specification")
+        .expect("the specification exists")
         .check(&history, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,14 @@
-//! A counter that only grows: a client reads less than it has added itself.
+//! Checks a grow-only counter history in which a client reads less than it has added itself.
 //!
 //! `cargo run -p squall-check --example g_counter`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::counter;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome =
         counter::check(&history, &counter::Options { is_grow_only: true, is_bounded: false });
     println!("{}", outcome.verdict.as_str());

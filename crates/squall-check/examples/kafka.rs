@@ -1,14 +1,14 @@
-//! A log: a message was acknowledged, and only the one behind it is ever polled.
+//! Checks a log history in which polls skip an acknowledged message and return only the next one.
 //!
 //! `cargo run -p squall-check --example kafka`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::kafka;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = kafka::check(&history, &kafka::Options::default());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,16 +1,16 @@
-//! Texts by key: an append that was acknowledged is missing from a later get.
+//! Checks a key-value history in which an acknowledged append is missing from a later get.
 //!
 //! `cargo run -p squall-check --example kv`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::linear;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = linear::named("kv")
-        .expect("a specification")
+        .expect("the specification exists")
         .check(&history, &linear::Options { is_keyed: true, ..linear::Options::register() });
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

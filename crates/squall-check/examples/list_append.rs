@@ -1,14 +1,15 @@
-//! Transactions on lists: one misses an append that had been acknowledged when it began.
+//! Checks a list-append history in which a transaction misses an append that was acknowledged
+//! before it began.
 //!
 //! `cargo run -p squall-check --example list_append`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::isolation::{self, Options};
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = isolation::list_append(&history, &Options::strict_serializable());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,15 @@
-//! A lock that anybody releases: it is taken twice, and released by nobody.
+//! Checks a lock that any client may release. The lock is acquired twice without a release in
+//! between.
 //!
 //! `cargo run -p squall-check --example mutex`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::{linear, lock};
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = lock::check(&history, lock::Kind::Mutex, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,14 @@
-//! A lock that its holder releases: two clients hold it at once.
+//! Checks a lock that only its holder may release. Two clients hold it at once.
 //!
 //! `cargo run -p squall-check --example owner_mutex`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::{linear, lock};
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = lock::check(&history, lock::Kind::Owner, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,15 @@
-//! A lock that its holder may take twice: another takes it after only one release.
+//! Checks a reentrant lock. Its holder acquires it twice, but another client gets it after only one
+//! release.
 //!
 //! `cargo run -p squall-check --example reentrant`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::{linear, lock};
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = lock::check(&history, lock::Kind::Reentrant, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,15 @@
-//! A register that two clients use: the second reads a value that was replaced before.
+//! Checks a register history with a stale read: the second client reads a value that was already
+//! overwritten.
 //!
 //! `cargo run -p squall-check --example register`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::linear;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = linear::check(&history, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

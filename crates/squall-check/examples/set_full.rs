@@ -1,14 +1,14 @@
-//! A set that everybody reads: an element that was acknowledged is gone.
+//! Checks a set history in which an acknowledged element is lost.
 //!
 //! `cargo run -p squall-check --example set_full`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::set_full;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = set_full::check(&history, &set_full::Options::g_set());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,14 +1,14 @@
-//! Ids: one was given twice.
+//! Checks a history in which the same id is generated twice.
 //!
 //! `cargo run -p squall-check --example unique_ids`
 
-#![expect(clippy::print_stdout, reason = "an example shows what it found")]
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 
 use squall_check::unique_ids;
 use squall_history::jsonl;
 
 fn main() {
-    let history = jsonl::read(HISTORY.as_bytes()).expect("a history").history;
+    let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
     let outcome = unique_ids::check(&history, &unique_ids::Options::default());
     println!("{}", outcome.verdict.as_str());
     for anomaly in &outcome.anomalies {

@@ -1,8 +1,7 @@
-//! Measures a log whose records are synced in batches beside plain `write` and `fdatasync` of the
-//! same bytes, in one run. Prints one JSON object: batches per second of both, and the median
-//! ratio.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Compares a log that syncs its records in batches with plain `write` and `fdatasync` calls for
+//! the same bytes. Prints a JSON object with the batches per second of each and their median ratio.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -18,25 +17,25 @@ const RECORDS: usize = 64;
 const RECORD: [u8; 500] = [7; 500];
 
 fn of_ours(folder: &Path) -> f64 {
-    let mut store = Store::new(FileDevice::open(folder).expect("a folder"));
+    let mut store = Store::new(FileDevice::open(folder).expect("the directory can be created"));
     let begin = Instant::now();
     for _ in 0..BATCHES {
         for _ in 0..RECORDS {
-            store.append("log", 1, 0, &RECORD).expect("there is space");
+            store.append("log", 1, 0, &RECORD).expect("the disk has free space");
         }
         let mark = store.begin_sync();
-        store.end_sync(mark).expect("the disk works");
+        store.end_sync(mark).expect("the sync succeeds");
     }
     f64::from(BATCHES) / begin.elapsed().as_secs_f64()
 }
 
 fn of_files(folder: &Path) -> f64 {
-    fs::create_dir_all(folder).expect("a folder");
-    let mut file = File::create(folder.join("plain")).expect("a file");
+    fs::create_dir_all(folder).expect("the directory can be created");
+    let mut file = File::create(folder.join("plain")).expect("the file can be opened");
     let begin = Instant::now();
     for _ in 0..BATCHES {
-        file.write_all(&RECORD.repeat(RECORDS)).expect("there is space");
-        file.sync_data().expect("the disk works");
+        file.write_all(&RECORD.repeat(RECORDS)).expect("the disk has free space");
+        file.sync_data().expect("the sync succeeds");
     }
     f64::from(BATCHES) / begin.elapsed().as_secs_f64()
 }
@@ -50,7 +49,7 @@ fn main() {
     let folder = std::env::temp_dir().join(format!("squall-append-{}", std::process::id()));
     let pair = |n: usize| {
         let (ours, files) = (folder.join(format!("ours-{n}")), folder.join(format!("files-{n}")));
-        // Who comes first is not always the same.
+        // Alternate which side runs first.
         let late = (n % 2 == 1).then(|| of_files(&files));
         let of_ours = of_ours(&ours);
         (of_ours, late.unwrap_or_else(|| of_files(&files)))

@@ -1,4 +1,4 @@
-//! Draws a kept run again: `cargo run -p squall-view --example draw -- store/latest`.
+//! Redraws the diagrams of a saved run: `cargo run -p squall-view --example draw -- store/latest`.
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -9,7 +9,7 @@ use squall_history::formats::edn;
 use squall_view::{PICTURES, Run};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let folder = PathBuf::from(std::env::args().nth(1).ok_or("which run?")?);
+    let folder = PathBuf::from(std::env::args().nth(1).ok_or("expected the path of a saved run")?);
     let history = edn::read(&fs::read(folder.join("history.edn"))?)?.history;
     let run = Run::read(&history, BufReader::new(File::open(folder.join("trace.jsonl"))?), drop)?;
     for picture in PICTURES {

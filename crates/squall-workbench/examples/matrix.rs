@@ -1,13 +1,9 @@
-//! Every embedded node under every fault that it has to bear: how many seeds did not hold.
+//! Runs every built-in node under each fault that it must tolerate, and counts the failing seeds.
 //!
 //! ```console
-//! cargo run --release -p squall-workbench --example matrix -- [SEEDS] [SEEDS OF THE MIX]
+//! cargo run --release -p squall-workbench --example matrix -- [SEEDS] [COMBINED_SEEDS]
 //! ```
-#![allow(
-    clippy::print_stdout,
-    clippy::print_stderr,
-    reason = "a program that prints what it has found"
-)]
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "the program prints its results")]
 
 use std::error::Error;
 use std::sync::atomic::AtomicBool;
@@ -18,9 +14,9 @@ use squall_workbench::nodes::{Embedded, NODES};
 use squall_workbench::{Settings, Summary, Word, sweep};
 use squall_world::faults::{self, FAULTS, Fault};
 
-/// All of them at a time.
+/// The faults that are also injected in combination.
 const MIX: [&str; 3] = ["partition", "kill", "pause"];
-/// What no node alone can make good: who has lost it must get it from others.
+/// Faults that a node cannot recover from alone, because lost data must come from its peers.
 const CHARGED: [&str; 4] = ["disk-latent", "disk-rot", "disk-misdirect", "disk-meta"];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -35,8 +31,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         mixed,
     ));
     let heads: Vec<_> = columns.iter().map(|(name, ..)| name.as_str()).collect();
-    println!("Seeds that did not hold, of {single} under one fault and {mixed} under the mix.");
-    println!("Idle: so little happened that nothing is claimed.\n");
+    println!("Failing seeds, out of {single} per fault and {mixed} for the combination.");
+    println!("Idle seeds had too little activity for a verdict.\n");
     println!(
         "| workload | node | {} |\n|---|---|{}",
         heads.join(" | "),
@@ -59,8 +55,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("| {} | {} | {} |", node.workload, node.name, cells.join(" | "));
     }
     let seconds = begun.elapsed().as_secs().max(1);
-    println!("\n{seeds} seeds in {seconds} s: {} a second", seeds / seconds);
-    if is_good { Ok(()) } else { Err("not every node held".into()) }
+    println!("\n{seeds} seeds in {seconds} s: {} per second", seeds / seconds);
+    if is_good { Ok(()) } else { Err("at least one node failed".into()) }
 }
 
 fn run(node: &'static Embedded, faults: &[&'static Fault], seeds: u64) -> Result<Summary, String> {

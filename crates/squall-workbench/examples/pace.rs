@@ -1,10 +1,10 @@
-//! How many short and hard runs of Raft one core does in a minute: with all that members claim
-//! compared after every event, and without.
+//! Measures how many short, intense Raft runs one core completes per minute, with and without
+//! cross-checking the members' claims after every event.
 //!
 //! ```console
 //! cargo run --release -p squall-workbench --example pace -- [SEEDS]
 //! ```
-#![allow(clippy::print_stdout, reason = "a program that prints what it has measured")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::error::Error;
 use std::sync::Arc;
@@ -14,12 +14,13 @@ use squall_workbench::nodes::NODES;
 use squall_workbench::{Settings, Word, build, judge, plan};
 use squall_world::faults;
 
-/// As `cargo xtask soak raft` runs them.
+/// The same faults that `cargo xtask soak raft` uses.
 const FAULTS: [&str; 4] = ["partition", "kill", "pause", "disk"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let seeds: u32 = std::env::args().nth(1).map_or(Ok(2_000), |count| count.parse())?;
-    let raft = NODES.iter().find(|node| node.name == "raft").ok_or("there is no such node")?;
+    let raft =
+        NODES.iter().find(|node| node.name == "raft").ok_or("the built-in raft node is missing")?;
     let settings = Settings {
         nodes: (0..3).map(|n| format!("n{n}")).collect(),
         concurrency: 6,
@@ -29,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         fault_interval_ms: 500,
         ..Settings::embedded(raft)
     };
-    // One after the other, so that both meet the same load.
+    // Interleave the two variants, so that both run under the same machine load.
     let mut spent = [0.0; 2];
     for seed in 0..u64::from(seeds) {
         let plan = Arc::new(plan(&settings, seed));

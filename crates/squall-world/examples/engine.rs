@@ -1,9 +1,9 @@
 //! Measures the engine against a bare heap loop that moves the same bytes, in the same run.
 //!
-//! Prints one JSON object: messages per second, and ratios. Five nodes keep a fixed number of
-//! messages under way; every message is encoded, delayed, delivered, decoded and answered.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Prints a JSON object with message rates and ratios. Five nodes keep a fixed number of messages
+//! in flight; each message is encoded, delayed, delivered, decoded and forwarded.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -22,9 +22,9 @@ use squall_world::{
 };
 
 const NODES: u32 = 5;
-/// Messages under way for each node.
+/// The number of messages in flight per node.
 const WINDOW: u64 = 8;
-/// Bytes of a message.
+/// The size of a message in bytes.
 const BYTES: usize = 32;
 
 #[derive(Clone, Debug)]
@@ -59,7 +59,7 @@ impl Wire for Ping {
     }
 
     fn decode(_name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        let malformed = || WireError::Malformed("no ping".to_owned());
+        let malformed = || WireError::Malformed("invalid ping".to_owned());
         match form {
             Form::Binary => {
                 let (head, _) = body.split_first_chunk().ok_or_else(malformed)?;
@@ -77,7 +77,7 @@ impl Wire for Ping {
     }
 }
 
-/// Sends every message on to the next node.
+/// A node that forwards every message to the next node.
 #[derive(Clone)]
 struct Pinger {
     is_json: bool,
@@ -143,7 +143,8 @@ fn plan(latency_us: u64) -> Arc<Plan> {
 fn world(node: &Pinger, latency_us: u64) -> World {
     let plan = plan(latency_us);
     let members: Vec<_> = plan.nodes.iter().map(|name| (name.as_str(), Role::Node)).collect();
-    let mut world = World::new(Arc::clone(&plan), &members, Bounds::WORKBENCH).expect("a plan");
+    let mut world =
+        World::new(Arc::clone(&plan), &members, Bounds::WORKBENCH).expect("the plan is valid");
     let roster = Arc::new(world.roster());
     let ids: Arc<[ActorId]> = (0..NODES).map(ActorId).collect();
     for &me in &*ids {
@@ -171,7 +172,7 @@ fn header() -> Header {
     }
 }
 
-/// Messages per second of wall time, saturated.
+/// Returns the messages per second of wall time under full load.
 fn saturated(is_json: bool, messages: u64, trace: Option<Box<dyn std::io::Write>>) -> f64 {
     let node = Pinger { is_json, window: WINDOW, tick: None };
     let mut world = world(&node, 500);
@@ -216,8 +217,8 @@ impl PartialEq for Bare {
 
 impl Eq for Bare {}
 
-/// The least that an engine has to do: one heap of messages in order of time, each with the same
-/// bytes, encoded when it is sent and decoded when it arrives, delayed by a keyed draw.
+/// The baseline, which does the minimum work of any engine. It keeps messages of the same size in a
+/// heap ordered by time, encodes and decodes each one, and delays it by a random amount.
 fn heap_loop(messages: u64) -> f64 {
     let mut heap: BinaryHeap<Bare> = BinaryHeap::new();
     let mut random = Random::new(1);
@@ -247,7 +248,7 @@ fn heap_loop(messages: u64) -> f64 {
     messages as f64 / begun.elapsed().as_secs_f64()
 }
 
-/// Simulated seconds per second of wall time at one message per node and second.
+/// Returns the simulated seconds per second of wall time, at one message per node per second.
 fn idle(seconds: u64) -> f64 {
     let node = Pinger { is_json: false, window: 0, tick: Some(Duration::from_millis(1)) };
     let mut world = world(&node, 500);
@@ -264,16 +265,16 @@ fn median(mut measure: impl FnMut() -> f64) -> f64 {
 }
 
 fn main() {
-    // For profilers: only one load, so many messages.
+    // For profiling: run a single load with the given number of messages.
     if let [_, load, messages, ..] = &std::env::args().collect::<Vec<_>>()[..] {
-        let messages = messages.parse().expect("a number of messages");
+        let messages = messages.parse().expect("the message count must be a number");
         let sink = || Some(Box::new(std::io::sink()) as Box<dyn std::io::Write>);
         let rate = match load.as_str() {
             "heap" => heap_loop(messages),
             "traced" => saturated(false, messages, sink()),
             "file" => {
-                let path = std::env::args().nth(3).expect("a path");
-                let file = std::fs::File::create(path).expect("a file");
+                let path = std::env::args().nth(3).expect("the file load requires a path");
+                let file = std::fs::File::create(path).expect("the file can be opened");
                 saturated(false, messages, Some(Box::new(file)))
             }
             "json" => saturated(true, messages, None),
@@ -284,7 +285,7 @@ fn main() {
     }
     let is_quick = std::env::args().any(|arg| arg == "--quick");
     let messages = if is_quick { 400_000 } else { 3_000_000 };
-    // Bare loop and engine in turn, so that both see the same weather.
+    // Alternate the baseline and the engine, so that both run under the same machine load.
     let mut pairs: Vec<(f64, f64)> =
         (0..5).map(|_| (heap_loop(messages), saturated(false, messages, None))).collect();
     pairs.sort_by(|a, b| (a.1 / a.0).total_cmp(&(b.1 / b.0)));

@@ -1,12 +1,13 @@
-//! What process nodes cost, with this program itself as the node. The last line is a JSON object.
+//! Measures the overhead of nodes that run as processes, using this program as the node. The last
+//! line of output is a JSON object.
 //!
 //! ```text
 //! cargo run --release -p squall-world --example processes -- routed    messages/s of two nodes
 //! cargo run --release -p squall-world --example processes -- echo      overhead of a run of 1 s
 //! cargo run --release -p squall-world --example processes -- late [N]  lateness at N nodes
 //! ```
-#![allow(clippy::print_stdout, reason = "a program that measures prints figures")]
-#![allow(clippy::disallowed_methods, reason = "a program that measures looks at the clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -30,18 +31,18 @@ fn main() {
         Some("routed") => routed(),
         Some("echo") => echo(),
         Some("late") => late(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25)),
-        _ => println!("routed, echo or late?"),
+        _ => println!("usage: processes routed|echo|late [N]"),
     }
 }
 
-/// Two nodes that throw 256 messages to and fro.
+/// Measures two nodes that pass 256 messages back and forth.
 fn routed() {
     let seconds = 3;
     let report = run(2, 0, Duration::from_secs(seconds), r#"{"type":"go","msg_id":2,"n":256}"#);
     println!("{{\"routed\":{}}}", report.net.servers.recv / seconds);
 }
 
-/// Five nodes, one echo each, a second.
+/// Measures the overhead of a one-second run in which five nodes each handle one echo request.
 fn echo() {
     let begin = Instant::now();
     let body = r#"{"type":"echo","msg_id":2,"echo":"hi"}"#;
@@ -51,7 +52,8 @@ fn echo() {
     println!("{{\"overhead_ms\":{overhead:.3},\"messages\":{messages}}}");
 }
 
-/// Nodes with four messages each on their way for up to 20 ms, beside a bare sleep.
+/// Compares the lateness of deliveries with that of a plain sleep. Each node keeps four messages in
+/// flight, with latencies of up to 20 ms.
 fn late(nodes: usize) {
     let mut slept = Vec::new();
     for _ in 0..200 {
@@ -85,15 +87,15 @@ fn run(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Report {
     let mut world = World::new(plan, &members, Bounds::WORKBENCH).expect("a plan without faults");
     let folder = std::env::temp_dir().join(format!("squall-load-{}", std::process::id()));
     std::fs::create_dir_all(&folder).expect("a directory for temporary files");
-    let trace = File::create(folder.join("trace.jsonl")).expect("a file");
+    let trace = File::create(folder.join("trace.jsonl")).expect("the file can be opened");
     world.record(Box::new(trace), &header());
-    let program = std::env::current_exe().expect("this program");
+    let program = std::env::current_exe().expect("the executable's path is known");
     let mut guard = std::process::Command::new(&program);
     guard.arg("guard");
-    let guard = Guard::spawn(guard).expect("this program runs");
+    let guard = Guard::spawn(guard).expect("the guard process starts");
     let processes = Processes::new(Some(guard), Births::Alone).expect("a thread");
     for (at, name) in names.iter().enumerate() {
-        let actor = ActorId(u32::try_from(at).expect("few nodes"));
+        let actor = ActorId(u32::try_from(at).expect("the node count is small"));
         let place = Place {
             actor,
             name: Arc::from(&**name),
@@ -108,7 +110,7 @@ fn run(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Report {
             seed: 1,
             env: Vec::new(),
         };
-        let log = File::create(folder.join(format!("{name}.log"))).expect("a file");
+        let log = File::create(folder.join(format!("{name}.log"))).expect("the file can be opened");
         world.settle(actor, Box::new(processes.host(spec, place, Box::new(log))));
     }
     world.settle_clients(Box::new(Client { names, limit, ask: ask.to_owned() }));
@@ -156,7 +158,7 @@ fn header() -> Header {
     }
 }
 
-/// Initialises every node, then asks each of them once, and ends after a while.
+/// A client that initializes every node, sends each one request, and stops at the time limit.
 struct Client {
     names: Vec<String>,
     limit: Duration,
@@ -165,7 +167,7 @@ struct Client {
 
 impl Client {
     fn send(&self, to: ActorId, body: &str, at: Moment, out: &mut Outputs) {
-        let id = ActorId(u32::try_from(self.names.len()).expect("few nodes") + 1);
+        let id = ActorId(u32::try_from(self.names.len()).expect("the node count is small") + 1);
         let message = Outgoing {
             to,
             msg_id: Some(1),
@@ -185,7 +187,8 @@ impl Host for Client {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Begin => {
-                let actor = ActorId(u32::try_from(self.names.len()).expect("few nodes") + 1);
+                let actor =
+                    ActorId(u32::try_from(self.names.len()).expect("the node count is small") + 1);
                 out.list.push(Output::Open { actor, name: "c0".into() });
                 out.list.push(Output::Phase(Phase::Main));
                 let limit = u64::try_from(self.limit.as_nanos()).expect("seconds");
@@ -218,7 +221,7 @@ impl Host for Client {
     }
 }
 
-/// A node that does as little as a node can: it throws every message on to the next node.
+/// A minimal node that forwards every message to the next node.
 fn node() -> io::Result<()> {
     let (mut buffer, mut pending, mut out) = (vec![0; 1 << 16], Vec::new(), Vec::new());
     let (mut me, mut next) = (String::new(), String::new());
@@ -264,7 +267,7 @@ fn node() -> io::Result<()> {
     }
 }
 
-/// What follows `mark` up to the next quote or the end.
+/// Returns the text after `mark`, up to the next quote or the end of the string.
 fn cut<'a>(text: &'a str, mark: &str) -> &'a str {
     let rest = text.split_once(mark).map_or("", |(_, rest)| rest);
     rest.split('"').next().unwrap_or_default()

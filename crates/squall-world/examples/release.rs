@@ -1,10 +1,10 @@
-//! Measures what the release rule costs reads: one node on a disk whose sync takes 4 ms, asked
-//! 2,000 times a virtual second by another one, 10 % writes, round trip 1 ms.
+//! Measures the release rule's effect on read latency. One node, whose disk takes 4 ms to sync,
+//! serves 2,000 requests per virtual second from another. Writes make up 10% of them, and the round
+//! trip takes 1 ms.
 //!
-//! Prints one JSON object: the 99th percentile of reads that wait for everything written before
-//! them (`reply`), and of reads that wait for nothing but what they tell (`reply_after`), both in
-//! the same run.
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Prints a JSON object with two p99 latencies from the same run: for reads that wait for all
+//! earlier writes (`reply`), and for reads that wait only for the data they return (`reply_after`).
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,13 +23,13 @@ const SERVER: ActorId = ActorId(0);
 const BETWEEN: Duration = Duration(500_000);
 const SECONDS: u64 = 60;
 
-/// What is asked, and the answer.
+/// A request or its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Word {
     Write,
-    /// To be answered by `reply`.
+    /// A read that is answered with `reply`.
     Read,
-    /// To be answered by `reply_after`, from what is durable.
+    /// A read of durable data that is answered with `reply_after`.
     ReadDurable,
     Ok,
 }
@@ -44,7 +44,7 @@ const WORDS: [(Word, &str); 4] = [
 impl Wire for Word {
     fn name(&self) -> Cow<'static, str> {
         let found = WORDS.iter().find(|(word, _)| word == self);
-        Cow::Borrowed(found.expect("all words are there").1)
+        Cow::Borrowed(found.expect("every variant is in WORDS").1)
     }
 
     fn form(&self) -> Form {
@@ -61,10 +61,10 @@ impl Wire for Word {
     }
 }
 
-/// What each request took, in ns.
+/// The latencies in nanoseconds, by request type.
 type Latencies = Arc<Mutex<BTreeMap<Word, Vec<u64>>>>;
 
-/// The server, and who asks it.
+/// A node that acts as either the server or its client.
 #[derive(Clone)]
 struct Member {
     asked: u64,
@@ -94,7 +94,9 @@ impl Node for Member {
                 ctx.arm(BETWEEN, Ask);
             }
             Input::Message { from, body: Word::Write } => {
-                ctx.disk().put("value", &self.asked.to_le_bytes()).expect("a disk in memory");
+                ctx.disk()
+                    .put("value", &self.asked.to_le_bytes())
+                    .expect("an in-memory disk does not fail");
                 ctx.reply(from, &Word::Ok);
             }
             Input::Message { from, body: Word::Read } => ctx.reply(from, &Word::Ok),
@@ -104,7 +106,7 @@ impl Node for Member {
             }
             Input::Reply { pending: (word, begun), outcome: Outcome::Ok { .. } } => {
                 let took = ctx.now().0 - begun.0;
-                let mut latencies = self.latencies.lock().expect("one thread");
+                let mut latencies = self.latencies.lock().expect("the lock is not poisoned");
                 latencies.entry(word).or_default().push(took);
             }
             _ => {}
@@ -132,7 +134,7 @@ fn main() {
         expect: None,
     });
     let members = [("n0", Role::Node), ("n1", Role::Node)];
-    let mut world = World::new(plan, &members, Bounds::WORKBENCH).expect("a plan");
+    let mut world = World::new(plan, &members, Bounds::WORKBENCH).expect("the plan is valid");
     let (roster, ids) = (Arc::new(world.roster()), Arc::from([SERVER, ActorId(1)]));
     let latencies = Latencies::default();
     for me in [SERVER, ActorId(1)] {
@@ -143,7 +145,7 @@ fn main() {
     }
     world.boot();
     world.run_until(SECONDS * 1_000_000_000);
-    let mut latencies = latencies.lock().expect("one thread");
+    let mut latencies = latencies.lock().expect("the lock is not poisoned");
     let mut p99 = |word| {
         let all: &mut Vec<u64> = latencies.entry(word).or_default();
         all.sort_unstable();

@@ -1,12 +1,12 @@
-//! Measures the beanstalk port beside beanstalkd, in one run: `cycles SQUALL [SECONDS [PART]]`,
-//! with the path of the binary. Needs `beanstalkd`.
+//! Benchmarks the queue's beanstalk port against `beanstalkd`, which must be installed. Usage:
+//! `cycles SQUALL [SECONDS [PART]]`, where `SQUALL` is the path of the binary.
 //!
-//! Prints one JSON object. A cycle is a job of 100 bytes that is put, reserved and deleted. Both
-//! servers sync a job before they say that it is there (`-f 0`); squall also syncs who has it. Then
-//! a million jobs wait on each: how much memory is that, and how much slower is a cycle than beside
-//! a tenth of them?
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Prints one JSON object. A cycle puts, reserves and deletes a 100-byte job. Both servers sync a
+//! job before acknowledging it (`-f 0`), and squall also syncs reservations. The last part fills
+//! each server with a million jobs, and measures their memory and the slowdown compared with
+//! 100,000 jobs.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -19,12 +19,12 @@ use std::time::{Duration, Instant};
 
 const PAIRS: usize = 5;
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Jobs that wait, and how many of them are put together.
+/// The number of waiting jobs, and the batch size used to insert them.
 const MANY: usize = 1_000_000;
 const BATCH: usize = 1_000;
 const BODY: [u8; 100] = [b'x'; 100];
 
-/// Servers that end with their owner.
+/// Server processes that are killed on drop.
 struct Servers {
     children: Vec<Child>,
     address: SocketAddr,
@@ -39,11 +39,11 @@ impl Drop for Servers {
     }
 }
 
-/// Addresses on this machine that nobody uses.
+/// Returns `count` unused local addresses.
 fn addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
-    held.iter().map(|it| it.local_addr().expect("it has one")).collect()
+    held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
 }
 
 fn start(command: &mut Command) -> Child {
@@ -51,9 +51,9 @@ fn start(command: &mut Command) -> Child {
     command.spawn().expect("the server starts")
 }
 
-/// Members of squall. Clients ask the leader.
+/// Starts `count` queue members. Clients connect to the leader.
 fn members(squall: &Path, count: usize, data: &Path) -> Servers {
-    // At one time, or the same port may be given twice.
+    // Reserve all ports at once, or the same port might be returned twice.
     let free = addresses(3 * count);
     let (peers, doors) = free.split_at(count);
     let name = |at: usize| format!("n{at}");
@@ -68,9 +68,9 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
     };
     let children = (0..count).map(child).collect();
     let begin = Instant::now();
-    // The leader answers soonest.
+    // Identify the leader as the member that responds fastest.
     let address = loop {
-        assert!(begin.elapsed() < PATIENCE, "the members do not get ready");
+        assert!(begin.elapsed() < PATIENCE, "timed out waiting for the members to start");
         let took = |at: usize| {
             let address = doors[2 * at + 1];
             let mut client = Client::connect(address)?;
@@ -87,16 +87,16 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
     Servers { children, address }
 }
 
-/// `sync_ms`: so often it syncs; 0: before every answer.
+/// Starts beanstalkd with a sync interval of `sync_ms`; 0 syncs before every response.
 fn beanstalkd(data: &Path, sync_ms: &str) -> Servers {
-    fs::create_dir_all(data).expect("a folder");
+    fs::create_dir_all(data).expect("the directory can be created");
     let address = addresses(1)[0];
     let mut command = Command::new("beanstalkd");
     command.args(["-l", "127.0.0.1", "-p", &address.port().to_string(), "-f", sync_ms, "-b"]);
     let child = start(command.arg(data));
     let begin = Instant::now();
     while TcpStream::connect(address).is_err() {
-        assert!(begin.elapsed() < PATIENCE, "beanstalkd does not get ready");
+        assert!(begin.elapsed() < PATIENCE, "timed out waiting for beanstalkd to start");
         thread::sleep(Duration::from_millis(1));
     }
     Servers { children: vec![child], address }
@@ -112,7 +112,7 @@ impl Client {
         Some(Self(BufReader::new(stream)))
     }
 
-    /// The words of the answer; a body is read and forgotten.
+    /// Sends a request and returns the words of the response line. Any job body is discarded.
     fn ask(&mut self, request: &[u8]) -> Option<Vec<String>> {
         self.0.get_mut().write_all(request).ok()?;
         let mut line = String::new();
@@ -125,7 +125,7 @@ impl Client {
         Some(words)
     }
 
-    /// Puts a job, and does the next one.
+    /// Puts a job, then reserves and deletes the next one.
     fn cycle(&mut self) -> bool {
         let put = [b"put 1 0 60 100\r\n", &BODY[..], b"\r\n"].concat();
         let done = self.ask(&put).filter(|words| words[0] == "INSERTED").and_then(|_| {
@@ -136,15 +136,15 @@ impl Client {
     }
 }
 
-/// Cycles for each second.
+/// Returns the cycles per second.
 fn load(address: SocketAddr, clients: usize, length: Duration) -> f64 {
     let stop = AtomicBool::new(false);
     let count: u32 = thread::scope(|scope| {
         let work = || {
-            let mut client = Client::connect(address).expect("somebody is there");
+            let mut client = Client::connect(address).expect("the server is running");
             let mut count = 0;
             while !stop.load(Ordering::Relaxed) {
-                assert!(client.cycle(), "a cycle has failed");
+                assert!(client.cycle(), "a cycle failed");
                 count += 1;
             }
             count
@@ -157,21 +157,21 @@ fn load(address: SocketAddr, clients: usize, length: Duration) -> f64 {
     f64::from(count) / length.as_secs_f64()
 }
 
-/// Puts so many jobs, in batches.
+/// Puts `count` jobs, in batches.
 fn fill(address: SocketAddr, count: usize) {
     let put = [b"put 1000 0 60 100\r\n", &BODY[..], b"\r\n"].concat();
-    let mut client = Client::connect(address).expect("somebody is there");
+    let mut client = Client::connect(address).expect("the server is running");
     for _ in 0..count / BATCH {
-        client.0.get_mut().write_all(&put.repeat(BATCH)).expect("it is taken");
+        client.0.get_mut().write_all(&put.repeat(BATCH)).expect("the server accepts the batch");
         for _ in 0..BATCH {
             let mut line = String::new();
-            client.0.read_line(&mut line).expect("an answer");
+            client.0.read_line(&mut line).expect("the server responds");
             assert!(line.starts_with("INSERTED"), "{line}");
         }
     }
 }
 
-/// Memory of a process, in bytes.
+/// Returns a process's resident memory in bytes.
 fn memory(child: &Child) -> f64 {
     let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -179,8 +179,8 @@ fn memory(child: &Child) -> f64 {
     kilobytes.unwrap_or(f64::NAN) * 1_024.0
 }
 
-/// With a million waiting jobs: the memory for each, and the rate of cycles as a part of that of a
-/// second server with a tenth of the jobs. They take turns, as the speed of a disk drifts.
+/// Returns the memory per job with a million waiting jobs, and the cycle rate relative to a second
+/// server with a tenth as many. The servers take turns, because disk speed drifts.
 fn crowd([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
     let before = memory(&many.children[0]);
     fill(few.address, MANY / 10);
@@ -190,10 +190,10 @@ fn crowd([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
     ((memory(&many.children[0]) - before) / MANY as f64, rate)
 }
 
-/// Both servers with a million jobs.
+/// Measures both implementations with a million waiting jobs.
 fn crowds(squall: &Path, data: &Path, length: Duration) -> [String; 2] {
     let ours = crowd(["few", "many"].map(|name| members(squall, 1, &data.join(name))), length);
-    // Nobody waits until a million jobs are synced one by one.
+    // Sync only once a second, because syncing a million jobs one by one would take too long.
     let theirs = ["their-few", "their-many"].map(|name| beanstalkd(&data.join(name), "1000"));
     let theirs = crowd(theirs, length);
     let ratio = ours.0 / theirs.0;
@@ -210,7 +210,9 @@ fn median(mut all: Vec<f64>) -> f64 {
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let Some(squall) = args.first() else { return println!("cycles SQUALL [SECONDS [PART]]") };
+    let Some(squall) = args.first() else {
+        return println!("usage: cycles SQUALL [SECONDS [PART]]");
+    };
     let seconds = args.get(1).and_then(|text| text.parse().ok()).unwrap_or(3);
     let data: PathBuf = std::env::temp_dir().join(format!("squall-cycles-{}", std::process::id()));
     let is_asked = |part: &str| args.get(2).is_none_or(|asked| asked == part);

@@ -1,11 +1,11 @@
-//! Measures three members beside Redis with two replicas, in one run: `members SQUALL [SECONDS]`,
-//! with the path of the binary. Needs `redis-server` and `redis-benchmark`.
+//! Benchmarks three members against Redis with two replicas. Usage: `members SQUALL [SECONDS]`,
+//! where `SQUALL` is the path of the binary. Requires `redis-server` and `redis-benchmark`.
 //!
-//! Prints one JSON object. Both keep each write on the disks of two machines before it counts:
-//! members answer then, and Redis is asked with `WAIT 1 0`. Its append-only file is synced always.
-//! `redis-benchmark` cannot wait: for Redis its figure is that of one machine.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Prints one JSON object. A write counts only once it is on two servers' disks. Members guarantee
+//! this before responding, while Redis uses `WAIT 1 0` and syncs its append-only file on every
+//! write. `redis-benchmark` cannot send `WAIT`, so its result for Redis reflects a single server.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod servers;
 
@@ -51,22 +51,22 @@ impl Members<'_> {
             found = self.servers.iter().position(leads);
             found.is_some()
         });
-        found.expect("just found")
+        found.expect("the loop found a leader")
     }
 }
 
-/// SETs for each second, as `redis-benchmark` measures them.
+/// Returns the SET requests per second, as measured by `redis-benchmark`.
 fn benchmark(address: SocketAddr) -> f64 {
     let mut command = Command::new("redis-benchmark");
     command.args(["-p", &address.port().to_string(), "-t", "set", "-n", "50000", "--csv"]);
-    let output = command.output().expect("it is installed");
+    let output = command.output().expect("redis-benchmark is installed");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let set = text.lines().find_map(|line| line.strip_prefix("\"SET\",\""));
     let figure = set.and_then(|rest| rest.split('"').next()?.parse().ok());
-    figure.unwrap_or_else(|| panic!("no figure for SET: {text}"))
+    figure.unwrap_or_else(|| panic!("redis-benchmark printed no result for SET: {text}"))
 }
 
-/// Milliseconds from the end of a leader to the next write.
+/// Returns the milliseconds from killing the leader to the next successful write.
 fn fail_over(members: &mut Members<'_>) -> f64 {
     let leader = members.leader();
     members.servers[leader].kill();
@@ -84,7 +84,7 @@ fn fail_over(members: &mut Members<'_>) -> f64 {
 fn main() -> Result<(), String> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let Some(squall) = args.first() else {
-        println!("members SQUALL [SECONDS]");
+        println!("usage: members SQUALL [SECONDS]");
         return Ok(());
     };
     need_redis()?;

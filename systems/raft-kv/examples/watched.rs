@@ -1,11 +1,11 @@
-//! Measures what a page that looks costs a busy cluster: `watched SQUALL [SECONDS]`, with the path
-//! of the binary.
+//! Measures how much an open cluster page slows down a busy cluster. Usage: `watched SQUALL
+//! [SECONDS]`, where `SQUALL` is the path of the binary.
 //!
-//! Members serve 50 clients by turns alone and while somebody asks their page for news 30 times a
-//! second, as a browser does. Prints one JSON object: `ratio` is the median, over all pairs, of the
-//! writes while somebody looks for each write while nobody does.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! The members serve 50 clients, alternately with and without the page being polled 30 times per
+//! second, as a browser would. Prints one JSON object, in which `ratio` is the median over all
+//! pairs of the write rate with polling divided by the rate without it.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -20,26 +20,26 @@ use squall_raft_kv::client::Client;
 const CLIENTS: usize = 50;
 const PAIRS: usize = 15;
 const PATIENCE: Duration = Duration::from_secs(10);
-/// A page draws 30 pictures a second.
+/// The page draws 30 frames per second.
 const LOOK_EVERY: Duration = Duration::from_millis(33);
 
-/// The cluster, which ends with its owner.
+/// A running cluster that is killed on drop.
 struct Cluster {
     child: Child,
     page: String,
-    /// What the page asks of those who look at it.
+    /// The access key that the page requires.
     key: String,
     clients: Vec<SocketAddr>,
 }
 
 impl Cluster {
-    /// Starts it, and reads from its output where everything is.
+    /// Starts the cluster and parses its addresses from its output.
     fn start(squall: &str, data: &str) -> Self {
         let mut command = Command::new(squall);
         command.args(["run", "raft-kv", "--port", "0", "--page", "0", "--data", data]);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("squall starts");
-        let output = BufReader::new(child.stdout.take().expect("it is piped"));
+        let output = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let (mut page, mut key, mut clients) = (String::new(), String::new(), Vec::new());
         for line in output.lines().map_while(Result::ok) {
             if let Some((address, rest)) = line.split_once("/?key=") {
@@ -57,9 +57,9 @@ impl Cluster {
         Self { child, page, key, clients }
     }
 
-    /// Asks for everything that has happened since there were so many rows. Gives their new number.
+    /// Fetches all rows after the first `rows`, and returns the new total.
     fn look(&self, rows: usize) -> usize {
-        let mut stream = TcpStream::connect(&self.page).expect("the page is there");
+        let mut stream = TcpStream::connect(&self.page).expect("the page accepts connections");
         let Self { page, key, .. } = self;
         let request = format!(
             "GET /rows?rows={rows} HTTP/1.1\r\nhost: {page}\r\nx-squall-key: {key}\r\n\
@@ -67,7 +67,7 @@ impl Cluster {
         );
         let mut answer = String::new();
         let asked = stream.write_all(request.as_bytes());
-        asked.and_then(|()| stream.read_to_string(&mut answer)).expect("an answer");
+        asked.and_then(|()| stream.read_to_string(&mut answer)).expect("the server responds");
         assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
         rows + answer.matches("[\"").count()
     }
@@ -80,18 +80,18 @@ impl Drop for Cluster {
     }
 }
 
-/// Writes a second, and how often somebody has looked meanwhile.
+/// Returns the writes per second and the number of times that the page was polled.
 fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
     let stop = AtomicBool::new(false);
     let is_over = || stop.load(Ordering::Relaxed);
     thread::scope(|scope| {
         let write = |number: usize| {
             let address = cluster.clients[number % cluster.clients.len()];
-            let mut client = Client::connect(address, PATIENCE).expect("somebody is there");
+            let mut client = Client::connect(address, PATIENCE).expect("the server is running");
             let key = format!("key:{number}");
             let mut count = 0_u32;
             while !is_over() {
-                client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("an answer");
+                client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
                 count += 1;
             }
             count
@@ -111,7 +111,7 @@ fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
         thread::sleep(length);
         stop.store(true, Ordering::Relaxed);
         let count: u32 = clients.into_iter().map(|it| it.join().expect("no client fails")).sum();
-        let looks = watcher.join().expect("the page answers");
+        let looks = watcher.join().expect("the page responds");
         (f64::from(count) / length.as_secs_f64(), looks)
     })
 }
@@ -124,7 +124,7 @@ fn median(mut all: Vec<f64>) -> f64 {
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let Some(squall) = args.first() else {
-        println!("watched SQUALL [SECONDS]");
+        println!("usage: watched SQUALL [SECONDS]");
         return;
     };
     let seconds = args.get(1).and_then(|text| text.parse().ok()).unwrap_or(1);
@@ -133,7 +133,7 @@ fn main() {
     let cluster = Cluster::start(squall, &data.display().to_string());
     load(&cluster, true, length);
     let pair = |number: usize| {
-        // Whoever comes second has the warmer machine.
+        // Alternate the order, because the second run benefits from warm caches.
         let first = number.is_multiple_of(2);
         let (one, other) = (load(&cluster, first, length), load(&cluster, !first, length));
         if first { (one, other) } else { (other, one) }

@@ -1,8 +1,8 @@
-//! Two services on one node, as somebody may write them with the library `maelstrom-node`. They are
-//! right but for one thing that happens hardly ever:
+//! Two single-node services, written with the `maelstrom-node` library as a user might write them.
+//! Each has one deliberate, rare bug:
 //!
-//! - `lin-kv`: of 10,000 reads one gets the value from before the last write.
-//! - `broadcast`: one value is acknowledged, and forgotten.
+//! - `lin-kv`: one read in 10,000 returns the value from before the last write.
+//! - `broadcast`: one value is acknowledged but never stored.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -24,7 +24,7 @@ struct Service(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Each key's value, and the one before it.
+    /// Each key's current and previous value.
     keys: HashMap<String, (Value, Value)>,
     reads: u64,
     stale_reads: u64,
@@ -37,7 +37,7 @@ impl State {
             return error(20, "key does not exist");
         };
         self.reads += 1;
-        // Not before there is something to be wrong about.
+        // A stale read is only possible once the key has a previous value.
         let is_stale = self.reads / STALE_EVERY > self.stale_reads && before != value;
         self.stale_reads += u64::from(is_stale);
         json!({ "type": "read_ok", "value": if is_stale { before } else { value } })
@@ -70,7 +70,7 @@ impl Node for Service {
         let field = |name: &str| request.body.extra.get(name).cloned().unwrap_or_default();
         let key = field("key").to_string();
         let answer = {
-            let mut state = self.0.lock().expect("nobody panics");
+            let mut state = self.0.lock().expect("the lock is not poisoned");
             match request.get_type() {
                 "read" if request.body.extra.contains_key("key") => state.read(&key),
                 "read" => json!({ "type": "read_ok", "messages": state.messages }),

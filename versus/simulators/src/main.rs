@@ -1,5 +1,5 @@
-//! The same loads in the World of squall, on turmoil and on madsim: see the README.
-#![allow(clippy::print_stdout, reason = "a program that prints what it has measured")]
+//! Runs the same loads on squall's World, turmoil and madsim. See the README for details.
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod on_madsim;
 mod on_squall;
@@ -10,23 +10,23 @@ use std::time::Duration;
 
 use cpu_time::ProcessTime;
 
-/// From one node to another.
+/// The one-way latency between nodes.
 const LATENCY: Duration = Duration::from_millis(1);
-/// Between two heartbeats of a node.
+/// The interval between a node's heartbeats.
 const PERIOD: Duration = Duration::from_secs(1);
-/// Nodes that send heartbeats.
+/// The number of nodes that send heartbeats.
 const CLUSTER: u8 = 5;
-/// Requests and answers in one measurement.
+/// The total number of requests and responses per measurement.
 const MESSAGES: u64 = 512_000;
-/// Measurements of each load on each simulator.
+/// The number of measurements of each load on each simulator.
 const ROUNDS: usize = 7;
 
-/// Warms a simulation up, and measures it.
+/// A function that warms up a simulation and then measures its rate.
 type Measure = fn() -> f64;
 
 struct Load {
     name: &'static str,
-    /// squall comes first.
+    /// The benchmark for each simulator, with squall first.
     simulators: [(&'static str, Measure); 3],
 }
 
@@ -39,7 +39,7 @@ const LOADS: [Load; 3] = [
             ("madsim", || on_madsim::ping(1)),
         ],
     },
-    // A socket of turmoil holds no more than 64 datagrams.
+    // A turmoil socket buffers at most 64 datagrams.
     Load {
         name: "ping-64",
         simulators: [
@@ -59,8 +59,8 @@ const LOADS: [Load; 3] = [
 ];
 
 impl Load {
-    /// The round with the median ratio, as a member of a JSON object. The ratio is what squall does
-    /// for each one that the best of the others does.
+    /// Formats the round with the median ratio as a member of a JSON object. The ratio is squall's
+    /// rate divided by that of the fastest other simulator.
     fn compare(&self) -> String {
         let round = |_| {
             let rates = self.simulators.map(|(_, measure)| measure());
@@ -75,24 +75,24 @@ impl Load {
     }
 }
 
-/// How much of something happens in a second of processor time.
+/// Runs `work` and returns `count` divided by its CPU time in seconds.
 fn rate(count: u64, work: impl FnOnce()) -> f64 {
     let begun = ProcessTime::now();
     work();
     count as f64 / begun.elapsed().as_secs_f64()
 }
 
-/// Bytes of a message.
+/// The size of a message in bytes.
 const BYTES: usize = 32;
 
-/// A message that carries this number.
+/// Encodes a number as a message.
 fn encode(number: u64) -> [u8; BYTES] {
     let mut bytes = [7; BYTES];
     bytes[..8].copy_from_slice(&number.to_le_bytes());
     bytes
 }
 
-/// The number that a message carries.
+/// Decodes the number in a message.
 fn decode(bytes: &[u8]) -> Option<u64> {
     bytes.first_chunk().map(|head| u64::from_le_bytes(*head))
 }
@@ -100,7 +100,10 @@ fn decode(bytes: &[u8]) -> Option<u64> {
 /// Panics unless each node has received a heartbeat every second, give or take one.
 fn check_heartbeats(received: u64, seconds: u64) {
     let expected = u64::from(CLUSTER) * seconds;
-    assert!(received.abs_diff(expected) <= u64::from(CLUSTER), "{received} of {expected}");
+    assert!(
+        received.abs_diff(expected) <= u64::from(CLUSTER),
+        "received {received} heartbeats, expected {expected}"
+    );
 }
 
 fn main() -> ExitCode {

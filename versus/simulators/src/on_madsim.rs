@@ -1,4 +1,5 @@
-//! Nodes on madsim, over TCP: its datagrams cost more, and take 1 ms longer at each end.
+//! The loads on madsim. They use TCP, because its datagrams are more expensive and add 1 ms at each
+//! end.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -13,12 +14,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, Result};
 
 use super::{BYTES, CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
 
-/// Simulated in one measurement of `idle`.
+/// The simulated seconds per measurement of `idle`.
 const SECONDS: u64 = 50_000;
 
 fn runtime() -> Runtime {
     let mut config = Config::default();
-    // It wants a range.
+    // madsim requires a non-empty range.
     config.net.send_latency = LATENCY..LATENCY + Duration::from_nanos(1);
     Runtime::with_seed_and_config(1, config)
 }
@@ -30,7 +31,7 @@ const fn address(node: u8) -> SocketAddr {
 fn node(runtime: &Runtime, number: u8) -> (NodeHandle, TcpListener) {
     let node = runtime.create_node().ip(address(number).ip()).build();
     let bound = node.spawn(TcpListener::bind(address(number)));
-    let listener = runtime.block_on(bound).expect("it ends").expect("a free port");
+    let listener = runtime.block_on(bound).expect("the task completes").expect("a free port");
     (node, listener)
 }
 
@@ -42,10 +43,10 @@ async fn send(stream: &mut TcpStream, number: u64) -> Result<()> {
 async fn receive(stream: &mut TcpStream) -> Result<u64> {
     let mut bytes = [0; BYTES];
     stream.read_exact(&mut bytes).await?;
-    Ok(decode(&bytes).expect("a whole message"))
+    Ok(decode(&bytes).expect("the message is complete"))
 }
 
-/// Sends a number and waits for the next one, so many times.
+/// Sends a number and waits for its successor, `times` times.
 async fn ask(times: u64) -> Result<()> {
     let mut stream = TcpStream::connect(address(1)).await?;
     let mut number = 0;
@@ -53,11 +54,11 @@ async fn ask(times: u64) -> Result<()> {
         send(&mut stream, number).await?;
         number = receive(&mut stream).await? + 1;
     }
-    assert_eq!(number, 2 * times, "each request has its answer");
+    assert_eq!(number, 2 * times, "every request gets a response");
     Ok(())
 }
 
-/// Sends back the next number, until the other side leaves.
+/// Responds to each number with its successor until the peer disconnects.
 async fn answer(mut stream: TcpStream) -> Result<()> {
     loop {
         let number = receive(&mut stream).await?;
@@ -65,7 +66,7 @@ async fn answer(mut stream: TcpStream) -> Result<()> {
     }
 }
 
-/// Messages per second. Each request under way has a connection of its own.
+/// Returns the messages per second. Each request in flight uses its own connection.
 pub(crate) fn ping(window: u64) -> f64 {
     let runtime = runtime();
     let (asks, _) = node(&runtime, 0);
@@ -80,7 +81,7 @@ pub(crate) fn ping(window: u64) -> f64 {
         let tasks: Vec<_> = (0..window).map(|_| asks.spawn(ask(times))).collect();
         runtime.block_on(async {
             for task in tasks {
-                task.await.expect("it ends").expect("a connection");
+                task.await.expect("the task completes").expect("the connection stays open");
             }
         });
     };
@@ -88,7 +89,7 @@ pub(crate) fn ping(window: u64) -> f64 {
     rate(MESSAGES, || run(MESSAGES))
 }
 
-/// Simulated seconds per second.
+/// Returns the simulated seconds per CPU second.
 pub(crate) fn idle() -> f64 {
     let received = Arc::new(AtomicU64::new(0));
     let runtime = runtime();
@@ -96,7 +97,7 @@ pub(crate) fn idle() -> f64 {
     for (me, (node, listener)) in (0..).zip(nodes) {
         let received = Arc::clone(&received);
         node.spawn(async move {
-            let (mut stream, _) = listener.accept().await.expect("a neighbour");
+            let (mut stream, _) = listener.accept().await.expect("the neighbor connects");
             while receive(&mut stream).await.is_ok() {
                 received.fetch_add(1, Ordering::Relaxed);
             }

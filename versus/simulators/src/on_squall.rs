@@ -1,4 +1,4 @@
-//! Nodes on squall's World.
+//! The loads on squall's World.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use squall_world::{
 
 use super::{CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
 
-/// Simulated in one measurement of `idle`.
+/// The simulated seconds per measurement of `idle`.
 const SECONDS: u64 = 200_000;
 
 struct Number(u64);
@@ -33,11 +33,11 @@ impl Wire for Number {
     }
 
     fn decode(_name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
-        decode(body).map(Self).ok_or_else(|| WireError::Malformed("no number".to_owned()))
+        decode(body).map(Self).ok_or_else(|| WireError::Malformed("expected a number".to_owned()))
     }
 }
 
-/// The first node asks, and both send back the next number.
+/// A node that responds to each number with its successor. The first node starts the exchange.
 struct Pinger {
     window: u64,
 }
@@ -93,7 +93,7 @@ impl Node for Idler {
 }
 
 fn plan(nodes: u32) -> Arc<Plan> {
-    let latency_us = u64::try_from(LATENCY.as_micros()).expect("a short time");
+    let latency_us = u64::try_from(LATENCY.as_micros()).expect("the latency fits in a u64");
     Arc::new(Plan {
         format: "squall-plan".to_owned(),
         v: 1,
@@ -114,14 +114,15 @@ fn plan(nodes: u32) -> Arc<Plan> {
     })
 }
 
-/// A World whose nodes have started.
+/// Builds a World and starts its nodes.
 fn world<N: Node + Send + 'static>(
     nodes: u32,
     new: impl Fn() -> N + Send + Sync + 'static,
 ) -> World {
     let plan = plan(nodes);
     let members: Vec<_> = plan.nodes.iter().map(|name| (name.as_str(), Role::Node)).collect();
-    let mut world = World::new(Arc::clone(&plan), &members, Bounds::WORKBENCH).expect("a plan");
+    let mut world =
+        World::new(Arc::clone(&plan), &members, Bounds::WORKBENCH).expect("the plan is valid");
     let roster = Arc::new(world.roster());
     let ids: Arc<[ActorId]> = (0..nodes).map(ActorId).collect();
     let new = Arc::new(new);
@@ -134,10 +135,10 @@ fn world<N: Node + Send + 'static>(
     world
 }
 
-/// Messages per second.
+/// Returns the messages per second.
 pub(crate) fn ping(window: u64) -> f64 {
     let mut world = world(2, move || Pinger { window });
-    // Nothing happens but deliveries.
+    // Every event is a message delivery.
     let mut run = |messages| {
         let before = world.events();
         while world.events() - before < messages {
@@ -148,7 +149,7 @@ pub(crate) fn ping(window: u64) -> f64 {
     rate(MESSAGES, || run(MESSAGES))
 }
 
-/// Simulated seconds per second.
+/// Returns the simulated seconds per CPU second.
 pub(crate) fn idle() -> f64 {
     let received = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&received);

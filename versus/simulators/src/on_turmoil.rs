@@ -1,4 +1,4 @@
-//! Nodes on turmoil.
+//! The loads on turmoil.
 
 use std::cell::Cell;
 use std::net::Ipv4Addr;
@@ -12,7 +12,7 @@ use turmoil::{Builder, Sim};
 use super::{BYTES, CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
 
 const PORT: u16 = 1;
-/// Simulated in one measurement of `idle`.
+/// The simulated seconds per measurement of `idle`.
 const SECONDS: u64 = 40;
 
 fn simulation<'a>() -> Sim<'a> {
@@ -28,18 +28,18 @@ async fn socket() -> UdpSocket {
     UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).await.expect("a free port")
 }
 
-/// Sends back the next number, for ever.
+/// Responds to each number with its successor, forever.
 async fn answer(socket: &UdpSocket, received: &Cell<u64>) -> turmoil::Result {
     let mut bytes = [0; BYTES];
     loop {
         let (_, from) = socket.recv_from(&mut bytes).await?;
         received.set(received.get() + 1);
-        let number = decode(&bytes).expect("a whole message");
+        let number = decode(&bytes).expect("the message is complete");
         socket.send_to(&encode(number + 1), from).await?;
     }
 }
 
-/// Messages per second.
+/// Returns the messages per second.
 pub(crate) fn ping(window: u64) -> f64 {
     let received = Rc::new(Cell::new(0));
     let mut simulation = simulation();
@@ -62,14 +62,14 @@ pub(crate) fn ping(window: u64) -> f64 {
     });
     let mut run_until = |count| {
         while received.get() < count {
-            simulation.step().expect("nobody fails");
+            simulation.step().expect("no host fails");
         }
     };
     run_until(MESSAGES / 8);
     rate(MESSAGES, || run_until(MESSAGES / 8 + MESSAGES))
 }
 
-/// Simulated seconds per second.
+/// Returns the simulated seconds per CPU second.
 pub(crate) fn idle() -> f64 {
     let received = Rc::new(Cell::new(0));
     let mut simulation = simulation();
@@ -98,7 +98,7 @@ pub(crate) fn idle() -> f64 {
     }
     let mut run_until = |seconds| {
         while simulation.elapsed() < Duration::from_secs(seconds) {
-            simulation.step().expect("nobody fails");
+            simulation.step().expect("no host fails");
         }
     };
     run_until(SECONDS / 8);

@@ -1,4 +1,4 @@
-//! A member of squall's, run by the driver that runs every node.
+//! A squall Raft member, run by the standard node driver.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use squall_raft::{Config, Index, Kind, Members, Message, Raft, Timer};
 
 use super::{COMMAND, MEMBERS, Member};
 
-/// What a member hears: another one, or its client.
+/// An input message, from either another member or the client.
 #[derive(Clone)]
 enum Word {
     Member(Message),
     Propose(usize),
 }
 
-/// Nobody else sends this, so that no name of it travels.
+/// The name of the client's message, which no Raft message uses.
 const PROPOSE: &str = "propose";
 
 impl From<Message> for Word {
@@ -51,12 +51,13 @@ impl Wire for Word {
         if name != PROPOSE {
             return Message::decode(name, form, body).map(Self::Member);
         }
-        let count = body.try_into().map_err(|_| WireError::Malformed("no count".into()))?;
+        let count =
+            body.try_into().map_err(|_| WireError::Malformed("invalid proposal count".into()))?;
         Ok(Self::Propose(usize::from_le_bytes(count)))
     }
 }
 
-/// A state machine that counts.
+/// A state machine that counts the applied commands.
 struct Counter {
     raft: Option<Raft>,
     upto: Index,
@@ -67,7 +68,9 @@ impl Counter {
     fn apply(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(raft) = &mut self.raft else { return };
         while self.upto < raft.commit() {
-            let entries = raft.entries(ctx, self.upto.next(), 1 << 20).expect("they are there");
+            let entries = raft
+                .entries(ctx, self.upto.next(), 1 << 20)
+                .expect("committed entries are readable");
             for entry in entries {
                 self.upto = entry.id.index;
                 self.applied += usize::from(entry.kind == Kind::Command);
@@ -87,7 +90,7 @@ impl Node for Counter {
             let everybody: Vec<_> = ctx.members().to_vec();
             let (me, members) = (ctx.me(), Members::voting(&everybody));
             let raft = Raft::open(ctx, me, Config::usual(), &members);
-            self.raft = Some(raft.expect("an empty disk"));
+            self.raft = Some(raft.expect("an empty disk can be opened"));
             return;
         };
         match input {
@@ -96,7 +99,7 @@ impl Node for Counter {
             }
             Input::Message { body: Word::Propose(count), .. } => {
                 for _ in 0..count {
-                    raft.propose(ctx, &COMMAND).expect("it leads");
+                    raft.propose(ctx, &COMMAND).expect("this member is the leader");
                 }
             }
             Input::Timer(timer) => raft.step(ctx, squall_raft::Input::Timer(timer)),
@@ -107,8 +110,8 @@ impl Node for Counter {
     }
 }
 
-/// No disk. A member has its newest entries at hand, as the other one has all of them in its
-/// `MemStorage`, and never reads them here.
+/// A disk that discards all writes. It is never read, because a member caches its newest entries in
+/// memory, much as the `raft` crate keeps all of them in `MemStorage`.
 #[derive(Default)]
 struct Nothing {
     records: u64,
@@ -129,11 +132,11 @@ impl Disk for Nothing {
     }
 
     fn truncate_from(&mut self, _: &str, _: u64) -> Result<(), DiskError> {
-        unreachable!("there is one leader")
+        unreachable!("the leader never changes")
     }
 
     fn compact(&mut self, _: &str, index: u64) -> Result<(), DiskError> {
-        assert_eq!(index, 0, "nobody takes a snapshot");
+        assert_eq!(index, 0, "no member takes a snapshot");
         Ok(())
     }
 
@@ -148,7 +151,7 @@ impl Disk for Nothing {
         _: u64,
         _: &mut dyn FnMut(Record<'_>),
     ) -> Result<u64, DiskError> {
-        unreachable!("nobody is late")
+        unreachable!("no follower falls behind")
     }
 
     fn is_dirty(&self) -> bool {
@@ -173,11 +176,11 @@ impl Seat {
         self.driver.step(at, input, &mut self.disk, &mut self.fx);
     }
 
-    /// The timer whose name begins so is due.
+    /// Fires the timer whose name starts with `name`.
     fn ring(&mut self, name: &str) {
         self.now.0 += 10_000_000_000;
         let timer = self.timers.iter().rposition(|(armed, _)| armed.starts_with(name));
-        let (_, token) = self.timers.remove(timer.expect("it is armed"));
+        let (_, token) = self.timers.remove(timer.expect("the timer is armed"));
         self.step(DriverInput::Timer(token));
     }
 }
@@ -186,7 +189,7 @@ impl Member for Seat {
     type Letter = Outgoing;
 
     fn new(me: usize) -> Self {
-        let id = |me: usize| ActorId(u32::try_from(me).expect("one of three"));
+        let id = |me: usize| ActorId(u32::try_from(me).expect("there are only three members"));
         let mut roster = Roster::new();
         for me in 0..MEMBERS {
             roster.add(&format!("n{me}"));
@@ -212,7 +215,8 @@ impl Member for Seat {
     }
 
     fn beat(&mut self) {
-        // Entries that were sent since the last beat stand for the first.
+        // The first heartbeat is suppressed if entries were sent since the last one, so fire the
+        // timer twice.
         self.fx.observing = true;
         self.ring("Beat");
         self.finish(&mut Vec::new());
@@ -220,7 +224,7 @@ impl Member for Seat {
     }
 
     fn propose(&mut self, count: usize) {
-        // The timers of the leader have told their names, and nobody watches a group at work.
+        // The leader's timer names are known by now, so turn off observation, as in production.
         self.fx.observing = false;
         let arrival = Arrival {
             from: ActorId(MEMBERS as u32),
@@ -235,7 +239,7 @@ impl Member for Seat {
 
     fn hear(&mut self, from: usize, letter: &Outgoing) {
         let arrival = Arrival {
-            from: ActorId(u32::try_from(from).expect("one of three")),
+            from: ActorId(u32::try_from(from).expect("there are only three members")),
             msg_id: None,
             in_reply_to: None,
             name: &letter.name,
@@ -259,7 +263,7 @@ impl Member for Seat {
                     _ => {}
                 }
             }
-            // Nothing is slower than memory.
+            // There is no real disk, so syncs complete immediately.
             if let Some(upto) = synced {
                 self.step(DriverInput::Synced(upto));
                 self.driver.flush(&mut self.fx);

@@ -1,4 +1,4 @@
-//! A member of TiKV's.
+//! A member built on TiKV's `raft` crate.
 
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, Message, MessageType};
@@ -13,7 +13,7 @@ pub(super) struct Seat {
     applied: usize,
 }
 
-/// Its members are numbered from 1.
+/// The `raft` crate numbers members from 1.
 const fn id(me: usize) -> u64 {
     me as u64 + 1
 }
@@ -44,12 +44,12 @@ impl Member for Seat {
             ..Config::default()
         };
         let logger = Logger::root(Discard, o!());
-        let raft = RawNode::new(&config, storage, &logger).expect("a sound configuration");
+        let raft = RawNode::new(&config, storage, &logger).expect("the configuration is valid");
         Self { raft, applied: 0 }
     }
 
     fn stand(&mut self) {
-        self.raft.campaign().expect("it may stand");
+        self.raft.campaign().expect("a voter can campaign");
     }
 
     fn beat(&mut self) {
@@ -61,19 +61,19 @@ impl Member for Seat {
         let mut message = Message { from: self.raft.raft.id, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.set_entries((0..count).map(|_| entry()).collect());
-        self.raft.step(message).expect("it leads");
+        self.raft.step(message).expect("this member is the leader");
     }
 
     fn hear(&mut self, _from: usize, letter: &Vec<u8>) {
-        let message = Message::parse_from_bytes(letter).expect("as it was written");
-        self.raft.step(message).expect("a message of a member");
+        let message = Message::parse_from_bytes(letter).expect("a peer encoded the message");
+        self.raft.step(message).expect("the message is from a member");
     }
 
     fn finish(&mut self, out: &mut Vec<(usize, Vec<u8>)>) {
         let mut send = |messages: Vec<Message>| {
             for message in messages {
-                let to = usize::try_from(message.to - 1).expect("one of three");
-                out.push((to, message.write_to_bytes().expect("it can be written")));
+                let to = usize::try_from(message.to - 1).expect("there are only three members");
+                out.push((to, message.write_to_bytes().expect("the message can be encoded")));
             }
         };
         while self.raft.has_ready() {
@@ -83,7 +83,7 @@ impl Member for Seat {
             self.apply(&committed);
             let storage = self.raft.store().clone();
             if !ready.entries().is_empty() {
-                storage.wl().append(ready.entries()).expect("no gaps");
+                storage.wl().append(ready.entries()).expect("the entries are contiguous");
             }
             if let Some(state) = ready.hs() {
                 storage.wl().set_hardstate(state.clone());

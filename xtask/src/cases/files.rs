@@ -1,10 +1,10 @@
-//! Files for `squall check`.
+//! Cases for `squall check`, one history file each.
 
 use super::Case;
 
 const HELD: &[i32] = &[0];
 const BROKEN: &[i32] = &[1];
-/// The file does not say what it is of: `--model` does.
+/// The exit code when the model cannot be inferred from the file and `--model` is required.
 const ASKS: &[i32] = &[65];
 
 const fn held(line: &'static str) -> Case {

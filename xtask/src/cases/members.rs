@@ -1,5 +1,5 @@
-//! Stories of members of `raft-kv`: scripts that start them, disturb them, and print what clients
-//! saw.
+//! Cases for `raft-kv`: scripts that start members, inject faults and print the responses that
+//! clients received.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -11,9 +11,9 @@ use super::{Case, Place};
 use crate::Error;
 use crate::measure::{Program, Ran};
 
-/// How long one member may take to answer.
+/// How long to wait for a member to start accepting connections.
 const START_MAX: Duration = Duration::from_secs(20);
-/// And how often it is asked.
+/// The interval between connection attempts while a member starts.
 const START_LOOK: Duration = Duration::from_millis(50);
 
 const fn script(
@@ -24,7 +24,7 @@ const fn script(
     Case { line, codes: &[0], says, never }
 }
 
-/// `PORT` stands for that of a member that runs meanwhile.
+/// `PORT` is replaced with the port of a member that runs for the duration of the script.
 pub(super) const CASES: &[Case] = &[
     script("failed_sync.sh 21811", &["3rd life: GET a: one", "GET c: three"], &[]),
     script("typo.py 60", &["GET"], &["timed out", "TimeoutError"]),
@@ -39,7 +39,7 @@ pub(super) const CASES: &[Case] = &[
     script("pause.py", &["FAULTS: 0", "hung []"], &[]),
 ];
 
-/// Runs a script in a copy of its folder, as some write beside themselves.
+/// Runs a script in a copy of its directory, because some scripts write files there.
 pub(super) fn run(place: &Place, case: &Case) -> Result<Ran, Error> {
     let folder = copied(&place.cases.join("raft-kv"), place.path())?;
     let port = free_port()?;
@@ -48,12 +48,13 @@ pub(super) fn run(place: &Place, case: &Case) -> Result<Ran, Error> {
         false => None,
     };
     let line = case.line.replace("PORT", &port.to_string());
-    // `-P`: one script has the name of the library that it uses.
+    // `-P` keeps the script's directory off the import path, because one script has the same name
+    // as a library that it imports.
     let line = match line.split(' ').next().is_some_and(|script| script.ends_with(".py")) {
         true => format!("python3 -P {line}"),
         false => format!("bash {line}"),
     };
-    // A disk that can be filled, gone with the namespace of the script.
+    // Mount a small disk that the script can fill. It disappears with the mount namespace.
     let program = match case.line.starts_with("full") {
         true => Program::new("unshare")
             .args(["--mount", "sh", "-c"])
@@ -65,8 +66,8 @@ pub(super) fn run(place: &Place, case: &Case) -> Result<Ran, Error> {
     ran
 }
 
-/// Puts calls into one line that strace has written in two, as it does when another thread calls
-/// meanwhile. The script that reads them knows whole lines only.
+/// A shell script that rejoins system calls that strace split over two lines because another thread
+/// interleaved. The test script can only parse calls on a single line.
 const JOIN_CALLS: &str = r#"
 for file in t1 t2; do
   awk '/ <unfinished \.\.\.>$/ { sub(/ *<unfinished \.\.\.>$/, ""); begun[$1] = $0; next }
@@ -76,7 +77,7 @@ for file in t1 t2; do
 done
 "#;
 
-/// A fresh copy of the scripts, with the library that lets syncs fail.
+/// Makes a fresh copy of the scripts and builds the library that makes syncs fail.
 fn copied(from: &Path, scratch: &Path) -> Result<PathBuf, Error> {
     let folder = scratch.join("raft-kv");
     let (from, to) = (from.display(), folder.display());
@@ -91,10 +92,10 @@ fn copied(from: &Path, scratch: &Path) -> Result<PathBuf, Error> {
 
 fn free_port() -> Result<u16, Error> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).and_then(|it| it.local_addr());
-    listener.map(|it| it.port()).map_err(|error| Error::Io("a port of this machine".into(), error))
+    listener.map(|it| it.port()).map_err(|error| Error::Io("cannot find a free port".into(), error))
 }
 
-/// A cluster of one member, which ends with this value.
+/// A single-member cluster that is stopped on drop.
 struct Running(Child);
 
 impl Running {
@@ -107,7 +108,9 @@ impl Running {
         let (running, begin) = (Self(child), Instant::now());
         while TcpStream::connect(SocketAddr::from(([127, 0, 0, 1], port))).is_err() {
             if begin.elapsed() > START_MAX {
-                return Err(Error::Program("squall run raft-kv does not answer".into()));
+                return Err(Error::Program(
+                    "timed out waiting for squall run raft-kv to start".into(),
+                ));
             }
             thread::sleep(START_LOOK);
         }
@@ -117,7 +120,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It ends its members when it is asked to.
+        // On SIGTERM, `squall run` also stops its members.
         drop(Command::new("kill").arg(self.0.id().to_string()).status());
         drop(self.0.wait());
     }

@@ -1,7 +1,8 @@
-//! Small inputs that stand for whole kinds, each with the result that is right for it: files for
-//! `squall check`, programs for `squall test`, and stories of members of `raft-kv`.
+//! Regression cases: small, representative inputs with their expected results. They include
+//! histories for `squall check`, programs for `squall test` and scripts for `raft-kv` members.
 //!
-//! They lie beside the repository, as the real histories do. `$CASES_DIR` names another folder.
+//! Like the real-world histories, the inputs are stored outside the repository. Set `$CASES_DIR` to
+//! override their location.
 
 mod files;
 mod members;
@@ -12,21 +13,20 @@ use std::path::{Path, PathBuf};
 use crate::measure::{Program, Ran, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say};
 
-/// One command, and what must come of it.
+/// A command and its expected result.
 #[derive(Debug)]
 struct Case {
-    /// What is typed after `squall`, or the script of members. `{}` stands for the folder of the
-    /// cases.
+    /// The arguments to `squall`, or the script to run. `{}` is replaced with the cases directory.
     line: &'static str,
-    /// Exit codes that are right.
+    /// The acceptable exit codes.
     codes: &'static [i32],
-    /// What the output has to contain, each in one of these spellings, divided by `|`.
+    /// Strings that the output must contain. `|` separates alternatives.
     says: &'static [&'static str],
-    /// What it must not contain.
+    /// Strings that the output must not contain.
     never: &'static [&'static str],
 }
 
-/// A topic of the command line.
+/// A group of cases that can be selected on the command line.
 struct Topic {
     name: &'static str,
     cases: &'static [Case],
@@ -40,10 +40,10 @@ const TOPICS: &[Topic] = &[
     Topic { name: "raft-kv", cases: members::CASES, run: members::run },
 ];
 
-/// Names of the topics, for the command line.
+/// The topic names that the command line accepts.
 pub const NAMES: &[&str] = &["check", "nodes", "new", "raft-kv"];
 
-/// Where a case runs.
+/// The binary and directories that the cases use.
 struct Place {
     squall: PathBuf,
     cases: PathBuf,
@@ -51,8 +51,8 @@ struct Place {
 }
 
 impl Place {
-    /// The words of a line, with the folder of the cases in place of `{}`. Blanks inside single
-    /// quotes divide nothing.
+    /// Splits a command line into arguments and replaces `{}` with the cases directory. Text in
+    /// single quotes is one argument.
     fn words(&self, line: &str) -> Vec<String> {
         let folder = self.cases.display().to_string();
         let parts = line.split('\'').enumerate();
@@ -68,7 +68,7 @@ impl Place {
         program.in_folder(self.scratch.path()).run()
     }
 
-    /// Runs a line of the shell that finds `squall` by its name.
+    /// Runs a shell command with `squall` on the `PATH`.
     fn shell(&self, case: &Case) -> Result<Ran, Error> {
         let folder = self.squall.parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
@@ -82,40 +82,44 @@ impl Place {
 }
 
 impl Case {
-    /// Why the result is not right, if it is not.
+    /// Describes how the result differs from the expected one, or returns `None` if it matches.
     fn complaint(&self, ran: &Ran) -> Option<String> {
         let (code, all) = (ran.code.unwrap_or(-1), format!("{}{}", ran.stdout, ran.stderr));
-        // Paragraphs are broken into lines, wherever that is.
+        // Normalize whitespace, because the output may be wrapped anywhere.
         let all = all.split_whitespace().collect::<Vec<_>>().join(" ");
         if !self.codes.contains(&code) {
-            return Some(format!("exit code {code}, not {:?}: {}", self.codes, shortened(&all)));
+            return Some(format!(
+                "exit code {code}, expected one of {:?}: {}",
+                self.codes,
+                shortened(&all)
+            ));
         }
         let is_said = |says: &&&str| !says.split('|').any(|spelling| all.contains(spelling));
         if let Some(missing) = self.says.iter().find(is_said) {
-            return Some(format!("does not say {missing:?}: {}", shortened(&all)));
+            return Some(format!("the output does not contain {missing:?}: {}", shortened(&all)));
         }
         let wrong = self.never.iter().find(|text| all.contains(**text));
-        wrong.map(|text| format!("says {text:?}: {}", shortened(&all)))
+        wrong.map(|text| format!("the output unexpectedly contains {text:?}: {}", shortened(&all)))
     }
 }
 
-/// Bytes of an output that are shown when it is wrong.
+/// The maximum number of output characters shown for a failed case.
 const SHOWN_MAX: usize = 400;
 
 fn shortened(text: &str) -> String {
     text.chars().take(SHOWN_MAX).collect()
 }
 
-/// Runs the cases of a topic, or all, and says how many are right. Whether all are. `is_quick`:
-/// with the debug build, which takes less time to make.
+/// Runs the cases of one topic, or of all topics, and returns whether they all passed. `is_quick`
+/// selects the debug build, which compiles faster.
 ///
 /// # Errors
-/// If squall does not build or start, or there are no cases.
+/// Fails if squall cannot be built or started, or if the cases directory is missing.
 pub fn run(topic: Option<&str>, is_quick: bool) -> Result<bool, Error> {
     let cases = std::env::var_os("CASES_DIR").map(PathBuf::from);
     let cases = cases.unwrap_or_else(|| root().join("../shared/cases"));
     let cases = cases.canonicalize().map_err(|error| {
-        Error::Io(format!("{} (CASES_DIR names another folder)", cases.display()), error)
+        Error::Io(format!("{} (set CASES_DIR to use another directory)", cases.display()), error)
     })?;
     let squall = if is_quick { squall_for_debugging()? } else { squall()? };
     let place = Place { squall, cases, scratch: Scratch::new("cases")? };
@@ -126,11 +130,11 @@ pub fn run(topic: Option<&str>, is_quick: bool) -> Result<bool, Error> {
             count += 1;
             right += usize::from(complaint.is_none());
             say(&match complaint {
-                None => format!("right  {} {}", topic.name, case.line),
-                Some(why) => format!("WRONG  {} {}\n       {why}", topic.name, case.line),
+                None => format!("ok     {} {}", topic.name, case.line),
+                Some(why) => format!("FAILED {} {}\n       {why}", topic.name, case.line),
             })?;
         }
     }
-    say(&format!("{right} of {count} are right"))?;
+    say(&format!("{right} of {count} cases passed"))?;
     Ok(right == count)
 }

@@ -1,4 +1,4 @@
-//! Programs, and commands, for `squall test`.
+//! Cases for `squall test`: node programs and shell commands.
 
 use super::Case;
 
@@ -77,7 +77,7 @@ pub(super) const CASES: &[Case] = &[
     Case { line: "doc errors", codes: &[0], says: &["errors"], never: &[] },
 ];
 
-/// Several commands each, for the shell: `$ROOT` is the repository.
+/// Cases that run as shell commands. `$ROOT` is the repository root.
 pub(super) const SHELL: &[Case] = &[
     Case {
         line: "squall test -w echo --bin $ROOT/testscripts/nodes/beginner.py --time-limit 2 \

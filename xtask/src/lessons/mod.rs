@@ -1,8 +1,8 @@
-//! Proves the course: what its texts show is what squall prints, and what it says of programs is
-//! what comes of them.
+//! Tests the course: its transcripts must match squall's output, and its programs must get the
+//! documented verdicts.
 //!
-//! - `shown`: every command of a text runs, and prints what stands below it.
-//! - `programs`: every beginning comes to what `lesson.toml` says, and every solution holds.
+//! - `shown`: every command in a lesson prints the output shown below it.
+//! - `programs`: every starter gets the result listed in `lesson.toml`, and every solution passes.
 //! - `variants`: every typical mistake gets its hint, lazy nodes are refused, and alternative
 //!   solutions pass.
 
@@ -21,63 +21,64 @@ use toml::Table;
 use crate::measure::{Program, Ran, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say, tell};
 
-/// What is proven of a lesson.
+/// A part of a lesson to test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// The commands of its text.
+    /// The commands in the lesson's text.
     Text,
-    /// Its beginnings and solutions.
+    /// The lesson's starters and solutions.
     Programs,
-    /// Its typical mistakes.
+    /// The lesson's typical mistakes.
     Mistakes,
 }
 
-/// What is to be proven.
+/// The options of `cargo xtask lessons`.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
-    /// Only this lesson, by its number.
+    /// If set, only the lesson with this number is tested.
     pub lesson: Option<u32>,
-    /// Only this part.
+    /// If set, only this part of each lesson is tested.
     pub part: Option<Part>,
-    /// With the debug build, which takes less time to make.
+    /// Whether to use the debug build, which compiles faster.
     pub is_quick: bool,
-    /// With this squall, and no build.
+    /// An existing squall binary to use instead of building one.
     pub squall: Option<PathBuf>,
-    /// Only the second star of programs in Python, the first mistake, and those commands of a text
-    /// that run no program: a piece for CI.
+    /// Whether to run only the subset for CI: the second star of the Python programs, the first
+    /// mistake, and the commands that run no external program.
     pub is_piece: bool,
 }
 
-/// A folder of `lessons/`.
+/// A directory under `lessons/`.
 struct Lesson {
     folder: PathBuf,
     name: String,
-    /// `lesson.toml`.
+    /// The contents of `lesson.toml`.
     facts: Table,
 }
 
-/// What a check finds out: nothing, if all is true.
+/// The reason why a check failed, or `None` if it passed.
 type Complaint = Option<String>;
 
-/// One thing that is proven.
+/// A named check that has not run yet.
 struct Check<'a> {
     name: String,
     run: Box<dyn FnOnce() -> Result<Complaint, Error> + Send + 'a>,
 }
 
-/// Names the folder with the lessons that are proven, in place of those in the binary.
+/// The environment variable that makes squall load lessons from a directory instead of using its
+/// built-in copies.
 const FOLDER_VARIABLE: &str = "SQUALL_LESSONS_DIR";
 
-/// Where lessons are tried.
+/// The binary and scratch directory used to test lessons.
 struct Place {
     squall: PathBuf,
     scratch: Scratch,
 }
 
-/// Proves what is asked for. Whether all is true.
+/// Runs the selected checks and returns whether they all passed.
 ///
 /// # Errors
-/// If squall does not build or start, or a lesson cannot be read.
+/// Fails if squall cannot be built or started, or if a lesson cannot be read.
 pub fn run(order: &Order) -> Result<bool, Error> {
     let squall = match &order.squall {
         Some(squall) => squall.clone(),
@@ -88,7 +89,7 @@ pub fn run(order: &Order) -> Result<bool, Error> {
     let mut lessons = lessons()?;
     lessons.retain(|lesson| order.lesson.is_none_or(|number| number == lesson.number()));
     if lessons.is_empty() {
-        return Err(Error::Usage("there is no lesson of this number".into()));
+        return Err(Error::Usage("there is no lesson with this number".into()));
     }
     let wants = |part| order.part.is_none_or(|it| it == part);
     let mut checks = VecDeque::new();
@@ -108,11 +109,11 @@ pub fn run(order: &Order) -> Result<bool, Error> {
     }
     let count = checks.len();
     let bad = all(checks)?;
-    say(&format!("{} of {count} are true", count - bad))?;
+    say(&format!("{} of {count} checks passed", count - bad))?;
     Ok(bad == 0)
 }
 
-/// Runs checks on as many threads as there are cores, and counts those that are not true.
+/// Runs the checks on one thread per core and returns the number of failures.
 fn all(checks: VecDeque<Check<'_>>) -> Result<usize, Error> {
     let (checks, bad) = (Mutex::new(checks), Mutex::new(0_usize));
     let next = || checks.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
@@ -131,12 +132,12 @@ fn all(checks: VecDeque<Check<'_>>) -> Result<usize, Error> {
     let cores = thread::available_parallelism().map_or(1, Into::into);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().expect("no check panics"))
+        workers.into_iter().try_for_each(|worker| worker.join().expect("checks do not panic"))
     })?;
     Ok(bad.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// All lessons, by number.
+/// Returns all lessons, sorted by number.
 fn lessons() -> Result<Vec<Lesson>, Error> {
     let home = root().join("lessons");
     let failed = |error| Error::Io(home.display().to_string(), error);
@@ -167,7 +168,7 @@ impl Lesson {
         self.name.split('-').next().and_then(|digits| digits.parse().ok()).unwrap_or(u32::MAX)
     }
 
-    /// The tables of a list in `lesson.toml`.
+    /// Returns the named array of tables from `lesson.toml`.
     fn list(&self, name: &str) -> Vec<&Table> {
         let list = self.facts.get(name).and_then(toml::Value::as_array);
         list.into_iter().flatten().filter_map(toml::Value::as_table).collect()
@@ -175,22 +176,23 @@ impl Lesson {
 }
 
 impl Place {
-    /// `PATH`, with squall in front.
+    /// Returns `PATH` with squall's directory prepended.
     fn path(&self) -> String {
         let folder = self.squall.parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
         format!("{}:{path}", folder.display())
     }
 
-    /// Runs squall in a folder.
+    /// Runs squall in the given directory.
     fn squall(&self, words: &[&str], folder: &Path) -> Result<Ran, Error> {
         let lessons = root().join("lessons");
         let program = Program::new(&self.squall).args(words).in_folder(folder);
-        // Learners do not have it, and what they print stays in the program without a flush.
+        // Clear `PYTHONUNBUFFERED`: learners do not set it, so their output is buffered until it is
+        // flushed.
         program.env(FOLDER_VARIABLE, lessons).env("PYTHONUNBUFFERED", "").run()
     }
 
-    /// An empty folder of this name.
+    /// Creates a scratch directory with the given name.
     fn folder(&self, name: &str) -> Result<PathBuf, Error> {
         let folder = self.scratch.path().join(name);
         fs::create_dir_all(&folder)
@@ -199,7 +201,7 @@ impl Place {
     }
 }
 
-/// Says once that something is left out.
+/// Reports a skipped check, once per distinct message.
 fn skipped(what: &str) {
     static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let mut said = SAID.lock().unwrap_or_else(PoisonError::into_inner);

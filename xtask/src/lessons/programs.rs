@@ -1,5 +1,5 @@
-//! What comes of the programs of a lesson: as learners begin, as they end, and with what they
-//! usually get wrong. Each is judged by `squall learn check`, as learners do it.
+//! Tests a lesson's starters, solutions and typical mistakes. Each program goes through `squall
+//! learn check`, just as a learner's would.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,20 +13,20 @@ use super::{Check, Complaint, Lesson, Place, read, skipped};
 use crate::measure::Program;
 use crate::{Error, root};
 
-/// Languages, and the file of a program.
+/// Each language with the path of its main source file.
 const LANGUAGES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "src/main.rs")];
 
-/// Expects any verdict but `held`.
+/// The expected result that matches any verdict except `held`.
 pub(super) const REFUSED: &str = "refused";
 
-/// The source of a lesson's solution.
+/// Returns the source code of a lesson's solution.
 pub(super) fn solution(lesson: &Lesson, language: &str) -> Result<String, Error> {
     let file = LANGUAGES.iter().find(|(name, _)| *name == language).map_or("", |(_, file)| file);
     read(&lesson.folder.join("solution").join(language).join(base(file)))
 }
 
-/// The beginning and the solution of a lesson, each with all stars.
+/// Returns the checks that run a lesson's starters and solutions at every star.
 pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -> Vec<Check<'a>> {
     let mut checks = Vec::new();
     for (language, file) in LANGUAGES {
@@ -54,22 +54,22 @@ pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -
     checks
 }
 
-/// A program that is tried.
+/// A program under test.
 pub(super) struct Tried<'a> {
     pub(super) place: &'a Place,
     pub(super) lesson: &'a Lesson,
     pub(super) language: &'a str,
-    /// What it is called here.
+    /// The program's name, used for its scratch directory.
     pub(super) name: &'a str,
 }
 
 impl Tried<'_> {
-    /// Judges a text as the lesson's program at these stars. Each expects `held`, [`REFUSED`], or
-    /// the sign that a learner must get a hint about.
+    /// Checks `program` as the learner's solution at the given stars. Each star expects `held`,
+    /// [`REFUSED`], or the symptom for which the learner must get a hint.
     pub(super) fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
         let Self { place, lesson, language, name } = self;
         if *language == "go" && Command::new("go").arg("version").output().is_err() {
-            skipped("programs in Go: it is not installed");
+            skipped("Go programs, because Go is not installed");
             return Ok(None);
         }
         let home = place.folder(&format!("try-{}-{name}-{language}", lesson.name))?;
@@ -78,7 +78,8 @@ impl Tried<'_> {
         place.squall(&start, &home)?;
         let folder = home.join(&lesson.name);
         let file = LANGUAGES.iter().find(|(name, _)| name == language).map_or("", |(_, file)| file);
-        // Before the program is written: cargo builds only what is newer than its last build.
+        // Take the lock before writing the program, because cargo only rebuilds files that are
+        // newer than its last build.
         let _turn = (*language == "rust").then(|| share_builds(&folder)).transpose()?;
         let path = folder.join(file);
         fs::write(&path, program).map_err(|error| Error::Io(path.display().to_string(), error))?;
@@ -111,24 +112,27 @@ impl Tried<'_> {
             return (verdict != "held").then(|| format!("{verdict}: {}", signs.join(", ")));
         }
         if verdict == "held" {
-            return Some(format!("held, not {expected}"));
+            return Some(format!("expected {expected}, but the verdict is held"));
         }
         if expected == REFUSED {
             return None;
         }
-        // Languages may show another sign first.
+        // The first symptom can differ between languages, so any of those listed is accepted.
         if let Some((first, others)) = expected.split_once(", ") {
             return self.complaint(judged, first).and_then(|_| self.complaint(judged, others));
         }
-        // `lost after kill` is a hint about what was lost, if that fault struck.
+        // `lost after kill` names the hint for the symptom `lost` when a kill has occurred.
         let sign = expected.split(" after ").next().unwrap_or_default();
         if !signs.contains(&sign) {
-            return Some(format!("{verdict} by {}, not {expected}", signs.join(", ")));
+            return Some(format!(
+                "{verdict} with symptoms {}, but expected {expected}",
+                signs.join(", ")
+            ));
         }
         let hints = self.lesson.facts.get("hints").and_then(toml::Value::as_table);
         let meant = hints.and_then(|hints| hints.get(expected)).and_then(toml::Value::as_str);
         let hint = judged["hint"].as_str();
-        (meant.is_none() || hint != meant).then(|| format!("another hint: {hint:?}"))
+        (meant.is_none() || hint != meant).then(|| format!("unexpected hint: {hint:?}"))
     }
 }
 
@@ -136,12 +140,13 @@ pub(super) fn text<'t>(table: &'t Table, name: &str) -> &'t str {
     table.get(name).and_then(toml::Value::as_str).unwrap_or_default()
 }
 
-/// A file without its folder: lessons keep programs flat.
+/// Returns the file name without its directory, because lessons store programs in a flat layout.
 fn base(file: &str) -> &str {
     file.rsplit('/').next().unwrap_or(file)
 }
 
-/// Lets all programs in Rust share their compiled crates. They take turns: each is called `node`.
+/// Makes all Rust programs share one target directory. The returned lock serializes their builds,
+/// because every binary is named `node`.
 fn share_builds(folder: &Path) -> Result<MutexGuard<'static, ()>, Error> {
     static TURN: Mutex<()> = Mutex::new(());
     let shared = root().join("target/lessons/rust");
@@ -151,9 +156,9 @@ fn share_builds(folder: &Path) -> Result<MutexGuard<'static, ()>, Error> {
     Ok(TURN.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Why there is no program.
+/// The reason why a program was not built.
 enum NotBuilt {
-    /// Nothing here can compile it.
+    /// No compiler is available on this machine.
     NoCompiler,
     Wrong(String),
 }
@@ -167,10 +172,10 @@ impl NotBuilt {
     }
 }
 
-/// Compiles a program in TypeScript, with types, in its folder.
+/// Type-checks and compiles the TypeScript program in `folder`.
 fn compile(place: &Place, folder: &Path) -> Result<Option<NotBuilt>, Error> {
     let Some(modules) = modules(place)? else {
-        skipped("programs in TypeScript: npm does not get their compiler here");
+        skipped("TypeScript programs, because npm could not install the compiler");
         return Ok(Some(NotBuilt::NoCompiler));
     };
     let link = folder.join("node_modules");
@@ -180,7 +185,7 @@ fn compile(place: &Place, folder: &Path) -> Result<Option<NotBuilt>, Error> {
     Ok((ran.code != Some(0)).then(|| NotBuilt::Wrong(format!("{}{}", ran.stdout, ran.stderr))))
 }
 
-/// What a lesson's `package.json` asks for, installed once for all runs.
+/// Installs the dependencies in `package.json` once for all runs and returns their directory.
 fn modules(place: &Place) -> Result<Option<PathBuf>, Error> {
     static MODULES: OnceLock<Option<PathBuf>> = OnceLock::new();
     let home = root().join("target/lessons");

@@ -1,4 +1,4 @@
-//! What a text shows below a command is what the command prints.
+//! Checks that each command in a lesson prints the output shown below it.
 
 use std::fs;
 
@@ -6,11 +6,11 @@ use super::{Complaint, Lesson, Place, read};
 use crate::measure::Program;
 use crate::{Error, root};
 
-/// Stands for any lines.
+/// A wildcard line that matches any number of output lines.
 const LEFT_OUT: &str = "…";
 
-/// Runs the commands of a text one after the other, in a folder with the lesson's beginning.
-/// A piece leaves out programs, which take most of the time.
+/// Runs a lesson's commands in order, in a directory that contains its starter. `is_piece` skips
+/// commands that run external programs, which take most of the time.
 pub(super) fn prove(place: &Place, lesson: &Lesson, is_piece: bool) -> Result<Complaint, Error> {
     let home = place.folder(&format!("{}-text", lesson.name))?;
     let number = lesson.number().to_string();
@@ -32,7 +32,9 @@ pub(super) fn prove(place: &Place, lesson: &Lesson, is_piece: bool) -> Result<Co
             .run()?;
         let printed: Vec<&str> = ran.stdout.lines().collect();
         if let Some(line) = missing(&expected, &printed) {
-            complaints.push_str(&format!("$ {command}\nshown, not printed: {line}\nprinted:\n"));
+            complaints.push_str(&format!(
+                "$ {command}\nexpected line is missing: {line}\nactual output:\n"
+            ));
             printed.iter().take(30).for_each(|line| complaints.push_str(&format!("  {line}\n")));
             ran.stderr.lines().take(5).for_each(|line| complaints.push_str(&format!("! {line}\n")));
         }
@@ -41,7 +43,7 @@ pub(super) fn prove(place: &Place, lesson: &Lesson, is_piece: bool) -> Result<Co
     Ok((!complaints.is_empty()).then_some(complaints))
 }
 
-/// The commands of a text, with what is shown below each.
+/// Returns the commands in a lesson's text, each with its expected output.
 fn blocks(text: &str) -> Vec<(String, Vec<&str>)> {
     let blocks = text.split("```console\n").skip(1).filter_map(|rest| rest.split("```").next());
     let block = |block: &'_ str| -> Option<(String, usize)> {
@@ -62,7 +64,7 @@ fn blocks(text: &str) -> Vec<(String, Vec<&str>)> {
         .collect()
 }
 
-/// The first line that is shown and not printed at its place.
+/// Returns the first expected line that is not at the right position in the output.
 fn missing<'l>(shown: &[&'l str], printed: &[&str]) -> Option<&'l str> {
     let (mut at, mut may_skip) = (0, false);
     for line in shown {
@@ -78,7 +80,7 @@ fn missing<'l>(shown: &[&'l str], printed: &[&str]) -> Option<&'l str> {
         }
         (at, may_skip) = (at + 1, false);
     }
-    (!may_skip && at < printed.len()).then_some("(the end: squall prints more)")
+    (!may_skip && at < printed.len()).then_some("(end of output; squall printed more lines)")
 }
 
 #[cfg(test)]

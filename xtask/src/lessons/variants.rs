@@ -6,12 +6,13 @@ use super::programs::{REFUSED, Tried, solution, text};
 use super::{Check, Complaint, Lesson, Place, read, table};
 use crate::{Error, root};
 
-/// The lazy nodes in `testscripts/lazy`. Every lesson refuses each one or says why it need not.
+/// The lazy nodes in `testscripts/lazy`. Every lesson must reject each one or explain why it may
+/// pass.
 const LAZY: [&str; 4] = ["constant", "one-copy", "silent", "refusing"];
 /// The last line of a solution. A lazy node's code is inserted before it.
 const RUN: &str = "node.run()";
 
-/// One check per program. A piece for CI has only the first mistake.
+/// Returns one check per program. The subset for CI includes only the first mistake.
 pub(super) fn checks<'a>(
     place: &'a Place,
     lesson: &'a Lesson,
@@ -60,7 +61,7 @@ fn prove(
         let part = |at: usize| change.get(at).and_then(Value::as_str).unwrap_or_default();
         let (old, new) = (part(0), part(1));
         if old.is_empty() || !program.contains(old) {
-            return Ok(Some(format!("the program has no {old:?}")));
+            return Ok(Some(format!("the program does not contain {old:?}")));
         }
         program = program.replace(old, new);
     }
@@ -84,7 +85,7 @@ fn prove_lazy(
     };
     let mut program = solution(lesson, "python")?;
     let Some(end) = program.rfind(RUN) else {
-        return Ok(Some(format!("the solution has no {RUN}")));
+        return Ok(Some(format!("the solution does not contain {RUN}")));
     };
     program.insert_str(end, &read(&root().join(format!("testscripts/lazy/{kind}.py")))?);
     Tried { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])

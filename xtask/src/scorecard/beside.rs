@@ -1,4 +1,5 @@
-//! Examples that measure a system beside those of others. Each runs once, for all of its rows.
+//! Runs the examples that benchmark a system against third-party servers. Each runs once, and all
+//! its rows share the result.
 
 use std::sync::Mutex;
 
@@ -8,13 +9,13 @@ use super::Effort;
 use crate::Error;
 use crate::measure::{Program, example, load, squall};
 
-/// An example that gets the path of the binary and one argument more.
+/// A benchmark example that takes the path of the squall binary and one more argument.
 pub(super) struct Beside {
     package: &'static str,
     example: &'static str,
-    /// For a quick measurement, and for a full one.
+    /// The extra argument for a quick run and for a full run.
     arguments: [&'static str; 2],
-    /// What it has said, and beside which load.
+    /// The cached output, with the machine's load at the time.
     said: Mutex<Option<(Value, String)>>,
 }
 
@@ -27,10 +28,12 @@ impl Beside {
         Self { package, example, arguments, said: Mutex::new(None) }
     }
 
-    /// What the example says, and beside which load.
+    /// Returns the example's output and the machine's load. Only the first call runs the example.
     pub(super) fn said(&self, effort: Effort) -> Result<(Value, String), Error> {
-        let mut said =
-            self.said.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
+        let mut said = self
+            .said
+            .lock()
+            .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
         if let Some(said) = &*said {
             return Ok(said.clone());
         }

@@ -1,4 +1,4 @@
-//! The embedded broadcast against the limits of Gossip Glomers 3d and 3e.
+//! Measures the built-in broadcast node against the limits of Gossip Glomers challenges 3d and 3e.
 
 use std::sync::Arc;
 
@@ -7,8 +7,8 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::Median;
 
-/// What a seed must stay below: messages for each operation, and how many milliseconds until a
-/// value is known everywhere, in the middle and at most.
+/// A challenge's upper limits on messages per operation, and on the median and maximum time for a
+/// value to reach every node.
 struct Limits {
     messages_per_op: f64,
     median_ms: f64,
@@ -18,12 +18,12 @@ struct Limits {
 const SEEDS_QUICK: u32 = 20;
 const SEEDS: u32 = 200;
 
-/// The share of seeds within 3d.
+/// Returns the percentage of seeds that meet the limits of challenge 3d.
 pub(super) fn meets_3d(effort: Effort) -> Result<Figure, Error> {
     within(effort, &Limits { messages_per_op: 30.0, median_ms: 400.0, max_ms: 600.0 })
 }
 
-/// The share of seeds within 3e.
+/// Returns the percentage of seeds that meet the limits of challenge 3e.
 pub(super) fn meets_3e(effort: Effort) -> Result<Figure, Error> {
     within(effort, &Limits { messages_per_op: 20.0, median_ms: 1_000.0, max_ms: 2_000.0 })
 }
@@ -42,7 +42,7 @@ fn within(effort: Effort, limits: &Limits) -> Result<Figure, Error> {
     let good = good.count();
     let most = |all: Vec<f64>| all.into_iter().fold(f64::NAN, f64::max);
     let note = format!(
-        "{good} of {}; greatest stable-p50 {} ms, greatest stable-max {} ms",
+        "{good} of {}; worst stable-p50 {} ms, worst stable-max {} ms",
         trial.seeds.len(),
         most(medians),
         most(greatest)
@@ -50,17 +50,17 @@ fn within(effort: Effort, limits: &Limits) -> Result<Figure, Error> {
     Ok(trial.figure(percent(good, trial.seeds.len()), &note))
 }
 
-/// The greatest messages for each operation without faults.
+/// Returns the worst seed's messages per operation without faults.
 pub(super) fn messages(effort: Effort) -> Result<Figure, Error> {
     greatest_messages(effort, "")
 }
 
-/// The same under partitions.
+/// Returns the worst seed's messages per operation under partitions.
 pub(super) fn messages_partitioned(effort: Effort) -> Result<Figure, Error> {
     greatest_messages(effort, "partition")
 }
 
-/// The same under kills.
+/// Returns the worst seed's messages per operation under kills.
 pub(super) fn messages_killed(effort: Effort) -> Result<Figure, Error> {
     greatest_messages(effort, "kill")
 }
@@ -72,12 +72,13 @@ fn greatest_messages(effort: Effort, faults: &str) -> Result<Figure, Error> {
     Ok(trial.figure(all.all.last().copied().unwrap_or(f64::NAN), &note))
 }
 
-/// The share of seeds that held under partitions: every value known everywhere in the end.
+/// Returns the percentage of seeds in which every value eventually reached every node despite
+/// partitions.
 pub(super) fn held_partitioned(effort: Effort) -> Result<Figure, Error> {
     held(effort, "partition")
 }
 
-/// The same under kills.
+/// Returns the percentage of seeds that held under kills.
 pub(super) fn held_killed(effort: Effort) -> Result<Figure, Error> {
     held(effort, "kill")
 }
@@ -94,7 +95,7 @@ fn sweep(effort: Effort, faults: &str) -> Result<Arc<Trial>, Error> {
     test(&format!("-w broadcast {load}{faults} --seeds 0..{seeds}"))
 }
 
-/// The embedded node as a process, and in the World.
+/// Runs the built-in node twice: inside the simulator and as a separate process.
 fn twins(effort: Effort) -> Result<[Arc<Trial>; 2], Error> {
     let seconds = if effort == Effort::Quick { 8 } else { 20 };
     let load = format!("--node-count 25 --rate 100 --latency 100 --time-limit {seconds} --seed 1");
@@ -104,22 +105,24 @@ fn twins(effort: Effort) -> Result<[Arc<Trial>; 2], Error> {
     Ok([inside, outside])
 }
 
-/// How many hundredths the process's messages for each operation differ.
+/// Returns the percentage difference in messages per operation between the process and the
+/// simulated node.
 pub(super) fn twin_messages(effort: Effort) -> Result<Figure, Error> {
     let [inside, outside] = twins(effort)?;
     let pointer = "/net/servers/msgs-per-op";
     let (virtual_, real) = (inside.number(pointer)?, outside.number(pointer)?);
     let word = outside.word();
-    let note = format!("{word}, {real:.3} beside {virtual_:.3} of `{}`", inside.command);
+    let note = format!("{word}, {real:.3} vs. {virtual_:.3} for `{}`", inside.command);
     Ok(outside.figure(100.0 * ((real - virtual_) / virtual_).abs(), &note))
 }
 
-/// How many milliseconds the process's median differs, less the twentieth that it may.
+/// Returns the difference in median latency between the process and the simulated node, in
+/// milliseconds, after subtracting a 5% tolerance.
 pub(super) fn twin_median(effort: Effort) -> Result<Figure, Error> {
     let [inside, outside] = twins(effort)?;
     let pointer = "/workload/stable-latencies/0.5";
     let (virtual_, real) = (inside.number(pointer)?, outside.number(pointer)?);
-    let note = format!("{real} ms beside {virtual_} ms of `{}`", inside.command);
+    let note = format!("{real} ms vs. {virtual_} ms for `{}`", inside.command);
     let note = format!("{note}; {}", crate::measure::load());
     Ok(outside.figure(((real - virtual_).abs() - virtual_ * 0.05).max(0.0), &note))
 }

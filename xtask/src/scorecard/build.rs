@@ -1,4 +1,4 @@
-//! What it costs to build and test from a clean clone.
+//! Measures build and test times in a clean clone.
 
 use std::thread;
 
@@ -6,22 +6,17 @@ use super::{Effort, Figure};
 use crate::measure::{Program, Scratch, histories};
 use crate::{Error, root};
 
-/// `cargo build --release` in a clean clone, without downloads.
+/// Times `cargo build --release` in a clean clone, excluding downloads.
 pub(super) fn cold_release_build(_effort: Effort) -> Result<Figure, Error> {
     cold(&["build", "--release", "--locked"])
 }
 
-/// `cargo build --profile quick`, which the README advises to begin with.
-pub(super) fn cold_quick_build(_effort: Effort) -> Result<Figure, Error> {
-    cold(&["build", "--profile", "quick", "--locked"])
-}
-
-/// `cargo test --workspace` in a clean clone, without downloads.
+/// Times `cargo test --workspace` in a clean clone, excluding downloads.
 pub(super) fn cold_tests(_effort: Effort) -> Result<Figure, Error> {
     cold(&["test", "--workspace", "--locked"])
 }
 
-/// The minutes that `cargo` takes with nothing built.
+/// Times a `cargo` command with an empty target directory, in minutes.
 fn cold(arguments: &[&str]) -> Result<Figure, Error> {
     let scratch = Scratch::new(arguments[0])?;
     let (clone, target) = (scratch.path().join("clone"), scratch.path().join("target"));
@@ -29,9 +24,9 @@ fn cold(arguments: &[&str]) -> Result<Figure, Error> {
     Program::new("git").args(["clone", "--quiet"]).args(from_here).run_well()?;
     let cargo = || Program::new("cargo").in_folder(&clone).env("CARGO_TARGET_DIR", &target);
     cargo().args(["fetch", "--locked"]).run_well()?;
-    // They lie beside the workspace, not beside the clone.
+    // The histories are next to the original workspace, not next to the clone.
     let ran = cargo().args(arguments).env("HISTORIES_DIR", histories()).run_well()?;
     let cores = thread::available_parallelism().map_or(1, usize::from);
-    let note = format!("`cargo {}`, {cores} cores, crates fetched before", arguments.join(" "));
+    let note = format!("`cargo {}`, {cores} cores, crates already downloaded", arguments.join(" "));
     Ok(Figure { value: ran.wall.as_secs_f64() / 60.0, note })
 }

@@ -1,4 +1,4 @@
-//! The chat beside ngircd and nats-server, by the example `crowd` of squall-chat.
+//! Compares the chat server with ngircd and nats-server, using squall-chat's `crowd` example.
 
 use super::beside::Beside;
 use super::{Effort, Figure};
@@ -7,22 +7,22 @@ use crate::measure::number_at;
 
 static BESIDE: Beside = Beside::new("squall-chat", "crowd", ["1", "2"]);
 
-/// A room of 100, beside ngircd.
+/// Returns the throughput relative to ngircd in a room of 100 clients.
 pub(super) fn beside_ngircd(effort: Effort) -> Result<Figure, Error> {
     room(effort, "hundred", "ngircd")
 }
 
-/// The same beside nats-server.
+/// Returns the throughput relative to nats-server in a room of 100 clients.
 pub(super) fn beside_nats(effort: Effort) -> Result<Figure, Error> {
     room(effort, "hundred", "nats")
 }
 
-/// A room of 1,000, beside ngircd.
+/// Returns the throughput relative to ngircd in a room of 1,000 clients.
 pub(super) fn thousand_beside_ngircd(effort: Effort) -> Result<Figure, Error> {
     room(effort, "thousand", "ngircd")
 }
 
-/// From a message until 99 of 100 of its 1,000 readers have it.
+/// Returns the p99 delivery latency with 1,000 readers.
 pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
     let irc = number_at(&said, "/thousand/p99_ms/1")?;
@@ -31,7 +31,7 @@ pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: number_at(&said, "/thousand/p99_ms/0")?, note })
 }
 
-/// The same with 10,000 readers.
+/// Returns the p99 delivery latency with 10,000 readers.
 pub(super) fn delay_in_crowd(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
     let nats = number_at(&said, "/crowd/p99_ms/1")?;
@@ -39,11 +39,11 @@ pub(super) fn delay_in_crowd(effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: number_at(&said, "/crowd/p99_ms/0")?, note })
 }
 
-/// Memory of a silent connection.
+/// Returns the memory per idle connection.
 pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
     let few = number_at(&said, "/idle/hundred")? / 1e3;
-    let note = format!("of 10,000 in one room; of 1,000: {few:.1} kB; {load}");
+    let note = format!("with 10,000 clients in one room; {few:.1} kB with 1,000; {load}");
     Ok(Figure { value: number_at(&said, "/idle/thousand")? / 1e3, note })
 }
 
@@ -54,11 +54,11 @@ pub(super) fn resume(effort: Effort) -> Result<Figure, Error> {
     for report in [few, many] {
         let is_whole = report["gaps"] == 0 && report["repeats"] == 0;
         if !is_whole || report["all_have_all"] != true {
-            return Err(Error::Answer(format!("messages were lost or came twice: {report}")));
+            return Err(Error::Answer(format!("messages were lost or duplicated: {report}")));
         }
     }
     let many = format!("{:.1} s with 10,000", number_at(many, "/seconds")?);
-    let note = format!("1,000 clients at three members, no gaps or repeats; {many}; {load}");
+    let note = format!("1,000 clients on three members, no gaps or duplicates; {many}; {load}");
     Ok(Figure { value: number_at(&said, "/resume/hundred/seconds")?, note })
 }
 
@@ -68,7 +68,8 @@ fn room(effort: Effort, size: &str, peer: &str) -> Result<Figure, Error> {
     let irc = number_at(&said, &format!("/{size}/deliveries/1"))?;
     let nats = number_at(&said, &format!("/{size}/deliveries/2"))?;
     let note = format!(
-        "{ours:.0} deliveries/s, ngircd {irc:.0}, nats-server {nats:.0}; median of 3 turns; {load}"
+        "{ours:.0} deliveries/s, ngircd {irc:.0}, nats-server {nats:.0}; median of 3 rounds; \
+         {load}"
     );
     Ok(Figure { value: number_at(&said, &format!("/{size}/{peer}"))?, note })
 }

@@ -1,4 +1,4 @@
-//! What the checkers cost as histories grow, by the example `cost` of squall-check.
+//! Measures the checkers' time and memory as histories grow, using squall-check's `cost` example.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,7 +8,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{self, Program, Scratch, example, histories, load};
 
-/// The checkers, as the example names them. Rows name them by place.
+/// The checker names that the example uses. Rows refer to them by index.
 const CHECKERS: [&str; 5] =
     ["register", "register-1%-unknown", "register-100-clients", "set-full", "unique-ids"];
 pub(super) const REGISTER: usize = 0;
@@ -17,7 +17,7 @@ pub(super) const REGISTER_CROWDED: usize = 2;
 pub(super) const SET_FULL: usize = 3;
 pub(super) const UNIQUE_IDS: usize = 4;
 
-/// The cases of squall-check's example that have a target of their own. Rows name them by place.
+/// The cases of the `cost` example that have their own target. Rows refer to them by index.
 const CASES: [&str; 11] = [
     "registers-1000-keys",
     "register-unique-values",
@@ -31,18 +31,18 @@ const CASES: [&str; 11] = [
     "kafka",
     "register-cas-30-clients-broken",
 ];
-/// Those of a million operations on objects.
+/// The indices of the cases with a million register or set operations.
 const LARGE: [usize; 3] = [0, 1, 8];
 
-/// What a case costs, its history in memory: milliseconds, megabytes, and the verdict.
+/// Checks a case's history in memory and returns the milliseconds, megabytes and verdict.
 fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
     let ran = Program::new(example("squall-check", "cost")?).args(["case", name]).run_well()?;
-    let wrong = || Error::Answer(format!("case {name} says {:?}", ran.stdout));
+    let wrong = || Error::Answer(format!("unexpected output for case {name}: {:?}", ran.stdout));
     let said: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
     let [ms, mb, verdict] = said[..] else { return Err(wrong()) };
     let number = |text: &str| text.parse().map_err(|_| wrong());
     let expected = match name {
-        // With thirty clients at once there may be too many orders for the budget.
+        // With 30 concurrent clients, the number of orderings may exceed the search budget.
         "register-cas-30-clients-broken" => &["broken", "unknown"][..],
         name if name.ends_with("broken") => &["broken"],
         _ => &["held"],
@@ -53,15 +53,16 @@ fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
     Ok((number(ms)?, number(mb)?, verdict.to_owned()))
 }
 
-/// The seconds that a case takes.
+/// Returns the time to check a case, in seconds.
 pub(super) fn case<const CASE: usize>(_: Effort) -> Result<Figure, Error> {
     let name = CASES[CASE];
     let (ms, mb, verdict) = case_cost(name)?;
-    let note = format!("`cost case {name}`: {verdict}, least of 3; {mb} MB; {}", load());
+    let note = format!("`cost case {name}`: {verdict}, best of 3; {mb} MB; {}", load());
     Ok(Figure { value: ms / 1_000.0, note })
 }
 
-/// The most megabytes that a checker takes for a million operations, beside the history.
+/// Returns the most memory that any checker needs for a million operations, in megabytes and
+/// excluding the history itself.
 pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
     let costs = LARGE.map(|case| Ok((CASES[case], case_cost(CASES[case])?.1)));
     let costs: Vec<(&str, f64)> = costs.into_iter().collect::<Result<_, Error>>()?;
@@ -70,7 +71,7 @@ pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
     Ok(Figure { value, note: format!("`cost case NAME`: {}", each.join(", ")) })
 }
 
-/// The most milliseconds that a checker takes for a thousand operations.
+/// Returns the slowest checker's time for 1,000 operations, in milliseconds.
 pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
     let cost = example("squall-check", "cost")?;
     let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_well());
@@ -79,12 +80,12 @@ pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
         said.lines().filter_map(|line| line.split_whitespace().next()).collect();
     let times = names.iter().flat_map(|name| costs(&said, name)).map(|cost| cost.ms);
     let (count, value) = times.fold((0, 0.0), |(count, most), ms| (count + 1, ms.max(most)));
-    let note = format!("`cost 1000`: the longest of {count} checkers, least of {RUNS}; {}", load());
+    let note = format!("`cost 1000`: slowest of {count} checkers, best of {RUNS}; {}", load());
     Ok(Figure { value, note })
 }
 
-/// `squall check` of a million transactions in a file: the least seconds, as of every case, and the
-/// most bytes at its peak.
+/// The cached result of `squall check` on a file of a million transactions: the best time in
+/// seconds and the peak memory in bytes.
 static FROM_FILE: Mutex<Option<(f64, u64)>> = Mutex::new(None);
 
 pub(super) fn seconds_from_file(_: Effort) -> Result<Figure, Error> {
@@ -96,18 +97,19 @@ pub(super) fn gigabytes_from_file(_: Effort) -> Result<Figure, Error> {
 }
 
 fn from_file(of: impl Fn((f64, u64)) -> f64) -> Result<Figure, Error> {
-    let mut known = FROM_FILE.lock().map_err(|_| Error::Answer("a row panicked".to_owned()))?;
+    let mut known =
+        FROM_FILE.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     let found = match *known {
         Some(found) => found,
         None => *known.insert(cost_from_file("list-append")?),
     };
     let what = "`cost write list-append FILE; squall check FILE`: held";
-    let note = format!("{what}, least of {RUNS}; {}", load());
+    let note = format!("{what}, best of {RUNS}; {}", load());
     Ok(Figure { value: of(found), note })
 }
 
-/// What `squall check` takes for the history of a case in a file: the least seconds, and the most
-/// bytes at its peak.
+/// Runs `squall check` on a file with the case's history, and returns the best time in seconds and
+/// the peak memory in bytes.
 fn cost_from_file(case: &str) -> Result<(f64, u64), Error> {
     let scratch = Scratch::new(case)?;
     let path = scratch.path().join("history.jsonl");
@@ -122,7 +124,7 @@ fn cost_from_file(case: &str) -> Result<(f64, u64), Error> {
     Ok(found)
 }
 
-/// Writes the history of the case `list-append`.
+/// Writes the history of the `list-append` case to `path`.
 pub(super) fn write_transactions(path: &Path) -> Result<(), Error> {
     write_case("list-append", path)
 }
@@ -132,7 +134,8 @@ fn write_case(case: &str, path: &Path) -> Result<(), Error> {
     write.args([path]).run_well().map(drop)
 }
 
-/// The most megabytes that `squall check` takes for a million operations on registers in a file.
+/// Returns the peak memory of `squall check` on a file of a million register operations, in
+/// megabytes.
 pub(super) fn registers_from_file(_: Effort) -> Result<Figure, Error> {
     let costs = [0, 1].map(|case| Ok((CASES[case], cost_from_file(CASES[case])?)));
     let costs: Vec<(&str, (f64, u64))> = costs.into_iter().collect::<Result<_, Error>>()?;
@@ -147,7 +150,7 @@ pub(super) fn registers_from_file(_: Effort) -> Result<Figure, Error> {
     Ok(Figure { value, note })
 }
 
-/// The seconds that `squall check` takes for the longest of Porcupine's broken histories of texts.
+/// Times `squall check` on the longest of Porcupine's invalid key-value histories, in seconds.
 pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
     let path = histories().join("kv/c50-bad.txt");
     let mut least = f64::INFINITY;
@@ -155,15 +158,18 @@ pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
         let ran = Program::new(measure::squall()?).args(["check"]).args([&path]).run()?;
         if ran.code != Some(1) {
             let said = ran.stdout + &ran.stderr;
-            return Err(Error::Answer(format!("{} is broken, but: {said}", path.display())));
+            return Err(Error::Answer(format!(
+                "expected the verdict broken for {}, but got: {said}",
+                path.display()
+            )));
         }
         least = ran.wall.as_secs_f64().min(least);
     }
-    let note = format!("`squall check kv/c50-bad.txt`: broken, least of {RUNS}; {}", load());
+    let note = format!("`squall check kv/c50-bad.txt`: broken, best of {RUNS}; {}", load());
     Ok(Figure { value: least, note })
 }
 
-/// The milliseconds that checking takes, of all real histories with a known verdict.
+/// Returns the total time to check all real-world histories with a known verdict, in milliseconds.
 pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
     let mut files = Vec::new();
     let mut folders = vec![histories()];
@@ -186,13 +192,13 @@ pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
     let times = times.iter().filter_map(|line| line.pointer("/stats/check_ms")?.as_f64());
     let times: Vec<f64> = times.collect();
     let most = times.iter().copied().fold(0.0, f64::max);
-    let note = format!("{} files, the longest {most:.1} ms; {}", times.len(), load());
+    let note = format!("{} files, slowest {most:.1} ms; {}", times.len(), load());
     Ok(Figure { value: times.iter().sum(), note })
 }
 
-/// So often the example runs. The least time of each size counts: the others were disturbed.
+/// The number of runs. Only the fastest counts, because the others include noise.
 const RUNS: usize = 2;
-/// What the example said, all runs after each other.
+/// The cached output of all runs of the example, concatenated.
 static SAID: Mutex<Option<String>> = Mutex::new(None);
 
 /// A checker's time for a history, and its verdict.
@@ -202,29 +208,30 @@ struct Cost {
     verdict: String,
 }
 
-/// The greatest factor by which the time of a checker grows when a history doubles.
+/// Returns the largest factor by which a checker's time grows when the history doubles.
 pub(super) fn growth<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
     let (costs, note) = measured(CHECKERS[CHECKER], effort)?;
     let growth = costs.windows(2).map(|pair| {
         let doublings = (pair[1].operations / pair[0].operations).log2();
-        // A history that is checked in less than a millisecond is told as none.
+        // Times under a millisecond are too noisy to compare, so they are rounded up.
         (pair[1].ms.max(1.0) / pair[0].ms.max(1.0)).powf(1.0 / doublings)
     });
     Ok(Figure { value: growth.fold(f64::NAN, f64::max), note })
 }
 
-/// The longest time, in seconds, until a checker decides or gives up, whatever the size. A hundred
-/// clients on one register can be in any of 2^100 orders: what grows with them is bounded by a
-/// budget, and the verdict is then `unknown`, with the reason.
+/// Returns the longest time until a checker decides or gives up, in seconds, over all sizes. A
+/// hundred clients on one register allow 2^100 states, so the search has a budget. When that runs
+/// out, the verdict is `unknown` and states the reason.
 pub(super) fn patience<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
     let (costs, note) = measured(CHECKERS[CHECKER], effort)?;
     let value = costs.iter().map(|cost| cost.ms / 1_000.0).fold(f64::NAN, f64::max);
     Ok(Figure { value, note })
 }
 
-/// What a checker costs at each size.
+/// Returns a checker's cost at each history size, and a note for the report.
 fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
-    let mut said = SAID.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
+    let mut said =
+        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let sizes = match effort {
         Effort::Quick => "10000 40000",
         Effort::Full => "10000 100000 1000000",
@@ -241,11 +248,12 @@ fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error>
     });
     let command = format!("`cargo run --release -p squall-check --example cost -- {sizes}`");
     let note =
-        format!("{command}: {}; least of {RUNS}; {}", each.collect::<Vec<_>>().join(", "), load());
+        format!("{command}: {}; best of {RUNS}; {}", each.collect::<Vec<_>>().join(", "), load());
     Ok((costs, note))
 }
 
-/// The rows `name operations 12 ms  verdict` of a checker, the least of each size.
+/// Parses a checker's lines, of the form `name operations 12 ms verdict`, and keeps the best time
+/// for each size.
 fn costs(said: &str, checker: &str) -> Vec<Cost> {
     let mut costs: Vec<Cost> = Vec::new();
     for line in said.lines() {

@@ -1,4 +1,4 @@
-//! How much the engine moves, by the example `engine` of squall-world.
+//! Measures the simulator's throughput, using squall-world's `engine` example.
 
 use std::sync::Mutex;
 
@@ -8,45 +8,46 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, example, load, number_at};
 
-/// What the example said, and beside which load.
+/// The example's cached output, with the machine's load at the time.
 static SAID: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
-/// Messages of the engine for each message of a bare heap that moves the same bytes.
+/// Returns the engine's throughput relative to a bare event heap that moves the same bytes.
 pub(super) fn ratio(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "ratio", |said| {
         format!("bare heap {} messages/s, median of 5 pairs", said["bare_heap"])
     })
 }
 
-/// Messages for each second without trace.
+/// Returns the messages per second without a trace.
 pub(super) fn untraced(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "engine", |_| String::from("goal 5,000,000; hash on, binary messages"))
+    figure(effort, "engine", |_| String::from("goal 5,000,000; hashing enabled, binary messages"))
 }
 
-/// Messages for each second with the whole trace written.
+/// Returns the messages per second when the full trace is written.
 pub(super) fn traced(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "traced", |_| String::from("trace to a file, median of 5"))
 }
 
-/// Messages for each second if they are JSON.
+/// Returns the messages per second with JSON encoding.
 pub(super) fn json(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "json", |_| String::from("no trace, median of 5"))
 }
 
-/// Simulated seconds for each second if nearly nothing happens.
+/// Returns the simulated seconds per real second for a nearly idle cluster.
 pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "idle_seconds", |_| String::from("5 nodes, 1 message per node and second"))
+    figure(effort, "idle_seconds", |_| String::from("5 nodes, 1 message per node per second"))
 }
 
 fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
-    let mut said = SAID.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
+    let mut said =
+        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
     if said.is_none() {
         let ran = Program::new(example("squall-world", "engine")?).args(quick).run_well()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         *said = Some((value, load()));
     }
-    let (said, load) = said.as_ref().expect("it was just run");
+    let (said, load) = said.as_ref().expect("the cache was just filled");
     let command = "`cargo run --release -p squall-world --example engine";
     let quick = if effort == Effort::Quick { " -- --quick`" } else { "`" };
     let note = format!("{command}{quick}: {}; {load}", note(said));

@@ -1,4 +1,4 @@
-//! The README's first command.
+//! Measures the speed and reproducibility of the first command in the README.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,13 +8,13 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{self, Program, Scratch, median_wall};
 
-/// What follows `cargo run --profile quick --` in the README.
+/// The arguments of the README's first command.
 const COMMAND: &str = "test -w broadcast --node-count 25 --rate 100 --latency 100 --time-limit 20 \
                        --nemesis partition --seed 1";
-/// What must be the same everywhere.
+/// The output files that must be identical in every environment.
 const FILES: [&str; 2] = ["trace.jsonl", "history.edn"];
 
-/// Its seconds, after the build.
+/// Returns the command's run time in seconds, excluding the build.
 pub(super) fn wall(_effort: Effort) -> Result<Figure, Error> {
     let (squall, scratch) = (measure::squall()?, Scratch::new("first")?);
     let median = median_wall(5, || first(&squall, scratch.path()))?;
@@ -23,7 +23,8 @@ pub(super) fn wall(_effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: median.value, note })
 }
 
-/// How many files differ in another folder, home and time zone, and in a debug build.
+/// Counts the output files that change with the working directory, home directory, time zone or
+/// build profile.
 pub(super) fn different_files(effort: Effort) -> Result<Figure, Error> {
     let squall = measure::squall()?;
     let (here, there) = (Scratch::new("here")?, Scratch::new("there")?);
@@ -38,10 +39,11 @@ pub(super) fn different_files(effort: Effort) -> Result<Figure, Error> {
     if effort == Effort::Full {
         elsewhere(&measure::squall_for_debugging()?)?;
         different += differing(here.path(), there.path())?;
-        builds = "release build and debug build";
+        builds = "release and debug builds";
     }
     let files = FILES.join(" and ");
-    let note = format!("`squall {COMMAND}`, {files}, another folder, HOME and TZ; {builds}");
+    let note =
+        format!("`squall {COMMAND}`, {files}, with a different directory, HOME and TZ; {builds}");
     Ok(Figure { value: number(different), note })
 }
 

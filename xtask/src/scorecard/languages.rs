@@ -1,5 +1,6 @@
-//! One seed, one run, in every language: the starter of `broadcast`, changed so that it tells each
-//! value to the other nodes once, after a random delay. It has no retries.
+//! Checks that runs are reproducible in every language. The test program is the `broadcast`
+//! starter, patched to forward each value to the other nodes once, after a random delay and without
+//! retries.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,11 +12,11 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, Ran, Scratch, load, squall};
 
-/// A starter, and what makes it tell the others.
+/// A language's starter, and the patch that makes it forward values.
 struct Language {
     name: &'static str,
     source: &'static str,
-    /// Pairs of a text of the starter and its replacement.
+    /// Search-and-replace pairs to apply to the starter.
     changes: &'static [[&'static str; 2]],
     build: &'static str,
     program: &'static str,
@@ -100,10 +101,10 @@ const LANGUAGES: &[Language] = &[
 ];
 
 const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-limit 5";
-/// Seeds of each language that run twice: a thousand in all.
+/// The number of seeds that run twice in each language, for a total of 1,000.
 const DOUBLED: usize = 200;
 
-/// Runs whose hashes differ between two processes.
+/// Counts the runs whose hashes differ between two processes.
 pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
     let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
     let (mut all, mut notes) = (0, Vec::new());
@@ -121,7 +122,8 @@ pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
     })
 }
 
-/// Seconds of the slowest language for 50 seeds; infinite if one of them shows no broken run again.
+/// Returns the slowest language's time for 50 seeds, in seconds, or infinity if a replay does not
+/// reproduce a failure.
 pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
     const FLAGS: &str = "--nemesis partition --seeds 0..50";
     let (mut slowest, mut notes) = (0.0_f64, Vec::new());
@@ -138,7 +140,7 @@ pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: slowest, note })
 }
 
-/// The program of a language, in a folder of its own.
+/// A language's test program, built in its own temporary directory.
 struct Written {
     program: &'static str,
     scratch: Scratch,
@@ -159,14 +161,14 @@ impl Written {
         Program::new(squall()?).args(line.split(' ')).in_folder(&self.folder()).run()
     }
 
-    /// Its seconds, and a line for each seed.
+    /// Runs a sweep and returns its duration in seconds and the result of each seed.
     fn sweep(&self, flags: &str) -> Result<(f64, Vec<Value>), Error> {
         let ran = self.run(&format!("{LOAD} --clock virtual --bin {} {flags}", self.program))?;
         Ok((ran.wall.as_secs_f64(), seeds_of(&ran, &self.folder())?))
     }
 }
 
-/// Writes the program, and builds it.
+/// Generates, patches and builds the program.
 fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error> {
     let new = Program::new(squall).args(["new", language.name, "broadcast", "--dir"]);
     new.args([folder]).run_well()?;
@@ -175,7 +177,7 @@ fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error>
     let mut source = fs::read_to_string(&path).map_err(failed)?;
     for [old, new] in language.changes {
         if !source.contains(old) {
-            return Err(Error::Answer(format!("{} lacks {old:?}", language.source)));
+            return Err(Error::Answer(format!("{} does not contain {old:?}", language.source)));
         }
         source = source.replace(old, new);
     }
@@ -183,10 +185,11 @@ fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error>
     Program::new("sh").args(["-c", language.build]).in_folder(folder).run_well().map(drop)
 }
 
-/// The lines of the `sweep.jsonl` that a sweep in this folder has written.
+/// Returns the lines of the `sweep.jsonl` file that a sweep wrote in `folder`.
 fn seeds_of(ran: &Ran, folder: &Path) -> Result<Vec<Value>, Error> {
     let verdict = ran.json_lines()?.pop().unwrap_or_default();
     let path = verdict.pointer("/paths/sweep").and_then(Value::as_str);
-    let path = path.ok_or_else(|| Error::Answer(format!("no sweep: {}", ran.stderr)))?;
+    let path = path
+        .ok_or_else(|| Error::Answer(format!("the output names no sweep file: {}", ran.stderr)))?;
     super::trial::lines_of(&folder.join(path))
 }

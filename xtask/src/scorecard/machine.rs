@@ -1,11 +1,12 @@
-//! Where and on what a measurement was made.
+//! Identifies the commit, date and machine of a measurement.
 
 use std::fs;
 use std::thread;
 
 use crate::measure::Program;
 
-/// The commit, marked if the files differ from it. The scorecard itself does not count.
+/// Returns the current commit, with `+changes` appended if any file other than the scorecard is
+/// modified.
 pub(super) fn commit() -> String {
     let hash = line_of("git", &["rev-parse", "--short=10", "HEAD"]);
     let changed = ["status", "--porcelain", "--", ".", ":!docs/scorecard.md"];
@@ -13,12 +14,12 @@ pub(super) fn commit() -> String {
     if is_clean { hash } else { hash + "+changes" }
 }
 
-/// Today, in UTC.
+/// Returns today's date in UTC.
 pub(super) fn date() -> String {
     line_of("date", &["-u", "+%Y-%m-%d"])
 }
 
-/// Processor, cores, system, compiler.
+/// Describes the processor, core count, operating system and compiler.
 pub(super) fn description() -> String {
     let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = processors.lines().find(|line| line.starts_with("model name"));
@@ -29,7 +30,7 @@ pub(super) fn description() -> String {
     format!("{model}, {cores} cores, {system}, {rustc}")
 }
 
-/// The first line that a program prints; nothing if it fails.
+/// Returns the first line of a program's output, or an empty string if it fails.
 fn line_of(program: &str, arguments: &[&str]) -> String {
     let ran = Program::new(program).args(arguments).run_well();
     ran.ok().and_then(|ran| ran.stdout.lines().next().map(String::from)).unwrap_or_default()

@@ -1,8 +1,7 @@
-//! Every figure that the README or a decision claims, measured by a named function, beside its
-//! target.
+//! Benchmarks for every figure claimed in the README or a design decision, each with its target.
 //!
-//! Adding a row is an entry in [`ROWS`] and a function in the file of its topic. Nothing that is
-//! claimed is measured anywhere else.
+//! To add a row, add an entry to [`ROWS`] and a function to its topic's file. A new topic also
+//! needs a description in `topics.rs`. All claimed figures are measured here.
 
 mod beside;
 mod broadcast;
@@ -26,6 +25,7 @@ mod simulators;
 mod store;
 #[cfg(test)]
 mod tests;
+mod topics;
 mod transactions;
 mod trial;
 mod turns;
@@ -39,40 +39,40 @@ use crate::{Error, say, tell};
 
 pub use rows::ROWS;
 
-/// A figure that is claimed.
+/// A benchmark and its target.
 #[derive(Debug)]
 pub struct Row {
-    /// The file of the row, and what a user types to get only its rows.
+    /// The row's topic, which selects it on the command line.
     pub topic: &'static str,
-    /// What is measured, in words.
+    /// The name of the metric, unique among all rows.
     pub figure: &'static str,
-    /// What is claimed.
+    /// The target that the result must meet.
     pub target: Target,
-    /// Measures it, in the unit of the target.
+    /// Runs the benchmark. The result is in the target's unit.
     pub measure: fn(Effort) -> Result<Figure, Error>,
-    /// How long the quick form may take; `None` if there is no quick form.
+    /// The time budget of the scaled-down benchmark, or `None` if the row has none.
     pub quick: Option<Duration>,
 }
 
-/// How much a measurement may cost.
+/// How thoroughly to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effort {
-    /// A first impression.
+    /// A scaled-down run that gives a rough estimate.
     Quick,
-    /// What is written down.
+    /// A full run, as used for the published results.
     Full,
 }
 
-/// What was measured.
+/// The result of a benchmark.
 #[derive(Clone, Debug)]
 pub struct Figure {
-    /// In the unit of the target.
+    /// The measured value, in the target's unit.
     pub value: f64,
-    /// What the number is made of: counts, all measurements, what it was run beside.
+    /// Details for the terminal, such as counts, individual samples and the machine's load.
     pub note: String,
 }
 
-/// What is claimed: an operator, a number, a unit.
+/// A bound on a result: a comparison operator, a number and a unit.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     relation: Relation,
@@ -91,43 +91,43 @@ enum Relation {
 }
 
 impl Target {
-    /// Below.
+    /// Requires a result less than `number`.
     #[must_use]
     pub const fn less(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::Less, number, unit }
     }
 
-    /// Not above.
+    /// Requires a result of at most `number`.
     #[must_use]
     pub const fn at_most(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::AtMost, number, unit }
     }
 
-    /// Not below.
+    /// Requires a result of at least `number`.
     #[must_use]
     pub const fn at_least(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::AtLeast, number, unit }
     }
 
-    /// Above.
+    /// Requires a result greater than `number`.
     #[must_use]
     pub const fn more(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::More, number, unit }
     }
 
-    /// This and nothing else: for counts.
+    /// Requires a result equal to `number`. Intended for counts.
     #[must_use]
     pub const fn exactly(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::Exactly, number, unit }
     }
 
-    /// Any number: a figure that is shown beside another one, and promised by nobody.
+    /// Accepts any finite result, for figures that are only informational.
     #[must_use]
     pub const fn shown(unit: &'static str) -> Self {
         Self { relation: Relation::Shown, number: 0.0, unit }
     }
 
-    /// Whether a measurement meets it. What is no number does not.
+    /// Returns whether `value` meets the target. NaN never does.
     #[must_use]
     pub fn is_met_by(&self, value: f64) -> bool {
         match self.relation {
@@ -149,20 +149,20 @@ impl fmt::Display for Target {
             Relation::AtLeast => "≥",
             Relation::More => ">",
             Relation::Exactly => "=",
-            Relation::Shown => return f.write_str("shown"),
+            Relation::Shown => return f.write_str("none"),
         };
         write!(f, "{relation} {}", report::quantity(self.number, self.unit))
     }
 }
 
-/// What a user wants measured.
+/// The options of `cargo xtask scorecard`.
 #[derive(Clone, Debug)]
 pub struct Order {
-    /// Only rows of this topic.
+    /// If set, only the rows of this topic are measured.
     pub topic: Option<String>,
-    /// At what cost.
+    /// How thoroughly to measure.
     pub effort: Effort,
-    /// Where to write the table, beside standard output.
+    /// A file to write the results to, in addition to standard output.
     pub out: Option<PathBuf>,
 }
 
@@ -172,21 +172,21 @@ impl Order {
     }
 }
 
-/// What became of a row.
+/// The outcome of measuring a row.
 #[derive(Clone, Debug)]
 enum Outcome {
     Held(Figure),
     Short(Figure),
-    /// It could not be measured, which counts as short.
+    /// The benchmark failed, which counts as a missed target.
     Failed(String),
-    /// It was not asked for, or not yet, or has no quick form.
+    /// The row was not selected, has not run yet, or has no scaled-down benchmark.
     NotRun,
 }
 
-/// Measures, prints, and says whether nothing is short.
+/// Measures the selected rows, prints the results and returns whether all targets were met.
 ///
 /// # Errors
-/// If no row has the topic, or the table can't be written.
+/// Fails if the topic is unknown or the results cannot be written.
 pub fn run(rows: &[Row], order: &Order) -> Result<bool, Error> {
     if let Some(topic) = &order.topic {
         check_topic(rows, topic)?;
@@ -194,7 +194,7 @@ pub fn run(rows: &[Row], order: &Order) -> Result<bool, Error> {
     let mut outcomes = vec![Outcome::NotRun; rows.len()];
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| order.is_about(row)) {
         outcomes[at] = outcome(row, order);
-        // The whole takes more than an hour: what is measured is kept, whatever ends the run.
+        // A full run takes over an hour, so save after each row in case it is interrupted.
         if let Some(path) = &order.out {
             report::write(path, rows, &outcomes)?;
         }
@@ -212,7 +212,7 @@ fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {
         return Ok(());
     }
     let known = topics.join(", ");
-    Err(Error::Usage(format!("there is no topic {topic:?}; there are: {known}")))
+    Err(Error::Usage(format!("unknown topic {topic:?}; the topics are {known}")))
 }
 
 fn outcome(row: &Row, order: &Order) -> Outcome {
@@ -229,7 +229,8 @@ fn outcome(row: &Row, order: &Order) -> Outcome {
                 && spent > budget
             {
                 let (spent, budget) = (spent.as_secs(), budget.as_secs());
-                figure.note += &format!("; took {spent} s, its quick budget is {budget} s");
+                figure.note +=
+                    &format!("; took {spent} s, exceeding its --quick budget of {budget} s");
             }
             let held = row.target.is_met_by(figure.value);
             if held { Outcome::Held(figure) } else { Outcome::Short(figure) }

@@ -1,4 +1,4 @@
-//! The checkers beside those of others, by the program in `versus/`.
+//! Compares squall's checkers with third-party checkers, using the program in `versus/`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,11 +12,11 @@ use super::{Effort, Figure};
 use crate::measure::{self, Program, Scratch, histories, load, number_at};
 use crate::{Error, root};
 
-/// What takes the best of the others at least so many milliseconds is compared by itself; the rest
-/// is added up.
+/// Histories that take the fastest peer at least this many milliseconds are compared individually.
+/// The times of the others are summed.
 const LONG_MS: f64 = 1.0;
 
-/// The program, built.
+/// Builds the `versus` program and returns its path.
 pub(super) fn versus() -> Result<PathBuf, Error> {
     let folder = root().join("versus");
     let target = folder.join("target");
@@ -25,10 +25,11 @@ pub(super) fn versus() -> Result<PathBuf, Error> {
     Ok(target.join("release/versus"))
 }
 
-/// Names a checkout of Porcupine, which is then one of the others. That needs Go.
+/// The environment variable that points to a checkout of Porcupine to include in the comparison.
+/// This requires Go.
 const PORCUPINE: &str = "PORCUPINE";
 
-/// Milliseconds of Porcupine by file; none without a checkout.
+/// Returns Porcupine's time per file in milliseconds, or an empty map if there is no checkout.
 fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     let Some(checkout) = std::env::var_os(PORCUPINE) else { return Ok(BTreeMap::new()) };
     let scratch = Scratch::new("porcupine")?;
@@ -54,11 +55,12 @@ fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     ran.json_lines()?.iter().map(time).collect()
 }
 
-/// Milliseconds of squall and of the best of the others, by file.
+/// The cached times of squall and of the fastest peer for each file, in milliseconds.
 static TIMES: Mutex<Option<Vec<(String, f64, f64)>>> = Mutex::new(None);
 
 fn times() -> Result<Vec<(String, f64, f64)>, Error> {
-    let mut known = TIMES.lock().map_err(|_| Error::Answer("a row panicked".to_owned()))?;
+    let mut known =
+        TIMES.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     if let Some(known) = &*known {
         return Ok(known.clone());
     }
@@ -73,7 +75,7 @@ fn times() -> Result<Vec<(String, f64, f64)>, Error> {
 }
 
 fn time(line: &Value) -> Result<(String, f64, f64), Error> {
-    let wrong = || Error::Answer(format!("no times of a file: {line}"));
+    let wrong = || Error::Answer(format!("expected the timings of a file, but got: {line}"));
     let members = line.as_object().ok_or_else(wrong)?;
     let others = members.iter().filter(|(name, _)| !["file", "squall"].contains(&name.as_str()));
     let best = others.filter_map(|(_, ms)| ms.as_f64()).fold(f64::INFINITY, f64::min);
@@ -81,49 +83,50 @@ fn time(line: &Value) -> Result<(String, f64, f64), Error> {
     Ok((file.to_owned(), number_at(line, "/squall")?, best))
 }
 
-/// What the times are from.
+/// Describes how the times were measured.
 fn who() -> &'static str {
     if std::env::var_os(PORCUPINE).is_some() {
-        "`versus files`, with Porcupine itself"
+        "`versus files`, including Porcupine"
     } else {
         "`versus files`, without $PORCUPINE"
     }
 }
 
-/// The greatest part of the best peer's time, over all files that take it long.
+/// Returns squall's worst time relative to the fastest peer, among the files that reach
+/// [`LONG_MS`].
 pub(super) fn long_files(_: Effort) -> Result<Figure, Error> {
     let times = times()?;
     let long: Vec<_> = times.iter().filter(|(.., best)| *best >= LONG_MS).collect();
     let value = long.iter().map(|(_, ours, best)| ours / best).fold(f64::NAN, f64::max);
-    let each = long.iter().map(|(file, ours, best)| format!("{file} {ours:.3} of {best:.3} ms"));
+    let each = long.iter().map(|(file, ours, best)| format!("{file} {ours:.3} vs. {best:.3} ms"));
     let each = each.collect::<Vec<_>>().join(", ");
     Ok(Figure { value, note: format!("{}: {each}; {}", who(), load()) })
 }
 
-/// The same for all other files together.
+/// Returns squall's total time relative to the fastest peer, for the files below [`LONG_MS`].
 pub(super) fn short_files(_: Effort) -> Result<Figure, Error> {
     let times = times()?;
     let short = || times.iter().filter(|(.., best)| *best < LONG_MS);
     let ours: f64 = short().map(|(_, ours, _)| ours).sum();
     let best: f64 = short().map(|(.., best)| best).sum();
     let count = short().count();
-    let note = format!("{}: {count} files, {ours:.2} of {best:.2} ms; {}", who(), load());
+    let note = format!("{}: {count} files, {ours:.2} vs. {best:.2} ms; {}", who(), load());
     Ok(Figure { value: ours / best, note })
 }
 
-/// Judgements in which squall and somebody else differ, and nobody knows why.
+/// Counts the verdicts on which squall and a peer disagree for no known reason.
 pub(super) fn unexplained<const TRANSACTIONS: bool>(_: Effort) -> Result<Figure, Error> {
     let what = if TRANSACTIONS { "transactions" } else { "registers" };
-    // It ends with 1 if there are any.
+    // `versus` exits with 1 if it finds any, so the exit code is not checked.
     let ran = Program::new(versus()?).args([what, "10000"]).run()?;
     let last = ran.stdout.lines().last().unwrap_or_default();
     let line: Value = serde_json::from_str(last)
-        .map_err(|_| Error::Answer(format!("versus {what} says {last:?}")))?;
+        .map_err(|_| Error::Answer(format!("unexpected output from versus {what}: {last:?}")))?;
     let note = format!("`versus {what} 10000`: {last}");
     Ok(Figure { value: number_at(&line, "/unexplained")?, note })
 }
 
-/// Part of adya's time for a million transactions from a file.
+/// Returns squall's time relative to adya for a file of a million transactions.
 pub(super) fn large(_: Effort) -> Result<Figure, Error> {
     let scratch = Scratch::new("transactions")?;
     let path = scratch.path().join("history.jsonl");

@@ -1,4 +1,4 @@
-//! Nodes that are processes of their own: what they cost, and what they are found to be.
+//! Measures the overhead of running nodes as child processes, and checks their verdicts.
 
 use std::fs;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use super::{Effort, Figure};
 use crate::measure::{self, Median, Program, example, load, number_at};
 use crate::{Error, root};
 
-/// What the example `processes` of squall-world says under this load.
+/// Runs squall-world's `processes` example with these arguments and returns its result.
 fn said(words: &[&str]) -> Result<Value, Error> {
     let ran = Program::new(example("squall-world", "processes")?).args(words).run_well()?;
     let last = ran.stdout.lines().last().unwrap_or_default();
@@ -23,20 +23,20 @@ fn note(word: &str, made_of: &str) -> String {
     format!("{command} {word}`: {made_of}; {}", load())
 }
 
-/// Messages for each second between two processes, with trace.
+/// Returns the messages per second routed between two processes, with tracing enabled.
 pub(super) fn routed(_effort: Effort) -> Result<Figure, Error> {
     let value = number_at(&said(&["routed"])?, "/routed")?;
     Ok(Figure { value, note: note("routed", "2 nodes, 3 s, trace written") })
 }
 
-/// The milliseconds that a run of one second takes longer.
+/// Returns the engine's overhead for a one-second run, in milliseconds.
 pub(super) fn overhead(_effort: Effort) -> Result<Figure, Error> {
     let all = (0..3).map(|_| number_at(&said(&["echo"])?, "/overhead_ms"));
     let Median { value, all } = Median::of(all.collect::<Result<_, Error>>()?)?;
     Ok(Figure { value, note: note("echo", &format!("5 nodes, {all:?} ms")) })
 }
 
-/// The milliseconds that a whole `squall test` of one second takes longer.
+/// Returns the total overhead of a one-second `squall test`, in milliseconds.
 pub(super) fn overhead_of_test(_effort: Effort) -> Result<Figure, Error> {
     let trials = (1..=3).map(|seed| {
         let load = "--node-count 5 --time-limit 1 --seed";
@@ -48,16 +48,17 @@ pub(super) fn overhead_of_test(_effort: Effort) -> Result<Figure, Error> {
     Ok(trials[0].figure(value, &format!("seeds 1 to 3, {all:?} ms; {}", load())))
 }
 
-/// The milliseconds that deliveries are later than a sleep is.
+/// Returns how much later deliveries are than a plain sleep, at p99 and in milliseconds.
 pub(super) fn late(_effort: Effort) -> Result<Figure, Error> {
     let said = said(&["late", "25"])?;
     let (late, slept) = (number_at(&said, "/late_p99_ms")?, number_at(&said, "/sleep_p99_ms")?);
     let count = number_at(&said, "/deliveries")?;
-    let made_of = format!("p99 of {count} deliveries {late} ms, of 200 sleeps {slept} ms");
+    let made_of =
+        format!("p99 lateness: {late} ms for {count} deliveries, {slept} ms for 200 sleeps");
     Ok(Figure { value: (late - slept).max(0.0), note: note("late 25", &made_of) })
 }
 
-/// 3b and 3c of Gossip Glomers, with these nodes.
+/// Returns the arguments that run Gossip Glomers challenges 3b and 3c with the given nodes.
 fn third(nodes: &str, node_args: &str, effort: Effort) -> [String; 2] {
     let load = "--node-count 5 --rate 10";
     ["", " --nemesis partition"].map(|faults| {
@@ -66,7 +67,7 @@ fn third(nodes: &str, node_args: &str, effort: Effort) -> [String; 2] {
     })
 }
 
-/// The time limit of a command, shorter if in a hurry.
+/// Returns the time limit flags, with a shorter limit for quick runs.
 fn limit(seconds: u32, effort: Effort) -> String {
     match effort {
         Effort::Quick => String::from("--time-limit 3 --nemesis-interval 1 --recovery 2"),
@@ -74,46 +75,46 @@ fn limit(seconds: u32, effort: Effort) -> String {
     }
 }
 
-/// Of 3b and 3c, so many held with the node in Python.
+/// Counts how many of challenges 3b and 3c the Python node passes.
 pub(super) fn python(effort: Effort) -> Result<Figure, Error> {
     how_many_held(&third("--bin nodes/python/broadcast.py", "", effort))
 }
 
-/// The same with the embedded node as a process.
+/// Counts how many of challenges 3b and 3c the built-in node passes as a process.
 pub(super) fn twin(effort: Effort) -> Result<Figure, Error> {
     how_many_held(&third("--bin squall", " -- node broadcast", effort))
 }
 
-/// The same with both in one cluster.
+/// Counts how many of challenges 3b and 3c pass with Python and built-in nodes in one cluster.
 pub(super) fn mixed(effort: Effort) -> Result<Figure, Error> {
     let nodes =
         "--bin squall --bin n1=nodes/python/broadcast.py --bin n3=nodes/python/broadcast.py";
     how_many_held(&third(nodes, " -- node broadcast", effort))
 }
 
-/// The lines of the echo node in Python.
+/// Counts the lines of the Python echo node.
 pub(super) fn python_echo_lines(_effort: Effort) -> Result<Figure, Error> {
     lines("echo.py")
 }
 
-/// The lines of the broadcast node in Python.
+/// Counts the lines of the Python broadcast node.
 pub(super) fn python_broadcast_lines(_effort: Effort) -> Result<Figure, Error> {
     lines("broadcast.py")
 }
 
-/// Every line counts, so that nobody has to know which one is prose.
+/// Counts all lines, including comments, so that the result matches `wc -l`.
 fn lines(file: &str) -> Result<Figure, Error> {
     let path = format!("nodes/python/{file}");
     let text = fs::read_to_string(root().join(&path));
     let text = text.map_err(|error| Error::Io(path.clone(), error))?;
     let bare = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
-    let note = format!("`wc -l {path}`; {} without empty ones and comments", bare.count());
+    let note = format!("`wc -l {path}`; {} excluding blank lines and comments", bare.count());
     Ok(Figure { value: number(text.lines().count()), note })
 }
 
-/// Of 1, 2, 3a, 3b and 3c, so many held with somebody else's nodes.
+/// Counts how many of challenges 1, 2, 3a, 3b and 3c the third-party nodes pass.
 pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
-    // Beside what else was built, so that it is installed once.
+    // Install into the target directory, so that later runs reuse the installation.
     let squall = measure::squall()?;
     let target = squall.ancestors().nth(2).map_or_else(|| root().join("target"), PathBuf::from);
     let script = Program::new(root().join(".ci/foreign-node.sh")).args([target.join("foreign")]);
@@ -122,7 +123,9 @@ pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
         let lines = installed.lines().filter_map(|line| line.split_once(' '));
         let mut found = lines.filter(|(name, _)| *name == workload);
         let path = found.next().map(|(_, path)| path.to_owned());
-        path.ok_or_else(|| Error::Answer(format!("no foreign node for {workload}")))
+        path.ok_or_else(|| {
+            Error::Answer(format!("no third-party node is installed for {workload}"))
+        })
     };
     let (echo, unique_ids, broadcast) = (path("echo")?, path("unique-ids")?, path("broadcast")?);
     let second = "--rate 1000 --node-count 3 --availability total --nemesis partition --seed 1";
@@ -135,7 +138,7 @@ pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
         third_c,
     ];
     let mut figure = how_many_held(&commands)?;
-    // The note says what anybody can type.
+    // Use a relative path in the note, so that its commands work on any machine.
     figure.note = figure.note.replace(&*target.to_string_lossy(), "target");
     figure.note = format!("`.ci/foreign-node.sh target/foreign`; {}", figure.note);
     Ok(figure)
@@ -143,7 +146,7 @@ pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
 
 const HOSTILE: [&str; 7] =
     ["huge-line", "bad-utf8", "children", "daemon", "deep-json", "big-int", "never-reads"];
-/// When clients of a hostile node stop.
+/// The time limit of runs with a hostile node.
 const HOSTILE_SECONDS: f64 = 1.0;
 
 fn hostile(mode: &str) -> Result<Arc<Trial>, Error> {
@@ -151,16 +154,16 @@ fn hostile(mode: &str) -> Result<Arc<Trial>, Error> {
     test(&format!("{node} --time-limit {HOSTILE_SECONDS} --recovery 1 --seed 1 -- --mode {mode}"))
 }
 
-/// The megabytes that squall has resident at most, whatever a node does.
+/// Returns squall's peak resident memory over all hostile nodes, in megabytes.
 pub(super) fn hostile_memory(_effort: Effort) -> Result<Figure, Error> {
     worst_hostile("MB", |trial| {
         let bytes = trial.resident_bytes_max;
-        let bytes = bytes.ok_or_else(|| Error::Answer(String::from("there is no /proc here")))?;
+        let bytes = bytes.ok_or_else(|| Error::Answer(String::from("/proc is not available")))?;
         Ok(bytes as f64 / 1e6)
     })
 }
 
-/// The seconds after the time limit until there is a verdict, whatever a node does.
+/// Returns the longest delay from the time limit to the verdict over all hostile nodes, in seconds.
 pub(super) fn hostile_patience(_effort: Effort) -> Result<Figure, Error> {
     worst_hostile("s", |trial| match trial.word() {
         "no verdict" => Ok(f64::INFINITY),

@@ -1,4 +1,4 @@
-//! The queue beside beanstalkd, by the example `cycles` of squall-queue.
+//! Compares the work queue with beanstalkd, using squall-queue's `cycles` example.
 
 use super::beside::Beside;
 use super::{Effort, Figure};
@@ -7,30 +7,30 @@ use crate::measure::number_at;
 
 static BESIDE: Beside = Beside::new("squall-queue", "cycles", ["1", "3"]);
 
-/// One member, 64 clients.
+/// Returns the throughput relative to beanstalkd with one member and 64 clients.
 pub(super) fn alone(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "alone")
 }
 
-/// One member, one client.
+/// Returns the throughput relative to beanstalkd with one member and one client.
 pub(super) fn one_client(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "alone_one_client")
 }
 
-/// Three members, 64 clients.
+/// Returns the throughput relative to beanstalkd with three members and 64 clients.
 pub(super) fn three(effort: Effort) -> Result<Figure, Error> {
     figure(effort, "three")
 }
 
-/// A million jobs that wait: their memory.
+/// Returns the memory for a million waiting jobs, relative to beanstalkd.
 pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
     let [ours, theirs] = [1, 2].map(|at| said["memory"][at].to_string());
-    let note = format!("{ours} bytes a job, beanstalkd {theirs}; {load}");
+    let note = format!("{ours} bytes per job, beanstalkd {theirs}; {load}");
     Ok(Figure { value: number_at(&said, "/memory/0")?, note })
 }
 
-/// Cycles beside a million waiting jobs and beside a tenth of them.
+/// Returns the ratio of the throughput with a million waiting jobs to that with 100,000.
 pub(super) fn crowd(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = BESIDE.said(effort)?;
     let theirs = &said["crowd"][1];

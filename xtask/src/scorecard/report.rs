@@ -1,17 +1,43 @@
-//! The table, for the terminal and for `docs/scorecard.md`.
+//! Formats the results for the terminal and for `docs/scorecard.md`, and reads that page back.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use super::{Outcome, Row, machine};
+use super::{Figure, Outcome, Relation, Row, machine, topics};
 use crate::{Error, root};
 
-/// Topic, figure, measured, target, verdict, note.
+const INTRODUCTION: &str = "\
+# Scorecard
+
+This page lists every performance figure that squall claims, with its target and method.
+`cargo xtask scorecard --out docs/scorecard.md` generates it, so do not edit it by hand. Add a topic
+to that command to measure only its rows; the others keep their result and commit. The terminal
+output also shows the individual samples and the machine's load.
+
+Numbered challenges, such as 3d, are those of [Gossip Glomers](maelstrom.md).
+";
+
+/// The content of a cell that has no value.
+const EMPTY: &str = "–";
+const MISSED: &str = "missed";
+const FAILED: &str = "failed";
+
+/// A line of the terminal table: topic, metric, result, target, status and note.
 type Cells = [String; 6];
 
-/// A number with its unit: three digits or more, thousands apart.
+/// A row as it appears on the page.
+#[derive(Clone)]
+struct Entry {
+    metric: String,
+    result: String,
+    target: String,
+    status: String,
+    commit: String,
+}
+
+/// Formats a number with its unit, using thousands separators and about three significant digits
+/// for small values.
 pub(super) fn quantity(value: f64, unit: &str) -> String {
     let size = value.abs();
     let whole = (value - value.round()).abs() < 1e-9;
@@ -38,23 +64,21 @@ pub(super) fn quantity(value: f64, unit: &str) -> String {
 }
 
 fn cells(row: &Row, outcome: &Outcome) -> Cells {
-    let (measured, verdict, note) = match outcome {
-        Outcome::Held(figure) => {
-            (quantity(figure.value, row.target.unit), "held", figure.note.clone())
-        }
-        Outcome::Short(figure) => {
-            (quantity(figure.value, row.target.unit), "short", figure.note.clone())
-        }
-        Outcome::Failed(why) => ("–".into(), "short", format!("could not be measured: {why}")),
-        Outcome::NotRun => ("–".into(), "not run", String::new()),
+    let measured = |figure: &Figure| quantity(figure.value, row.target.unit);
+    let met = if matches!(row.target.relation, Relation::Shown) { EMPTY } else { "met" };
+    let (result, status, note) = match outcome {
+        Outcome::Held(figure) => (measured(figure), met, figure.note.clone()),
+        Outcome::Short(figure) => (measured(figure), MISSED, figure.note.clone()),
+        Outcome::Failed(why) => (EMPTY.into(), FAILED, why.clone()),
+        Outcome::NotRun => (EMPTY.into(), "not run", String::new()),
     };
     let target = row.target.to_string();
-    [row.topic.into(), row.figure.into(), measured, target, verdict.into(), note]
+    [row.topic.into(), row.figure.into(), result, target, status.into(), note]
 }
 
-/// The table for the terminal, columns aligned.
+/// Formats the results as a table for the terminal, with aligned columns.
 pub(super) fn table<'r>(rows: impl Iterator<Item = (&'r Row, &'r Outcome)>) -> String {
-    let heading = ["topic", "figure", "measured", "target", "", ""].map(String::from);
+    let heading = ["topic", "metric", "result", "target", "status", ""].map(String::from);
     let body = rows.map(|(row, outcome)| cells(row, outcome));
     let lines = std::iter::once(heading).chain(body).collect::<Vec<_>>();
     let width = |column: usize| {
@@ -76,11 +100,10 @@ pub(super) fn table<'r>(rows: impl Iterator<Item = (&'r Row, &'r Outcome)>) -> S
     text.trim_end().into()
 }
 
-/// Writes the table to a file. Rows that were not run keep what the file says of an earlier
-/// commit.
+/// Writes the page to a file. Rows that were not run keep the result already in that file.
 ///
 /// # Errors
-/// If the file can't be written.
+/// Fails if the file cannot be written.
 pub(super) fn write(path: &Path, rows: &[Row], outcomes: &[Outcome]) -> Result<(), Error> {
     let path = root().join(path);
     let before = fs::read_to_string(&path).unwrap_or_default();
@@ -90,52 +113,93 @@ pub(super) fn write(path: &Path, rows: &[Row], outcomes: &[Outcome]) -> Result<(
     fs::write(&path, page).map_err(|error| Error::Io(path.display().to_string(), error))
 }
 
-/// When, where and on which sources the scorecard was made.
+/// The commit, date and machine of a scorecard run.
 pub(super) struct Stamp {
     pub(super) commit: String,
     pub(super) date: String,
     pub(super) machine: String,
 }
 
-/// The page `docs/scorecard.md`.
+/// Renders `docs/scorecard.md`. Rows that were not run are copied from `before`, the previous page.
 pub(super) fn page(rows: &[Row], outcomes: &[Outcome], stamp: &Stamp, before: &str) -> String {
     let Stamp { commit, date, machine } = stamp;
-    let earlier = earlier(before);
-    let mut page = format!(
-        "# Scorecard\n\nWritten by `cargo xtask scorecard --out docs/scorecard.md`, not by hand. \
-         Every figure that is claimed anywhere is a row here.\n\n\
-         Commit {commit}, {date}, {machine}.\n\n\
-         | topic | figure | measured | target | verdict | commit | note |\n\
-         |---|---|---:|---:|---|---|---|\n"
-    );
-    for (row, outcome) in rows.iter().zip(outcomes) {
-        let [topic, figure, measured, target, verdict, note] =
-            cells(row, outcome).map(|cell| cell.replace('|', "/").replace('\n', " "));
-        let mut line = [topic, figure, measured, target, verdict, commit.clone(), note];
-        if matches!(outcome, Outcome::NotRun) {
-            line[5] = String::from("–");
-            // What was measured beside another target says nothing about this one.
-            let kept = earlier.get(row.figure).filter(|kept| kept[1] == line[3]);
-            if let Some(kept) = kept {
-                line[2..].clone_from_slice(kept);
-            }
-        }
-        writeln!(page, "| {} |", line.join(" | ")).expect("a String takes everything");
+    let previous = parse(before);
+    let entries: Vec<(&str, Entry)> = rows
+        .iter()
+        .zip(outcomes)
+        .map(|(row, outcome)| (row.topic, entry(row, outcome, commit, &previous)))
+        .collect();
+    let mut page = String::from(INTRODUCTION);
+    page += &format!("\nLast updated on {date} at commit {commit}. Machine: {machine}.\n");
+    page += &missed_targets(&entries);
+    for group in entries.chunk_by(|a, b| a.0 == b.0) {
+        page += &section(group[0].0, group);
     }
     page
 }
 
-/// The rows of an earlier page by figure: measured, target, verdict, commit, note.
-fn earlier(page: &str) -> BTreeMap<String, [String; 5]> {
-    let lines = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
-    let mut found = BTreeMap::new();
-    for line in lines {
-        let cells = line.split(" | ").map(|cell| cell.trim().to_owned()).collect::<Vec<_>>();
-        if let [_, figure, row @ ..] = &cells[..]
-            && let Ok(row) = <&[String; 5]>::try_from(row)
-        {
-            found.insert(figure.clone(), row.clone());
+/// Returns a row's new entry, or its previous one if the row was not run.
+fn entry(row: &Row, outcome: &Outcome, commit: &str, previous: &BTreeMap<String, Entry>) -> Entry {
+    let [_, metric, result, target, status, _] =
+        cells(row, outcome).map(|cell| cell.replace('|', "/"));
+    if !matches!(outcome, Outcome::NotRun) {
+        return Entry { metric, result, target, status, commit: commit.into() };
+    }
+    // A previous status is only valid if the target has not changed.
+    let kept = previous.get(&metric).filter(|kept| kept.target == target).cloned();
+    kept.unwrap_or_else(|| Entry { metric, result, target, status, commit: EMPTY.into() })
+}
+
+/// Renders the summary of all rows that missed their target or could not be measured.
+fn missed_targets(entries: &[(&str, Entry)]) -> String {
+    let mut lines = String::new();
+    for (topic, Entry { metric, result, target, status, .. }) in entries {
+        if status == MISSED || status == FAILED {
+            let title = title(topic);
+            let anchor = title.to_lowercase().replace(' ', "-");
+            lines += &format!("| [{title}](#{anchor}) | {metric} | {result} | {target} |\n");
         }
     }
-    found
+    if lines.is_empty() {
+        return String::from("\n## Missed targets\n\nNone.\n");
+    }
+    format!(
+        "\n## Missed targets\n\n| topic | metric | result | target |\n|---|---|---:|---:|\n{lines}"
+    )
+}
+
+/// Renders a topic's heading, method and results.
+fn section(topic: &str, entries: &[(&str, Entry)]) -> String {
+    let mut text = format!("\n## {}\n\n", title(topic));
+    if let Some(method) = topics::method(topic) {
+        text += method.text;
+        text += "\n\n";
+    }
+    text += &format!("Command: `cargo xtask scorecard {topic}`\n\n");
+    text += "| metric | result | target | status | commit |\n|---|---:|---:|---|---|\n";
+    for (_, Entry { metric, result, target, status, commit }) in entries {
+        text += &format!("| {metric} | {result} | {target} | {status} | {commit} |\n");
+    }
+    text
+}
+
+fn title(topic: &str) -> &str {
+    match topics::method(topic) {
+        Some(method) => method.title,
+        None => topic,
+    }
+}
+
+/// Returns a page's entries by metric. The summary of missed targets has only four columns, so its
+/// rows are skipped.
+fn parse(page: &str) -> BTreeMap<String, Entry> {
+    let lines = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
+    let mut entries = BTreeMap::new();
+    for line in lines {
+        let cells: Vec<String> = line.split(" | ").map(String::from).collect();
+        if let Ok([metric, result, target, status, commit]) = <[String; 5]>::try_from(cells) {
+            entries.insert(metric.clone(), Entry { metric, result, target, status, commit });
+        }
+    }
+    entries
 }

@@ -1,4 +1,5 @@
-//! What thousands of seeds show: promises under partitions and kills, and the same run twice.
+//! Sweeps of thousands of seeds, which test determinism and the built-in nodes' guarantees under
+//! partitions and kills.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{load, number_at};
 
-/// The embedded nodes, as `squall test` names them. Rows name them by place.
+/// The `squall test` arguments that select each built-in node. Rows refer to them by index.
 const NODES: [&str; 6] = [
     "-w echo",
     "-w unique-ids",
@@ -31,7 +32,7 @@ fn sweep(node: usize, effort: Effort) -> Result<Arc<Trial>, Error> {
     test(&format!("{} {STORM} --seeds 0..{seeds}", NODES[node]))
 }
 
-/// So many seeds of a node ended otherwise than held or not exercised.
+/// Counts a node's seeds whose verdict is neither `held` nor `not exercised`.
 pub(super) fn bad<const NODE: usize>(effort: Effort) -> Result<Figure, Error> {
     let trial = sweep(NODE, effort)?;
     Ok(trial.figure(number(bad_seeds(&trial)), &trial.counts()))
@@ -41,14 +42,14 @@ fn bad_seeds(trial: &Trial) -> usize {
     trial.seeds.len() - trial.count("held") - trial.count("not exercised")
 }
 
-/// The share of seeds in which too little happened to tell.
+/// Returns the percentage of seeds with the verdict `not exercised`.
 pub(super) fn not_exercised<const NODE: usize>(effort: Effort) -> Result<Figure, Error> {
     let trial = sweep(NODE, effort)?;
     let share = percent(trial.count("not exercised"), trial.seeds.len());
     Ok(trial.figure(share, &trial.counts()))
 }
 
-/// The minutes that all seeds of a node took.
+/// Returns the duration of a node's sweep in minutes.
 pub(super) fn minutes<const NODE: usize>(effort: Effort) -> Result<Figure, Error> {
     let trial = sweep(NODE, effort)?;
     let seconds = trial.seconds();
@@ -56,23 +57,24 @@ pub(super) fn minutes<const NODE: usize>(effort: Effort) -> Result<Figure, Error
     Ok(trial.figure(seconds / 60.0, &note))
 }
 
-/// So many seeds were another run in a second OS process.
+/// Counts the seeds whose hash differs in a second OS process.
 pub(super) fn diverged<const NODE: usize>(effort: Effort) -> Result<Figure, Error> {
     let seeds = doubles(effort);
     let of = |jobs: &str| test(&format!("{} {STORM} --seeds 0..{seeds}{jobs}", NODES[NODE]));
     let (alone, beside) = (of(" --jobs 1")?, of(" --jobs 2")?);
-    let note = format!("beside --jobs 2: {} seeds compared by hash", beside.seeds.len());
+    let note = format!("vs. --jobs 2: {} seeds compared by hash", beside.seeds.len());
     Ok(alone.figure(number(different(&alone, &beside)), &note))
 }
 
-/// So many seeds of the two styles of the quorum register did not move the same messages.
+/// Counts the seeds in which the handler and async versions of the quorum register sent different
+/// messages.
 pub(super) fn styles_diverged(effort: Effort) -> Result<Figure, Error> {
     let (handler, tasks) = (sweep(ABD, effort)?, sweep(ABD_ASYNC, effort)?);
-    let note = format!("beside `{}`: {} seeds compared by hash", tasks.command, tasks.seeds.len());
+    let note = format!("vs. `{}`: {} seeds compared by hash", tasks.command, tasks.seeds.len());
     Ok(handler.figure(number(different(&handler, &tasks)), &note))
 }
 
-/// How many seeds have another hash. A seed that only one of them has is another run too.
+/// Counts the seeds whose hashes differ. A seed that is missing from one sweep counts as different.
 fn different(one: &Trial, other: &Trial) -> usize {
     let lacking = one.seeds.len().abs_diff(other.seeds.len());
     let differ = |(one, other): &(&serde_json::Value, &serde_json::Value)| {
@@ -84,7 +86,7 @@ fn different(one: &Trial, other: &Trial) -> usize {
 const DIFFERED: &str = "/double_runs/differed";
 const TRIED: &str = "/double_runs/tried";
 
-/// So many double runs within one process differed, over all embedded nodes.
+/// Counts the seeds that differ when run twice in one process, over all built-in nodes.
 pub(super) fn doubles_differed(effort: Effort) -> Result<Figure, Error> {
     let seeds = doubles(effort);
     let (mut value, mut notes) = (0.0, Vec::new());
@@ -110,13 +112,13 @@ const SLOW_LINKS: &str = "-w lin-kv --impl abd --node-count 5 --rate 20 --time-l
                           --nemesis partition,kill --nemesis-interval 1 --latency 20 \
                           --latency-dist exponential --seeds 0..1000";
 
-/// So many seeds of the quorum register on slow links were not linearizable.
+/// Counts the seeds in which the quorum register was not linearizable on slow links.
 pub(super) fn register_bad(_effort: Effort) -> Result<Figure, Error> {
     let trial = test(SLOW_LINKS)?;
     Ok(trial.figure(number(bad_seeds(&trial)), &trial.counts()))
 }
 
-/// The first seed in which reads without write-back are found out.
+/// Returns the first seed that finds a violation when reads skip the write-back phase.
 pub(super) fn without_write_back(_effort: Effort) -> Result<Figure, Error> {
     let trial = test(&format!("{SLOW_LINKS} -- --no-write-back"))?;
     let first = trial.seeds.iter().position(|seed| seed["verdict"] == "broken");

@@ -1,4 +1,4 @@
-//! The World beside other simulators, by the program in `versus/`.
+//! Compares the World with other simulators, using the program in `versus/`.
 
 use std::sync::Mutex;
 
@@ -9,37 +9,39 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, load, number_at};
 
-/// What the program said, and beside which load.
+/// The program's cached output, with the machine's load at the time.
 static SAID: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
-/// Messages per second between two nodes with one request under way, in times of the faster peer.
+/// Returns the message rate between two nodes with one request in flight, relative to the fastest
+/// other simulator.
 pub(super) fn ping_one(_: Effort) -> Result<Figure, Error> {
     figure("ping-1", "messages/s")
 }
 
-/// The same with as many requests under way as a socket of turmoil holds.
+/// Returns the relative message rate with 64 requests in flight, the capacity of a turmoil socket.
 pub(super) fn ping_many(_: Effort) -> Result<Figure, Error> {
     figure("ping-64", "messages/s")
 }
 
-/// Simulated seconds per second of a cluster that only sends heartbeats, in times of the faster
-/// peer.
+/// Returns the simulation speed for a cluster that only sends heartbeats, relative to the fastest
+/// other simulator.
 pub(super) fn idle(_: Effort) -> Result<Figure, Error> {
     figure("idle", "simulated s/s")
 }
 
 fn figure(name: &str, unit: &str) -> Result<Figure, Error> {
-    let mut said = SAID.lock().map_err(|_| Error::Answer(String::from("a row panicked")))?;
+    let mut said =
+        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     if said.is_none() {
         let ran = Program::new(versus()?).args(["simulators"]).run_well()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         *said = Some((value, load()));
     }
-    let (said, load) = said.as_ref().expect("it was just run");
+    let (said, load) = said.as_ref().expect("the cache was just filled");
     let rates = &said[name];
     let note = format!(
-        "`versus simulators`: {} {unit}, turmoil {}, madsim {}; 1 ms latency, processor time, \
-         median of 7 rounds; {load}",
+        "`versus simulators`: {} {unit}, turmoil {}, madsim {}; 1 ms latency, CPU time, median of \
+         7 rounds; {load}",
         rates["squall"], rates["turmoil"], rates["madsim"]
     );
     Ok(Figure { value: number_at(rates, "/ratio")?, note })

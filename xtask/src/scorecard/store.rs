@@ -1,4 +1,4 @@
-//! The store beside Redis and Redis Cluster, by the example `beside` of squall-store.
+//! Compares the store with Redis and Redis Cluster, using squall-store's `beside` example.
 
 use super::beside::Beside;
 use super::{Effort, Figure};
@@ -13,54 +13,55 @@ static SPEED: Beside = beside("speed");
 static FAIL_OVER: Beside = beside("fail-over");
 static SIZES: [Beside; 2] = [beside("1000000"), beside("10000000")];
 
-/// Requests of `redis-benchmark`, for each that Redis answers.
+/// Returns the `redis-benchmark` throughput relative to Redis.
 pub(super) fn speed<const WHICH: usize>(effort: Effort) -> Result<Figure, Error> {
     let name = ["set_1", "get_1", "set_16", "get_16"][WHICH];
     ratio(&SPEED, effort, name, "requests/s of `redis-benchmark -c 50 -d 100`; median of 5 pairs")
 }
 
-/// Writes on three members, for each of Redis with two replicas.
+/// Returns the write throughput of three members, relative to Redis with two replicas.
 pub(super) fn three(effort: Effort) -> Result<Figure, Error> {
-    ratio(&SPEED, effort, "three", "writes/s of 50 clients; median of 5 pairs")
+    ratio(&SPEED, effort, "three", "writes/s with 50 clients; median of 5 pairs")
 }
 
-/// Milliseconds without a leader of a key.
+/// Returns the time for which a key has no leader after a kill, in milliseconds.
 pub(super) fn fail_over(effort: Effort) -> Result<Figure, Error> {
     beside_cluster(effort, "ms", "ms with a node timeout of 2 s; median of 5 kills")
 }
 
-/// Acknowledged writes that are gone afterwards.
+/// Counts the acknowledged writes that were lost in a failover.
 pub(super) fn lost(effort: Effort) -> Result<Figure, Error> {
     beside_cluster(effort, "lost", "in 5 kills")
 }
 
-/// Resident memory of a key with 100 bytes.
+/// Returns the resident memory per key with 100-byte values, relative to Redis.
 pub(super) fn memory<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
-    ratio(&SIZES[SIZE], effort, "memory", "bytes a key, with values of 100")
+    ratio(&SIZES[SIZE], effort, "memory", "bytes per key, with 100-byte values")
 }
 
-/// Writes to keys all over a full store.
+/// Returns the throughput of writes to random keys in a populated store, relative to Redis.
 pub(super) fn set<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
     ratio(&SIZES[SIZE], effort, "set", "requests/s")
 }
 
-/// Time from the start after a kill to the first answer.
+/// Returns the time from a restart after a kill to the first response, relative to Redis.
 pub(super) fn restart<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
     ratio(&SIZES[SIZE], effort, "restart", "ms to the first read")
 }
 
-/// Seconds of a backup and of its restore. The example fails unless the copy is equal.
+/// Returns the combined time of a backup and a restore, in seconds. The example fails if the
+/// restored data differs.
 pub(super) fn copy<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = SIZES[SIZE].said(effort)?;
     let (backup, restore) = (number_at(&said, "/backup")?, number_at(&said, "/restore")?);
-    let note = format!("{backup:.1} s and {restore:.1} s; all keys compared; {load}");
+    let note = format!("backup {backup:.1} s, restore {restore:.1} s; all keys compared; {load}");
     Ok(Figure { value: backup + restore, note })
 }
 
 fn ratio(beside: &Beside, effort: Effort, name: &str, unit: &str) -> Result<Figure, Error> {
     let (said, load) = beside.said(effort)?;
     let part = |part: &str| number_at(&said, &format!("/{name}/{part}"));
-    let note = format!("{:.0} and {:.0} {unit}; {load}", part("ours")?, part("redis")?);
+    let note = format!("{:.0} vs. {:.0} {unit}; {load}", part("ours")?, part("redis")?);
     Ok(Figure { value: part("ratio")?, note })
 }
 

@@ -6,7 +6,7 @@ fn two(_: Effort) -> Result<Figure, Error> {
 }
 
 fn nothing(_: Effort) -> Result<Figure, Error> {
-    Err(Error::Program("it is not there".into()))
+    Err(Error::Program("not found".into()))
 }
 
 const fn row(figure: &'static str, target: Target) -> Row {
@@ -29,18 +29,18 @@ fn outcomes(rows: &[Row], order: &Order) -> Vec<Outcome> {
 #[test]
 fn short_and_failed_rows_fail_the_whole() {
     let quick = order(None, Effort::Quick);
-    assert!(run(&[HELD], &quick).expect("it runs"));
-    assert!(!run(&[HELD, SHORT], &quick).expect("it runs"));
-    assert!(!run(&[HELD, FAILS], &quick).expect("it runs"));
-    // What is not run is neither.
-    assert!(run(&[HELD, SLOW], &quick).expect("it runs"));
-    assert!(run(&[SHORT, SLOW], &order(Some("b"), Effort::Full)).expect("it runs"));
+    assert!(run(&[HELD], &quick).expect("the options are valid"));
+    assert!(!run(&[HELD, SHORT], &quick).expect("the options are valid"));
+    assert!(!run(&[HELD, FAILS], &quick).expect("the options are valid"));
+    // Rows that are not run do not affect the result.
+    assert!(run(&[HELD, SLOW], &quick).expect("the options are valid"));
+    assert!(run(&[SHORT, SLOW], &order(Some("b"), Effort::Full)).expect("the options are valid"));
 }
 
 #[test]
 fn an_unknown_topic_lists_those_that_exist() {
-    let error = run(&[HELD, SLOW], &order(Some("c"), Effort::Full)).expect_err("there is no c");
-    assert_eq!(error.to_string(), "there is no topic \"c\"; there are: a, b");
+    let error = run(&[HELD, SLOW], &order(Some("c"), Effort::Full)).expect_err("c is not a topic");
+    assert_eq!(error.to_string(), "unknown topic \"c\"; the topics are a, b");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn rows_have_names_of_their_own_and_topics_stay_together() {
     let mut figures = ROWS.iter().map(|row| row.figure).collect::<Vec<_>>();
     figures.sort_unstable();
     figures.dedup();
-    assert_eq!(figures.len(), ROWS.len(), "the written page finds a row by its figure");
+    assert_eq!(figures.len(), ROWS.len(), "rows are read back from the page by name");
     let mut topics = ROWS.iter().map(|row| row.topic).collect::<Vec<_>>();
     topics.dedup();
     let parts = topics.len();
@@ -81,7 +81,7 @@ fn rows_have_names_of_their_own_and_topics_stay_together() {
 fn what_is_only_shown_takes_any_number() {
     assert!(Target::shown("").is_met_by(-1.0));
     assert!(!Target::shown("").is_met_by(f64::NAN));
-    assert_eq!(Target::shown("s").to_string(), "shown");
+    assert_eq!(Target::shown("s").to_string(), "none");
 }
 
 #[test]
@@ -89,31 +89,61 @@ fn the_table_is_aligned() {
     let rows = [HELD, SHORT, SLOW, FAILS];
     let table = table(rows.iter().zip(&outcomes(&rows, &order(None, Effort::Quick))));
     let expected = "\
-topic  figure  measured      target
-a      held    2 min         < 4 min                 held     2 of 2 | all
-a      short   2 messages/s  ≥ 1,500,000 messages/s  short    2 of 2 | all
+topic  metric  result        target                  status
+a      held    2 min         < 4 min                 met      2 of 2 | all
+a      short   2 messages/s  ≥ 1,500,000 messages/s  missed   2 of 2 | all
 b      slow    –             ≤ 2 s                   not run
-a      fails   –             > 1                     short    could not be measured: it is not \
-                    there";
+a      fails   –             > 1                     failed   not found";
     assert_eq!(table, expected);
 }
 
+fn stamp(commit: &str) -> Stamp {
+    Stamp { commit: commit.into(), date: "2026-01-02".into(), machine: "a machine".into() }
+}
+
 #[test]
-fn a_row_that_was_not_run_keeps_what_an_earlier_commit_measured() {
-    let stamp = |commit: &str| Stamp {
-        commit: commit.into(),
-        date: "2026-01-02".into(),
-        machine: "a machine".into(),
-    };
+fn a_row_that_was_not_run_keeps_its_previous_result() {
     let rows = [HELD, SLOW];
     let full = outcomes(&rows, &order(None, Effort::Full));
     let first = page(&rows, &full, &stamp("first"), "");
-    assert!(first.contains("| b | slow | 2 s | ≤ 2 s | held | first | 2 of 2 / all |"), "{first}");
+    let kept = "| slow | 2 s | ≤ 2 s | met | first |";
+    assert!(first.contains(kept), "{first}");
+    assert!(first.contains("## Missed targets\n\nNone.\n"), "{first}");
     let quick = outcomes(&rows, &order(None, Effort::Quick));
     let second = page(&rows, &quick, &stamp("second"), &first);
-    assert!(second.contains("| a | held | 2 min | < 4 min | held | second |"), "{second}");
-    let kept = "| b | slow | 2 s | ≤ 2 s | held | first | 2 of 2 / all |";
+    assert!(second.contains("| held | 2 min | < 4 min | met | second |"), "{second}");
     assert!(second.contains(kept), "{second}");
-    let third = page(&rows, &quick, &stamp("third"), "");
-    assert!(third.contains("| b | slow | – | ≤ 2 s | not run | – |  |"), "{third}");
+    let stricter = [Row { target: Target::less(1.0, "s"), ..SLOW }];
+    let third = page(&stricter, &[Outcome::NotRun], &stamp("third"), &first);
+    assert!(third.contains("| slow | – | < 1 s | not run | – |"), "{third}");
+}
+
+#[test]
+fn the_page_survives_a_round_trip() {
+    let rows = [HELD, SHORT, FAILS, row("shown", Target::shown("s")), SLOW];
+    let quick = outcomes(&rows, &order(None, Effort::Quick));
+    let first = page(&rows, &quick, &stamp("first"), "");
+    let missed = "| [a](#a) | short | 2 messages/s | ≥ 1,500,000 messages/s |\n\
+                  | [a](#a) | fails | – | > 1 |\n\n";
+    assert!(first.contains(missed), "{first}");
+    let not_run = vec![Outcome::NotRun; rows.len()];
+    assert_eq!(page(&rows, &not_run, &stamp("first"), &first), first);
+}
+
+#[test]
+fn the_published_page_matches_the_generator() {
+    let path = crate::root().join("docs/scorecard.md");
+    let published = std::fs::read_to_string(path).expect("the page exists");
+    let generated = page(ROWS, &vec![Outcome::NotRun; ROWS.len()], &stamp("now"), &published);
+    let is_stable = |line: &&str| !line.starts_with("Last updated");
+    let published: Vec<&str> = published.lines().filter(is_stable).collect();
+    let generated: Vec<&str> = generated.lines().filter(is_stable).collect();
+    assert_eq!(published, generated, "run `cargo xtask scorecard TOPIC --out docs/scorecard.md`");
+}
+
+#[test]
+fn every_topic_has_a_method() {
+    for row in ROWS {
+        assert!(topics::method(row.topic).is_some(), "{} is missing from topics.rs", row.topic);
+    }
 }

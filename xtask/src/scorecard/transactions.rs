@@ -1,4 +1,5 @@
-//! What a broken history of transactions costs `squall check`, beside a right one of that length.
+//! Compares the cost of `squall check` on invalid transaction histories with that on a valid
+//! history of the same length.
 
 use std::sync::Mutex;
 
@@ -6,7 +7,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, Scratch, example, load, squall};
 
-/// Histories as the example `cost` of squall-check names them.
+/// The names of the histories in squall-check's `cost` example.
 const RIGHT: &str = "list-append";
 const BROKEN: [&str; 4] = [
     "list-append-stale-once",
@@ -14,25 +15,25 @@ const BROKEN: [&str; 4] = [
     "list-append-lost",
     "list-append-stale-from-begin",
 ];
-/// The least time of so many runs counts.
+/// The number of runs, of which the fastest counts.
 const RUNS: usize = 3;
 
-/// What it takes to check one file.
+/// The time and memory needed to check one file.
 #[derive(Clone, Copy)]
 struct Cost {
     seconds: f64,
     bytes: f64,
 }
 
-/// The right history first, then the broken ones. Both rows are made of one measurement.
+/// The cached costs, shared by both rows: the valid history first, then the invalid ones.
 static COSTS: Mutex<Option<Vec<Cost>>> = Mutex::new(None);
 
-/// The greatest part of the right history's time that a broken one takes.
+/// Returns the worst time for an invalid history, relative to the valid one.
 pub(super) fn time(effort: Effort) -> Result<Figure, Error> {
     greatest(effort, |cost| cost.seconds, |cost| format!("{:.1} s", cost.seconds))
 }
 
-/// The same of the peak of memory.
+/// Returns the worst peak memory for an invalid history, relative to the valid one.
 pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
     greatest(effort, |cost| cost.bytes, |cost| format!("{:.2} GB", cost.bytes / 1e9))
 }
@@ -42,7 +43,8 @@ fn greatest(
     of: impl Fn(&Cost) -> f64,
     shown: impl Fn(&Cost) -> String,
 ) -> Result<Figure, Error> {
-    let mut known = COSTS.lock().map_err(|_| Error::Answer("a row panicked".to_owned()))?;
+    let mut known =
+        COSTS.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     let costs = match &*known {
         Some(costs) => costs,
         None => known.insert(measured(effort)?),
@@ -53,7 +55,7 @@ fn greatest(
     let each: Vec<String> =
         names.zip(costs).map(|(name, cost)| format!("{name} {}", shown(cost))).collect();
     let what = "`cost write NAME FILE; squall check FILE`";
-    let note = format!("{what}: {}; least time of {RUNS}; {}", each.join(", "), load());
+    let note = format!("{what}: {}; best of {RUNS}; {}", each.join(", "), load());
     Ok(Figure { value, note })
 }
 
@@ -70,12 +72,15 @@ fn measured(effort: Effort) -> Result<Vec<Cost>, Error> {
         write.args([path(name)]).args([operations]).run_well()?;
     }
     let mut costs = vec![Cost { seconds: f64::INFINITY, bytes: 0.0 }; names.len()];
-    // All take turns, so that a machine whose speed changes is as fast for each of them.
+    // Interleave the runs, so that changes in machine speed affect all histories equally.
     for _ in 0..RUNS {
         for (name, cost) in names.iter().zip(&mut costs) {
             let ran = Program::new(squall()?).args(["check"]).args([path(name)]).run()?;
             if ran.code != Some(i32::from(*name != RIGHT)) {
-                return Err(Error::Answer(format!("{name} is judged: {}", ran.stdout)));
+                return Err(Error::Answer(format!(
+                    "unexpected verdict for {name}: {}",
+                    ran.stdout
+                )));
             }
             cost.seconds = ran.wall.as_secs_f64().min(cost.seconds);
             cost.bytes = (ran.resident_bytes_max.unwrap_or(0) as f64).max(cost.bytes);

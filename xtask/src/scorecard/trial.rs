@@ -1,4 +1,4 @@
-//! `squall test`, as rows of several topics run it: once, however many rows read what it says.
+//! Runs `squall test` and caches the results, so that several rows can share one run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,28 +12,28 @@ use super::Figure;
 use crate::measure::{self, Program, Scratch, number_at};
 use crate::{Error, root};
 
-/// What came of a `squall test`.
+/// The result of one `squall test` command.
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
-    /// As a user types it.
+    /// The command line, as a user would type it.
     pub(super) command: String,
     pub(super) wall: Duration,
     pub(super) resident_bytes_max: Option<u64>,
     pub(super) threads_max: Option<u64>,
-    /// The line of the verdict; null if there is none.
+    /// The JSON line with the verdict, or null if there is none.
     pub(super) verdict: Value,
-    /// The lines of `sweep.jsonl`; none if it was a single run.
+    /// The lines of `sweep.jsonl`; empty for a single run.
     pub(super) seeds: Vec<Value>,
 }
 
-/// What was run in this process, by command.
+/// The cached results, keyed by arguments.
 static TRIALS: Mutex<BTreeMap<String, Arc<Trial>>> = Mutex::new(BTreeMap::new());
 
-/// Runs `squall test` with these arguments, separated by spaces, in the root of the workspace.
-/// Nothing is left in the store. A program called `squall` is squall itself.
+/// Runs `squall test` with these space-separated arguments in the workspace root, using a temporary
+/// run directory. The argument `squall` is replaced with the binary's path.
 ///
 /// # Errors
-/// If it can't be run, or says nothing.
+/// Fails if squall cannot be run or prints no result.
 pub(super) fn test(arguments: &str) -> Result<Arc<Trial>, Error> {
     let known = TRIALS.lock().unwrap_or_else(PoisonError::into_inner).get(arguments).cloned();
     if let Some(trial) = known {
@@ -55,7 +55,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     let last = ran.stdout.lines().last().unwrap_or_default();
     if last.is_empty() {
         let why = ran.stderr.lines().last().unwrap_or_default();
-        return Err(Error::Program(format!("`{command}` said nothing but {why:?}")));
+        return Err(Error::Program(format!("`{command}` printed no result: {why:?}")));
     }
     let verdict: Value = serde_json::from_str(last).unwrap_or_default();
     let seeds = match verdict.pointer("/paths/sweep").and_then(Value::as_str) {
@@ -67,7 +67,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     Ok(Trial { command, wall, resident_bytes_max, threads_max, verdict, seeds })
 }
 
-/// The lines of a file of JSON lines.
+/// Reads and parses a JSON Lines file.
 pub(super) fn lines_of(path: &Path) -> Result<Vec<Value>, Error> {
     let text = fs::read_to_string(path);
     let text = text.map_err(|error| Error::Io(path.display().to_string(), error))?;
@@ -79,12 +79,12 @@ pub(super) fn lines_of(path: &Path) -> Result<Vec<Value>, Error> {
 }
 
 impl Trial {
-    /// `held` or another word.
+    /// Returns the verdict, such as `held`.
     pub(super) fn word(&self) -> &str {
         self.verdict["verdict"].as_str().unwrap_or("no verdict")
     }
 
-    /// How many seeds ended with each word.
+    /// Returns the number of seeds per verdict.
     pub(super) fn words(&self) -> BTreeMap<&str, usize> {
         let mut words = BTreeMap::new();
         for seed in &self.seeds {
@@ -93,50 +93,50 @@ impl Trial {
         words
     }
 
-    /// So many seeds ended with this word.
+    /// Returns the number of seeds with the given verdict.
     pub(super) fn count(&self, word: &str) -> usize {
         self.words().get(word).copied().unwrap_or(0)
     }
 
-    /// Seeds by word, for a note.
+    /// Formats the number of seeds per verdict for a note.
     pub(super) fn counts(&self) -> String {
         let words = self.words();
         let counts = words.iter().map(|(word, count)| format!("{word} {count}"));
         counts.collect::<Vec<_>>().join(", ")
     }
 
-    /// The seconds that it took.
+    /// Returns the wall time in seconds.
     pub(super) fn seconds(&self) -> f64 {
         self.wall.as_secs_f64()
     }
 
-    /// A figure of every seed.
+    /// Returns the named metric of every seed.
     ///
     /// # Errors
-    /// If a seed lacks it.
+    /// Fails if a seed lacks the metric.
     pub(super) fn figures(&self, name: &str) -> Result<Vec<f64>, Error> {
         let pointer = format!("/figures/{name}");
         self.seeds.iter().map(|seed| number_at(seed, &pointer)).collect()
     }
 
-    /// A number of the results of a single run.
+    /// Returns the number at `pointer` in the results of a single run.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if the value is missing or not a number.
     pub(super) fn number(&self, pointer: &str) -> Result<f64, Error> {
         number_at(&self.verdict, &format!("/results{pointer}"))
     }
 
-    /// A figure whose note begins with what was typed, and then says what it is made of.
+    /// Returns a figure whose note is prefixed with the command line.
     pub(super) fn figure(&self, value: f64, note: &str) -> Figure {
         Figure { value, note: format!("`{}`: {note}", self.command) }
     }
 }
 
-/// Runs each of them, and says how many held.
+/// Runs each command and counts those that held.
 ///
 /// # Errors
-/// If one can't be run.
+/// Fails if a command cannot be run.
 pub(super) fn how_many_held(commands: &[String]) -> Result<Figure, Error> {
     let (mut value, mut notes) = (0.0, Vec::new());
     for arguments in commands {
@@ -147,12 +147,12 @@ pub(super) fn how_many_held(commands: &[String]) -> Result<Figure, Error> {
     Ok(Figure { value, note: notes.join("; ") })
 }
 
-/// A count as a number.
+/// Converts a count to `f64`.
 pub(super) fn number(count: usize) -> f64 {
     count as f64
 }
 
-/// How many hundredths of the whole a part is; of nothing, no number.
+/// Returns `part` as a percentage of `whole`, or NaN if both are zero.
 pub(super) fn percent(part: usize, whole: usize) -> f64 {
     100.0 * number(part) / number(whole)
 }

@@ -1,4 +1,5 @@
-//! Programs in virtual time: how long a run takes, and what it costs to wait for each turn.
+//! Measures external programs in virtual time: their total run time, and the cost of waiting for
+//! each turn.
 
 use std::path::Path;
 
@@ -7,16 +8,17 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, Scratch, load, squall};
 
-/// 3d of Gossip Glomers, whose 20 seconds pass as fast as the nodes can.
+/// The load of Gossip Glomers challenge 3d. Its 20 simulated seconds pass as fast as the nodes can
+/// run.
 const SPREAD: &str = "--node-count 25 --rate 100 --latency 100 --time-limit 20";
 const PYTHON: &str = "--bin nodes/python/broadcast.py";
 
-/// Its seconds with the node in Python.
+/// Times challenge 3d with the Python node, in seconds.
 pub(super) fn python(_effort: Effort) -> Result<Figure, Error> {
     spread(PYTHON, "")
 }
 
-/// The same with the embedded node as a process.
+/// Times challenge 3d with the built-in node as a process, in seconds.
 pub(super) fn rust(_effort: Effort) -> Result<Figure, Error> {
     spread("--bin squall", " -- node broadcast")
 }
@@ -26,17 +28,18 @@ fn spread(nodes: &str, node_args: &str) -> Result<Figure, Error> {
     Ok(trial.figure(trial.seconds(), &format!("{}; {}", trial.word(), load())))
 }
 
-/// Figures of 3d, and where results have them.
+/// The metrics of challenge 3d, with their JSON pointers into the results.
 const FIGURES: [(&str, &str); 4] = [
     ("operations", "/stats/count"),
     ("msgs-per-op", "/net/servers/msgs-per-op"),
     ("stable-p50", "/workload/stable-latencies/0.5"),
     ("stable-max", "/workload/stable-latencies/1"),
 ];
-/// The median latency of one run depends on when each node happens to begin its batches.
+/// The number of seeds to average, because a run's median latency depends on when each node happens
+/// to start its batches.
 const SEEDS: u32 = 3;
 
-/// The greatest difference of a figure between the two clocks, in per cent.
+/// Returns the largest percentage difference in any metric between virtual and real time.
 pub(super) fn as_by_the_wall(_effort: Effort) -> Result<Figure, Error> {
     let command = format!("-w broadcast {PYTHON} {SPREAD}");
     let mean = |clock: &str, pointer: &str| -> Result<f64, Error> {
@@ -47,16 +50,17 @@ pub(super) fn as_by_the_wall(_effort: Effort) -> Result<Figure, Error> {
     for (name, pointer) in FIGURES {
         let (ours, wall) = (mean("", pointer)?, mean(" --clock wall", pointer)?);
         value = value.max(100.0 * (ours / wall - 1.0).abs());
-        note += &format!("{name} {ours:.2} and {wall:.2}; ");
+        note += &format!("{name} {ours:.2} vs. {wall:.2}; ");
     }
     Ok(Figure { value, note: note + &load() })
 }
 
-/// Requests of one client, one after the other.
+/// The number of sequential requests that the single client sends.
 const REQUESTS: f64 = 20_000.0;
 const ECHO: &str = "-w echo --node-count 1 --concurrency 1 --recovery 0 --seed 1";
 
-/// Echoes a second in virtual time, beside plain requests and answers.
+/// Returns the echo requests per second in virtual time. The note gives the real-time rate for
+/// comparison.
 fn echoes(language: &str, build: &str, program: &str) -> Result<Figure, Error> {
     let (squall, scratch) = (squall()?, Scratch::new("turns")?);
     let folder = scratch.path().join("echo");
@@ -73,8 +77,8 @@ fn echoes(language: &str, build: &str, program: &str) -> Result<Figure, Error> {
     let answered = crate::measure::number_at(&verdict, "/results/stats/ok-count")? / 2.0;
     let value = REQUESTS / (turns - idle).max(0.001);
     let note = format!(
-        "`squall new {language} echo`, 20,000 requests one after the other; by the machine's clock \
-         {answered:.0}; {}",
+        "`squall new {language} echo`, 20,000 sequential requests; {answered:.0}/s in real time; \
+         {}",
         load()
     );
     Ok(Figure { value, note })

@@ -1,4 +1,4 @@
-//! What a run of `squall test` costs, beside its nodes.
+//! Measures the overhead of `squall test` itself, excluding its nodes.
 
 use std::sync::Arc;
 
@@ -7,32 +7,33 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Median, Program, Scratch, load, squall};
 
-/// Programs that do next to nothing, so that what is measured is squall.
+/// Runs 1,000 nearly idle processes, so that the measurements reflect squall's own overhead.
 fn thousand() -> Result<Arc<Trial>, Error> {
     let load = "--node-count 1000 --rate 100 --time-limit 5 --recovery 1 --seed 1";
     test(&format!("-w echo --clock wall --bin squall {load} -- node echo"))
 }
 
-/// The megabytes that squall itself has resident at most.
+/// Returns squall's peak resident memory in megabytes.
 pub(super) fn memory(_effort: Effort) -> Result<Figure, Error> {
     let trial = thousand()?;
     let bytes = trial.resident_bytes_max.ok_or_else(no_proc)?;
     Ok(trial.figure(bytes as f64 / 1e6, trial.word()))
 }
 
-/// And its threads.
+/// Returns squall's peak thread count.
 pub(super) fn threads(_effort: Effort) -> Result<Figure, Error> {
     let trial = thousand()?;
     Ok(trial.figure(trial.threads_max.ok_or_else(no_proc)? as f64, trial.word()))
 }
 
 fn no_proc() -> Error {
-    Error::Answer(String::from("there is no /proc here"))
+    Error::Answer(String::from("/proc is not available"))
 }
 
 const MANY: &str = "-w echo --node-count 5 --rate 5000 --time-limit 10 --seed";
 
-/// Seconds until the trace, the history and the results are on the disk, by its own clock.
+/// Returns the time until the trace, history and results are written, in seconds, as reported by
+/// squall.
 pub(super) fn traced(_effort: Effort) -> Result<Figure, Error> {
     let (squall, scratch) = (squall()?, Scratch::new("traced")?);
     let took = |seed: u32| {
@@ -41,13 +42,15 @@ pub(super) fn traced(_effort: Effort) -> Result<Figure, Error> {
         let said = program.run_well()?.stdout;
         let row = said.lines().find_map(|line| line.trim().strip_prefix("took"));
         let seconds = row.and_then(|row| row.split_whitespace().next()?.parse::<f64>().ok());
-        seconds.ok_or_else(|| Error::Answer(format!("it did not say what it took: {said}")))
+        seconds.ok_or_else(|| {
+            Error::Answer(format!("the output does not include the elapsed time: {said}"))
+        })
     };
     let Median { value, all } = Median::of((1..=5).map(took).collect::<Result<_, _>>()?)?;
     Ok(Figure { value, note: format!("`squall test {MANY} 1` to 5: {all:?} s; {}", load()) })
 }
 
-/// Seconds of the whole program, which then draws its pictures.
+/// Returns the total run time in seconds, including drawing the diagrams.
 pub(super) fn drawn(_effort: Effort) -> Result<Figure, Error> {
     let trials = (1..=5).map(|seed| test(&format!("{MANY} {seed}")));
     let trials = trials.collect::<Result<Vec<_>, Error>>()?;
@@ -56,7 +59,7 @@ pub(super) fn drawn(_effort: Effort) -> Result<Figure, Error> {
     Ok(trials[0].figure(value, &format!("median of 5 seeds, {messages} messages; {}", load())))
 }
 
-/// Real seconds for each second that virtual time takes.
+/// Returns the speedup of virtual time over real time.
 pub(super) fn virtually(_effort: Effort) -> Result<Figure, Error> {
     let load = "-w lin-kv --node-count 5 --rate 100 --time-limit 20 --seed 1";
     let (fast, real) =
@@ -65,7 +68,7 @@ pub(super) fn virtually(_effort: Effort) -> Result<Figure, Error> {
     Ok(real.figure(real_s / fast_s, &format!("{real_s:.1} s, and {fast_s:.2} s without --bin")))
 }
 
-/// The fastest challenge that many processes have to bear.
+/// Runs challenge 3d, the most demanding one, with 25 processes.
 pub(super) fn spread(_effort: Effort) -> Result<Figure, Error> {
     let load = "--node-count 25 --rate 100 --latency 100 --time-limit 20 --seed 1";
     let limits = "--assert msgs-per-op<30 --assert stable-p50<400ms --assert stable-max<600ms";

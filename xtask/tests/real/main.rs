@@ -1,4 +1,4 @@
-//! The pieces of measurements, with real programs.
+//! Tests of the measurement helpers that run real programs.
 
 use std::path::Path;
 
@@ -12,85 +12,87 @@ fn shell(script: &str) -> Program {
 fn a_program_is_run_to_its_end() {
     let ran = shell("echo out; echo err >&2; exit 3").run().expect("sh starts");
     assert_eq!((ran.code, ran.stdout.as_str(), ran.stderr.as_str()), (Some(3), "out\n", "err\n"));
-    let error = shell("echo one >&2; echo two >&2; exit 3").run_well().expect_err("it is 3");
+    let error =
+        shell("echo one >&2; echo two >&2; exit 3").run_well().expect_err("the exit code is 3");
     assert_eq!(error.to_string(), "sh ended with exit code 3: one | two");
     assert!(Program::new("there-is-no-such-program").run().is_err());
 }
 
-/// More than a pipe holds, on both pipes: neither may block the other.
+/// The output exceeds the capacity of both pipes, and neither may block the other.
 #[test]
 fn a_program_may_say_much() {
     let ran = shell("head -c 300000 /dev/zero >&2; head -c 300000 /dev/zero").run_well();
-    let ran = ran.expect("it ends well");
+    let ran = ran.expect("the script succeeds");
     assert_eq!((ran.stdout.len(), ran.stderr.len()), (300_000, 300_000));
 }
 
 #[test]
 fn nothing_is_on_standard_input() {
-    let ran = shell("cat; echo end").run_well().expect("it ends");
+    let ran = shell("cat; echo end").run_well().expect("the script terminates");
     assert_eq!(ran.stdout, "end\n");
 }
 
 #[test]
 fn folder_and_environment_are_as_asked() {
-    let scratch = Scratch::new("folder").expect("a folder can be made");
+    let scratch = Scratch::new("folder").expect("the scratch directory can be created");
     let ran = shell("pwd; echo $WORD").in_folder(scratch.path()).env("WORD", "said");
-    let ran = ran.run_well().expect("it ends well");
+    let ran = ran.run_well().expect("the script succeeds");
     let lines = ran.stdout.lines().collect::<Vec<_>>();
     assert_eq!(Path::new(lines[0]).canonicalize().ok(), scratch.path().canonicalize().ok());
     assert_eq!(lines[1], "said");
     let path = scratch.path().to_path_buf();
     drop(scratch);
-    assert!(!path.exists(), "a scratch folder is removed");
+    assert!(!path.exists(), "the scratch directory is removed on drop");
 }
 
 #[test]
 fn wall_time_is_that_of_the_program() {
-    let median = median_wall(3, || shell("sleep 0.05")).expect("it sleeps");
+    let median = median_wall(3, || shell("sleep 0.05")).expect("sleep succeeds");
     assert_eq!(median.all.len(), 3);
     assert!(median.value >= 0.05, "{median:?}");
 }
 
-/// `awk` builds a string of 32 MiB; the shell is replaced by it, so that it is the one watched.
+/// `awk` builds a 32 MiB string. It replaces the shell via `exec`, so it is the process that is
+/// sampled.
 #[test]
 #[cfg(target_os = "linux")]
 fn memory_is_that_of_the_program() {
     let script = "exec awk 'BEGIN { s = \"x\"; for (i = 0; i < 25; i++) s = s s; \
                   system(\"sleep 0.1\"); print length(s) }'";
-    let ran = shell(script).run_well().expect("awk is everywhere");
+    let ran = shell(script).run_well().expect("awk is installed");
     assert_eq!(ran.stdout, "33554432\n");
-    let bytes = ran.resident_bytes_max.expect("there is a /proc");
+    let bytes = ran.resident_bytes_max.expect("/proc is available");
     assert!(bytes >= 32 << 20, "{bytes} bytes");
     assert!(bytes < 512 << 20, "{bytes} bytes");
 }
 
 #[test]
 fn json_lines_are_read() {
-    let ran = shell("echo '{\"a\":1}'; echo; echo '[2]'").run_well().expect("it ends well");
-    let lines = ran.json_lines().expect("it is JSON");
+    let ran = shell("echo '{\"a\":1}'; echo; echo '[2]'").run_well().expect("the script succeeds");
+    let lines = ran.json_lines().expect("the output is JSON");
     assert_eq!(lines, [serde_json::json!({"a": 1}), serde_json::json!([2])]);
-    let ran = shell("echo no").run_well().expect("it ends well");
+    let ran = shell("echo no").run_well().expect("the script succeeds");
     assert!(ran.json_lines().is_err());
 }
 
 #[test]
 fn results_of_the_newest_run_are_read() {
-    let scratch = Scratch::new("results").expect("a folder can be made");
+    let scratch = Scratch::new("results").expect("the scratch directory can be created");
     assert!(latest_results(scratch.path()).is_err());
     let make = "mkdir -p store/latest; echo '{\"verdict\":\"held\"}' > store/latest/results.json";
-    shell(make).in_folder(scratch.path()).run_well().expect("it ends well");
-    let results = latest_results(scratch.path()).expect("there is one");
+    shell(make).in_folder(scratch.path()).run_well().expect("the script succeeds");
+    let results = latest_results(scratch.path()).expect("the results exist");
     assert_eq!(results["verdict"], "held");
 }
 
-/// Where there is valgrind, the same program costs the same, within a thousandth.
+/// If valgrind is installed, two runs of a program have the same instruction count to within 0.1%.
 #[test]
 fn instructions_are_counted() {
-    let Some(first) = instructions(Path::new("/bin/true"), &[]).expect("true ends well") else {
+    let Some(first) = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds") else {
         return;
     };
-    let again = instructions(Path::new("/bin/true"), &[]).expect("true ends well");
-    let again = again.expect("valgrind was there a moment ago");
+    let again = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let again = again.expect("valgrind is still installed");
     assert!(first > 1_000, "{first}");
     assert!(first.abs_diff(again) * 1_000 <= first, "{first} and {again}");
 }

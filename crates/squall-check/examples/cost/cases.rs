@@ -1,4 +1,4 @@
-//! The cases that have a target.
+//! The benchmark cases that have a target in the scorecard.
 
 use std::time::Instant;
 
@@ -63,7 +63,8 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "register-cas-30-clients-broken",
-        // With so many at once any of five values may be there, so the lie is about another one.
+        // With this much concurrency, any of the five usual values could be legal, so the stale
+        // read uses other values.
         history: || {
             let shape = Registers { clients: 30, ..Registers::ONE };
             let mut history = registers(MILLION / 10, shape);
@@ -103,7 +104,7 @@ const CASES: &[Case] = &[
     },
 ];
 
-/// Bytes that the process has in memory: now (`VmRSS:`), or at most (`VmHWM:`).
+/// Returns the process's resident memory in bytes: either current (`VmRSS:`) or peak (`VmHWM:`).
 pub(crate) fn resident(field: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix(field));
@@ -111,8 +112,8 @@ pub(crate) fn resident(field: &str) -> u64 {
     kib.unwrap_or(0) << 10
 }
 
-/// Checks a case three times; the least time counts, the others were disturbed. The memory is what
-/// the checker took beside its history.
+/// Checks a case three times and prints the best time, since the others include noise. The reported
+/// memory excludes the history itself.
 pub(crate) fn run(name: &str) {
     let Some(case) = CASES.iter().find(|case| case.name == name) else {
         CASES.iter().for_each(|case| println!("{}", case.name));
@@ -122,7 +123,7 @@ pub(crate) fn run(name: &str) {
     let mut least = f64::INFINITY;
     let mut verdict = "";
     let before = resident("VmRSS:");
-    // From here on the most is counted anew, where the system can do that.
+    // Reset the peak memory counter, if the operating system supports that.
     std::fs::write("/proc/self/clear_refs", "5").ok();
     for _ in 0..3 {
         let begin = Instant::now();
@@ -132,7 +133,7 @@ pub(crate) fn run(name: &str) {
     println!("{least:.2} {} {verdict}", resident("VmHWM:").saturating_sub(before) / 1_000_000);
 }
 
-/// Histories of transactions that are written and not judged here.
+/// Transaction histories that this program can write to a file for `squall check`.
 const TRANSACTIONS: &[(&str, Flaw)] = &[
     ("list-append", Flaw::None),
     ("list-append-stale-once", Flaw::StaleOnce),

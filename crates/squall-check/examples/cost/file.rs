@@ -1,4 +1,4 @@
-//! What `squall check` does with a file, and what each step takes.
+//! Times each step that `squall check` performs on a file.
 
 use std::fs::File;
 use std::hint::black_box;
@@ -10,7 +10,7 @@ use squall_history::jsonl;
 
 use crate::cases::resident;
 
-/// Says how long it was since the last step.
+/// A stopwatch that prints the time since the previous step.
 struct Steps(Instant);
 
 impl Steps {
@@ -21,15 +21,18 @@ impl Steps {
     }
 }
 
-/// Judges the history of a file of JSON lines.
+/// Checks the history in a JSON Lines file.
 pub(crate) fn judge(path: &str) {
     const BYTES: usize = 1 << 16;
     let begin = Instant::now();
     let mut steps = Steps(begin);
-    let file = BufReader::with_capacity(BYTES, File::open(path).expect("a file"));
-    let mut history = jsonl::read_from(file).expect("a file").expect("a history").history;
+    let file = BufReader::with_capacity(BYTES, File::open(path).expect("the file can be opened"));
+    let mut history = jsonl::read_from(file)
+        .expect("the file can be opened")
+        .expect("the history is valid")
+        .history;
     steps.done("read");
-    let checker = checkers::guess(&history).expect("a history of some checker");
+    let checker = checkers::guess(&history).expect("some checker recognizes the history");
     steps.done("guess");
     history.index_by_place();
     black_box(checkers::success_with_error(&history));

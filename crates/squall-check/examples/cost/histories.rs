@@ -1,8 +1,8 @@
-//! Histories of correct systems, as long as one likes.
+//! Generates histories of any length from models of correct systems.
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-/// A generator of numbers that repeats itself only after a long time (Vigna's SplitMix64).
+/// A pseudorandom number generator with a long period (Vigna's SplitMix64).
 pub(crate) struct Chance(pub(crate) u64);
 
 impl Chance {
@@ -12,11 +12,11 @@ impl Chance {
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^= z >> 31;
-        usize::try_from(z % bound as u64).expect("less than a usize")
+        usize::try_from(z % bound as u64).expect("the result is below a usize bound")
     }
 }
 
-/// What a client has under way: when it took effect, and what it will be told.
+/// A client's pending operation, and its response once it has taken effect.
 struct Pending {
     f: &'static str,
     key: usize,
@@ -24,19 +24,20 @@ struct Pending {
     answer: Option<Option<Value>>,
 }
 
-/// A history of correct registers.
+/// The parameters of a generated register history.
 #[derive(Clone, Copy)]
 pub(crate) struct Registers {
-    /// At a time.
+    /// The number of concurrent clients.
     pub(crate) clients: usize,
-    /// Of a thousand operations so many end unknown.
+    /// The number of operations per thousand whose outcome is unknown.
     pub(crate) unknown: usize,
-    /// More than one: values are pairs of key and value.
+    /// The number of keys. With more than one, values are key-value pairs.
     pub(crate) keys: usize,
-    /// Whether every write has a value of its own, and there is no compare-and-set. Otherwise there
-    /// are five values.
+    /// Whether every write uses a unique value and compare-and-set is omitted. Otherwise, there are
+    /// five distinct values.
     pub(crate) is_unique: bool,
-    /// Whether one read, after half of the history, returns what was replaced long before.
+    /// Whether one read, halfway through the history, returns a value that was overwritten long
+    /// ago.
     pub(crate) is_wrong: bool,
 }
 
@@ -80,7 +81,7 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
         let Some(answer) = op.answer.take() else {
             let mut answer = apply(&mut states[op.key], &op);
             if is_to_lie && op.f == "read" && begun > operations / 2 {
-                // The first value of all that was read.
+                // Return the first value that was ever read.
                 let mut reads = history.events.iter();
                 let first = reads.find(|event| event.f == "read" && !event.value.is_nil());
                 answer = first.map(|event| event.value.clone());
@@ -96,7 +97,7 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
             None => (Kind::Fail, op.argument),
         };
         if kind == Kind::Info {
-            ids[worker] += i64::try_from(clients).expect("few clients");
+            ids[worker] += i64::try_from(clients).expect("the client count is small");
         }
         history.push(Event::new(kind, process, op.f, keyed(op.key, value)));
     }
@@ -118,7 +119,8 @@ fn apply(state: &mut Value, op: &Pending) -> Option<Value> {
     }
 }
 
-/// Adds by ten clients, and twenty reads of everything so far, of which the last five are final.
+/// Generates a set history with adds from ten clients and twenty full reads, the last five of which
+/// are final.
 pub(crate) fn set(operations: usize) -> History {
     let mut history = History::default();
     let between = operations.div_ceil(15);
@@ -158,8 +160,9 @@ pub(crate) fn ids(operations: usize) -> History {
     history
 }
 
-/// A history of a right log: ten keys, ten clients, half of the operations send a message, the
-/// others poll up to 20 of a key. In the end everybody polls the rest.
+/// Generates a valid log history with ten keys and ten clients. Half of the operations send a
+/// message, and the rest poll up to 20 messages from one key. At the end, every client polls the
+/// remaining messages.
 pub(crate) fn log(operations: usize) -> History {
     let mut chance = Chance(4);
     let mut history = History::default();

@@ -1,17 +1,16 @@
-//! What the checkers cost at 10 k, 100 k and 1 M operations, in wall time.
+//! Measures the checkers' wall time at 10 k, 100 k and 1 M operations.
 //!
 //! `cargo run --release -p squall-check --example cost [OPERATIONS…]` prints a row per checker and
 //! size: name, operations, milliseconds, verdict.
 //!
-//! - `… cost case NAME` checks one of the cases that have a target, and prints milliseconds,
-//!   megabytes that the checker took beside its history, and verdict.
-//! - `… cost judge FILE` reads and judges a file as `squall check` does, with the time of each
-//!   step.
-//! - `… cost write NAME FILE [OPERATIONS]` writes the history of a case, of transactions with as
-//!   many operations.
+//! - `… cost case NAME` checks one of the scorecard's cases, and prints the milliseconds, the
+//!   megabytes used in addition to the history, and the verdict.
+//! - `… cost judge FILE` reads and checks a file as `squall check` does, and times each step.
+//! - `… cost write NAME FILE [OPERATIONS]` writes a case's history to a file. `OPERATIONS` sets the
+//!   length of transaction histories.
 
-#![expect(clippy::print_stdout, reason = "printing a table is what it is for")]
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
+#![expect(clippy::print_stdout, reason = "the benchmark prints a table")]
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 
 mod cases;
 mod file;
@@ -40,11 +39,11 @@ fn main() {
         ["case", name] => return cases::run(name),
         ["judge", path] => return file::judge(path),
         ["write", name, path] => {
-            return cases::write(name, path, None).expect("a file to write to");
+            return cases::write(name, path, None).expect("the output file is writable");
         }
         ["write", name, path, count] => {
-            let count = count.parse().expect("a number of operations");
-            return cases::write(name, path, Some(count)).expect("a file to write to");
+            let count = count.parse().expect("OPERATIONS must be a number");
+            return cases::write(name, path, Some(count)).expect("the output file is writable");
         }
         _ => {}
     }
@@ -70,7 +69,7 @@ fn main() {
                 _ => edn::read(text.as_bytes()),
             };
             let (ms, mb) = (begin.elapsed().as_millis(), text.len() >> 20);
-            let events = read.expect("what was written").history.events.len();
+            let events = read.expect("a serialized history can be parsed").history.events.len();
             println!("read {name:19} {size:>9} {ms:>7} ms  {mb} MiB, {events} events");
         }
         measure("set-full", size, &set(size), |history| {

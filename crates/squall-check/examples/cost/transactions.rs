@@ -1,32 +1,32 @@
-//! Histories of transactions, by a store that is right or has a flaw.
+//! Generates transaction histories from a model store that is either correct or has one bug.
 
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::histories::Chance;
 
-/// Keys that transactions use at a time.
+/// The number of keys in use at any time.
 const KEYS: usize = 10;
-/// Appends that a key gets before another one takes its place.
+/// The number of appends after which a key is replaced with a new one.
 const APPENDS_MAX: i64 = 16;
 
-/// What a store of transactions does wrong.
+/// A bug to inject into the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flaw {
     None,
-    /// One in so many answers is from lists that lack their last element.
+    /// One in `n` transactions reads lists that lack their last element.
     StaleOneIn(usize),
-    /// The same, for one answer after half of the history.
+    /// A single transaction, halfway through the history, reads lists that lack their last element.
     StaleOnce,
-    /// The appends of one transaction, after half of the history, are acknowledged and lost.
+    /// Halfway through the history, one transaction's appends are acknowledged but lost.
     LostAppend,
-    /// One answer, after nine tenths of the history, is from before the first transaction.
+    /// Nine tenths of the way through the history, one read returns the initial state.
     StaleFromBegin,
 }
 
-/// Keys, each with what is appended to it; `None` is a read.
+/// Keys, each with the value to append, or `None` for a read.
 type MicroOps = Vec<(usize, Option<i64>)>;
 
-/// What a client asked for, and the answer once the transaction took effect.
+/// A client's request, and its response once the transaction has taken effect.
 struct Transaction {
     mops: MicroOps,
     answer: Option<Value>,
@@ -34,22 +34,23 @@ struct Transaction {
 
 struct Store {
     flaw: Flaw,
-    /// Whether a flaw that strikes once has done so.
+    /// Whether a one-time bug has already occurred.
     has_struck: bool,
     is_register: bool,
     lists: Vec<Vec<Value>>,
-    /// By key: how many appends were asked for.
+    /// The number of appends requested for each key.
     appended: Vec<i64>,
     active: Vec<usize>,
 }
 
 impl Store {
-    /// What a transaction does. `share`: how much of the history is over.
+    /// Generates a transaction's micro-operations. `share` is the fraction of the history generated
+    /// so far.
     fn request(&mut self, chance: &mut Chance, share: f64) -> MicroOps {
         let mut mops = Vec::new();
         if self.flaw == Flaw::StaleFromBegin && share > 0.9 && !self.has_struck {
             self.has_struck = true;
-            // The first key has long been left alone.
+            // The first key has been inactive for a long time by now.
             mops.push((0, None));
         }
         for _ in 0..4 {
@@ -67,7 +68,7 @@ impl Store {
         mops
     }
 
-    /// Does all of a transaction at one moment; the answer.
+    /// Executes a transaction atomically and returns its response.
     fn run(&mut self, mops: &MicroOps, chance: &mut Chance, share: f64) -> Value {
         let is_next = share > 0.5 && !self.has_struck;
         let reads = mops.iter().filter(|(_, append)| append.is_none());
@@ -89,7 +90,7 @@ impl Store {
                 Flaw::StaleFromBegin if self.has_struck && key == 0 => 0,
                 _ => list.len().saturating_sub(usize::from(is_stale)),
             };
-            // A register is the last element of a list.
+            // A register's value is modeled as the last element of its list.
             let found = match list[..seen].last() {
                 last if self.is_register => last.cloned().unwrap_or_default(),
                 _ => Value::from(list[..seen].to_vec()),
@@ -106,8 +107,8 @@ impl Store {
     }
 }
 
-/// Transactions of four micro-operations, by a store that is strictly serializable but for its
-/// flaw.
+/// Generates transactions of four micro-operations on a store that is strictly serializable apart
+/// from `flaw`.
 pub(crate) fn transactions(
     operations: usize,
     clients: usize,
@@ -128,7 +129,7 @@ pub(crate) fn transactions(
     let mut begun = 0;
     while begun < operations {
         let worker = chance.below(clients);
-        let process = Process::Client(i64::try_from(worker).expect("few clients"));
+        let process = Process::Client(i64::try_from(worker).expect("the client count is small"));
         let share = begun as f64 / operations as f64;
         let Some(mut txn) = pending[worker].take() else {
             let mops = store.request(&mut chance, share);

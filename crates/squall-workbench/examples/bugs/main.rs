@@ -1,10 +1,10 @@
-//! How long a sweep takes to find what is wrong with a node if one of its rules is left out, and
-//! how small the first broken plan becomes: each rule after the other, on one core.
+//! Disables each rule of the built-in nodes in turn. Measures, on one core, how long a sweep takes
+//! to find the resulting bug and how far the first failing plan shrinks.
 //!
 //! ```console
-//! cargo run --release -p squall-workbench --example bugs -- [SECONDS FOR EACH] [NODE]
+//! cargo run --release -p squall-workbench --example bugs -- [SECONDS_PER_RULE] [NODE]
 //! ```
-#![allow(clippy::print_stdout, reason = "a program that prints what it has found")]
+#![allow(clippy::print_stdout, reason = "the program prints its results")]
 
 mod mistakes;
 
@@ -18,14 +18,14 @@ use squall_workbench::{
     Effort, Needed, NeededOperations, Row, Settings, Word, judge, needed, plan, run, sweep,
 };
 
-/// Chance finds so many of them at least; the others have to be waited for.
+/// The minimum number of bugs that random search must find. The rest need longer sweeps.
 const ENOUGH: usize = 40;
-/// So many seeds of each test of a mistake in turn.
+/// The number of seeds to run with one of a bug's tests before switching to the next.
 const SEEDS: u64 = 50;
-/// The median of what is needed to see a mistake.
+/// The limits on the median number of faults and operations in a shrunk plan.
 const FAULTS_MAX: usize = 2;
 const OPERATIONS_MAX: usize = 6;
-/// So often the smallest plan is run again.
+/// The number of times that a shrunk plan is replayed.
 const REPEATS: usize = 10;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -35,8 +35,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut mistakes = mistakes::all()?;
     mistakes.retain(|mistake| only.as_ref().is_none_or(|node| mistake.node == node));
     println!(
-        "| node | without | found after | seed | faults | operations | runs | took | seen |\n\
-         |---|---|--:|--:|--:|--:|--:|--:|---|"
+        "| node | disabled rule | found after | seed | faults | operations | runs | shrink time | \
+         violation |\n|---|---|--:|--:|--:|--:|--:|--:|---|"
     );
     let mut smallest = Vec::new();
     for mistake in &mistakes {
@@ -52,7 +52,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (faults, kept) = (needed.faults.len(), needed.kept().count());
         let NeededOperations { all: before, needed: operations, .. } = needed.operations;
         let (seed, runs, why) = (row.seed, needed.runs, row.why.unwrap_or_default());
-        let bound = if needed.is_minimal { "" } else { ", at a bound" };
+        let bound = if needed.is_minimal { "" } else { ", limit reached" };
         println!(
             "| {node} | {rule} | {after:.2} s | {seed} | {kept} of {faults} | {operations} of \
              {before} | {runs}{bound} | {took:.2} s | {why} |"
@@ -65,19 +65,19 @@ fn main() -> Result<(), Box<dyn Error>> {
     let operations = median(smallest.iter().map(|(_, operations, _)| *operations).collect());
     let slowest = smallest.iter().map(|(.., took)| *took).fold(0.0, f64::max);
     println!(
-        "needed to see them: {faults} faults and {operations} operations (medians), which took \
-         {slowest:.2} s at most; each smallest plan is broken in {REPEATS} of {REPEATS} runs"
+        "shrunk to a median of {faults} faults and {operations} operations in at most \
+         {slowest:.2} s; each shrunk plan failed in {REPEATS} of {REPEATS} replays"
     );
     if only.is_none() && found < ENOUGH {
-        return Err("a sweep should find more of them".into());
+        return Err("the sweeps found too few bugs".into());
     }
     if faults > FAULTS_MAX || operations > OPERATIONS_MAX {
-        return Err("the smallest plans should be smaller".into());
+        return Err("the shrunk plans are too large".into());
     }
     Ok(())
 }
 
-/// The first seed that is broken, with its test, if there is time for it.
+/// Returns the first failing seed and its test, or `None` if the time runs out.
 fn search(
     tests: &[Settings],
     patience: Duration,
@@ -102,8 +102,8 @@ fn search(
     Ok(None)
 }
 
-/// What was needed to break this seed, and how many seconds it took to find out. It is run again,
-/// and must be broken each time.
+/// Shrinks a failing seed's plan and returns the result and the seconds taken. The shrunk plan must
+/// fail on every replay.
 fn shrink(settings: &Settings, seed: u64) -> Result<(Needed, f64), Box<dyn Error>> {
     let plan = Arc::new(plan(settings, seed));
     let judged = judge(&plan, run(&plan, None)?);
@@ -113,7 +113,7 @@ fn shrink(settings: &Settings, seed: u64) -> Result<(Needed, f64), Box<dyn Error
     let smallest = Arc::new(needed.plan.clone());
     for _ in 0..REPEATS {
         if judge(&smallest, run(&smallest, None)?).word != Word::Broken {
-            return Err(format!("seed {seed}: the smallest plan is not broken").into());
+            return Err(format!("seed {seed}: the shrunk plan no longer fails").into());
         }
     }
     Ok((needed, took))

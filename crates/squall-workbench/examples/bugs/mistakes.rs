@@ -1,4 +1,5 @@
-//! The mistakes: each is a node without one of its rules, and tests that are hard on it.
+//! The injected bugs. Each is a node with one rule disabled, plus tests that are likely to expose
+//! it.
 
 use std::error::Error;
 use std::path::Path;
@@ -7,23 +8,24 @@ use squall_workbench::Settings;
 use squall_workbench::nodes::{Embedded, NODES, Rule};
 use squall_world::{Shape, faults};
 
-/// What Raft has to bear.
+/// The faults that Raft must tolerate.
 const FAULTS: [&str; 8] = ["partition", "kill", "pause", "disk", "drop", "dup", "delay", "reorder"];
-/// What nodes bear as long as they look at checksums.
+/// The faults that nodes tolerate only if they verify checksums.
 const ROT: [&str; 2] = ["disk-rot", "disk-misdirect"];
 const NO_CHECKSUMS: &str = "no-checksums";
 
-/// A node without one of its rules.
+/// A node with one of its rules disabled.
 pub(crate) struct Mistake {
     /// The name of the node.
     pub(crate) node: &'static str,
-    /// The rule that is left out.
+    /// The disabled rule.
     pub(crate) rule: String,
-    /// Tests that find it, in turns.
+    /// The tests that expose the bug, to be run in rotation.
     pub(crate) tests: Vec<Settings>,
 }
 
-/// Those of Raft that have a witness among `testscripts/plans`, and those of all other nodes.
+/// Returns a bug for each Raft rule that has a witness in `testscripts/plans`, and for each rule of
+/// the other nodes.
 pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/plans");
     let mut rules = Vec::new();
@@ -34,7 +36,8 @@ pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
         );
     }
     rules.sort();
-    let raft = NODES.iter().find(|node| node.name == "raft").ok_or("there is no such node")?;
+    let raft =
+        NODES.iter().find(|node| node.name == "raft").ok_or("the built-in raft node is missing")?;
     let of_raft = rules.into_iter().map(|rule| {
         let tests = vec![storm(raft, &rule, &[]), storm(raft, &rule, &["--shuffle-ms", "150"])];
         Mistake { node: raft.name, rule, tests }
@@ -49,7 +52,8 @@ pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
     Ok(of_raft.chain(NODES.iter().flat_map(of_node)).collect())
 }
 
-/// A short and hard test of Raft without this rule; members that are shuffled also change.
+/// Returns a short, intense test of Raft with `rule` disabled. Passing `--shuffle-ms` in `more`
+/// adds membership changes.
 fn storm(raft: &'static Embedded, rule: &str, more: &[&str]) -> Settings {
     let is_of_disk = rule == NO_CHECKSUMS;
     let faults = if is_of_disk { [&FAULTS[..], &ROT].concat() } else { FAULTS.to_vec() };
@@ -70,7 +74,7 @@ fn storm(raft: &'static Embedded, rule: &str, more: &[&str]) -> Settings {
     }
 }
 
-/// `squall test` with the flags under which the rule is missed.
+/// Returns the `squall test` settings for the flags that expose the missing rule.
 fn usual(node: &'static Embedded, rule: &Rule) -> Settings {
     let mut settings = Settings {
         nodes: (1..=5).map(|n| format!("n{n}")).collect(),
@@ -92,7 +96,7 @@ fn usual(node: &'static Embedded, rule: &Rule) -> Settings {
             "--latency" => settings.latency_ms = number(),
             "--time-limit" => settings.time_limit_ms = number() * 1_000,
             "--recovery" => settings.recovery_ms = number() * 1_000,
-            other => panic!("{}: {other} is not known here", rule.name),
+            other => panic!("{}: unsupported flag {other}", rule.name),
         }
     }
     settings

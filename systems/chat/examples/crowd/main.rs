@@ -1,11 +1,11 @@
-//! Measures the chat beside ngircd and nats-server, in one run: `crowd SQUALL [SECONDS [PART]]`,
-//! with the path of the binary.
+//! Benchmarks the chat server against ngircd and nats-server. Usage: `crowd SQUALL [SECONDS
+//! [PART]]`, where `SQUALL` is the path of the binary.
 //!
-//! Prints one JSON object. Readers count the messages that reach them by a character that only
-//! messages have: to parse each frame would measure the parser. The parts are `rooms`, `crowd`,
+//! Prints one JSON object. Readers count messages by a marker character that appears nowhere else,
+//! because parsing each frame would mostly measure the parser. The parts are `rooms`, `crowd`,
 //! `idle` and `resume`.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod readers;
 mod resume;
@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use self::readers::{Load, Room};
 use self::servers::{Kind, Servers};
 
-/// Servers take turns so often.
+/// The number of measurements per server. The servers take turns.
 const ROUNDS: usize = 3;
-/// Messages a second while delays are measured: so many that the readers keep up.
+/// The messages per second during latency measurements, low enough for the readers to keep up.
 const STEADY: u32 = 20;
 const STEADY_IN_CROWD: u32 = 4;
 
@@ -30,7 +30,8 @@ fn median(mut all: Vec<f64>) -> f64 {
     all[all.len() / 2]
 }
 
-/// Deliveries a second in a room of so many, at each server, and the p99 of the delay in ms.
+/// Measures each server's deliveries per second and p99 latency in milliseconds, in a room of
+/// `members` clients.
 async fn room(squall: &str, data: &std::path::Path, members: usize, length: Duration) -> Value {
     let kinds = [Kind::Squall, Kind::Irc, Kind::Nats];
     let mut rooms = Vec::new();
@@ -57,9 +58,9 @@ async fn room(squall: &str, data: &std::path::Path, members: usize, length: Dura
     })
 }
 
-/// The p99 of the delay in a room of 10,000, in ms. One server after the other: together their
-/// clients would have more sockets than a process may open. In ngircd everybody hears of each
-/// member that enters, so that 10,000 need several minutes to do it.
+/// Measures the p99 latency in a room of 10,000, in milliseconds. The servers run one at a time,
+/// because their clients together would exceed the open file limit. ngircd is left out: it
+/// announces every join to all members, so 10,000 joins take several minutes.
 async fn crowd(squall: &str, data: &std::path::Path, length: Duration) -> Value {
     let mut delays = Vec::new();
     for kind in [Kind::Squall, Kind::Nats] {
@@ -71,7 +72,7 @@ async fn crowd(squall: &str, data: &std::path::Path, length: Duration) -> Value 
     json!({ "p99_ms": delays })
 }
 
-/// Bytes for each connection in a room in which nobody says anything.
+/// Measures the bytes of memory per connection in an idle room.
 async fn idle(squall: &str, data: &std::path::Path, count: usize) -> Value {
     let servers = Servers::start(Kind::Squall, squall, 1, &data.join(format!("idle{count}")));
     let some = Room::enter(Kind::Squall, servers.addresses[0], 100).await;
@@ -86,7 +87,9 @@ async fn idle(squall: &str, data: &std::path::Path, count: usize) -> Value {
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let Some(squall) = args.first() else { return println!("crowd SQUALL [SECONDS [PART]]") };
+    let Some(squall) = args.first() else {
+        return println!("usage: crowd SQUALL [SECONDS [PART]]");
+    };
     let length = args.get(1).and_then(|text| text.parse().ok()).unwrap_or(3);
     let length = Duration::from_secs(length);
     let data: PathBuf = std::env::temp_dir().join(format!("squall-crowd-{}", std::process::id()));

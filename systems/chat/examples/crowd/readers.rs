@@ -1,4 +1,4 @@
-//! A room full of readers, and one who speaks.
+//! A room with many readers and one sender.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -14,30 +14,31 @@ use tokio_tungstenite::tungstenite::{Error, Message, WebSocket, client};
 
 use super::servers::Kind;
 
-/// Only messages have it.
+/// A marker byte that appears only in chat messages.
 const MARK: u8 = b'^';
 const TEXT: &str =
     "^xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx";
 const READ_BYTES: usize = 16 << 10;
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// How much is said.
+/// The sender's load pattern.
 #[derive(Clone, Copy)]
 pub(crate) enum Load {
-    /// At most so many messages are on their way.
+    /// Keeps at most this many messages in flight.
     Window(usize),
-    /// So many a second.
+    /// Sends this many messages per second.
     Steady(u32),
 }
 
-/// What the readers of a room have seen.
+/// Statistics collected by a room's readers.
 #[derive(Default)]
 struct Seen {
-    /// All of them together.
+    /// The number of messages received by all readers.
     all: AtomicUsize,
-    /// The first one alone.
+    /// The number of messages received by the first readers, which pace the sender.
     first: AtomicUsize,
-    /// When each message was said, and the delays of all readers, if somebody wants to know.
+    /// The send time of each message and the latency of each delivery, if latency is being
+    /// measured.
     delays: Mutex<Option<(Vec<Instant>, Vec<Duration>)>>,
 }
 
@@ -51,27 +52,28 @@ pub(crate) struct Room {
     _readers: JoinSet<()>,
 }
 
-/// Who says something. Somebody else reads what comes back.
+/// The sending half of a connection. A separate task reads from it.
 enum Speaker {
     Web(Box<WebSocket<TcpStream>>),
     Lines(TcpStream),
 }
 
-/// Waits until servers have done what follows from what happened last.
+/// Gives the servers time to finish any pending work.
 pub(crate) async fn settle() {
     sleep(Duration::from_secs(2)).await;
 }
 
-/// A client in the room, and how it speaks.
+/// Joins the room and returns the client's socket and its sending half.
 fn enter(kind: Kind, address: SocketAddr, number: usize) -> io::Result<(TcpStream, Speaker)> {
     let stream = TcpStream::connect(address)?;
     stream.set_nodelay(true)?;
     stream.set_read_timeout(Some(PATIENCE))?;
     let other = stream.try_clone()?;
     if kind == Kind::Squall {
-        let (mut socket, _) = client(format!("ws://{address}/ws"), stream).expect("a WebSocket");
+        let (mut socket, _) =
+            client(format!("ws://{address}/ws"), stream).expect("the WebSocket handshake succeeds");
         let join = r#"{"type":"join","room":"r"}"#;
-        socket.send(Message::text(join)).expect("it is there");
+        socket.send(Message::text(join)).expect("the server is running");
         while !socket.read().expect("a frame").to_text().expect("text").contains("history") {}
         return Ok((other, Speaker::Web(Box::new(socket))));
     }
@@ -81,7 +83,7 @@ fn enter(kind: Kind, address: SocketAddr, number: usize) -> io::Result<(TcpStrea
     };
     (&stream).write_all(begin.as_bytes())?;
     let mut lines = BufReader::new(&stream).lines();
-    while !lines.next().expect("an answer")?.contains(end) {}
+    while !lines.next().expect("the server responds")?.contains(end) {}
     drop(lines);
     Ok((other, Speaker::Lines(stream)))
 }
@@ -93,10 +95,14 @@ fn kept(error: Error) -> Result<(), Error> {
     }
 }
 
-/// Tries again for as long as the server takes nothing more.
+/// Retries `write` for as long as it would block.
 async fn insist(mut write: impl FnMut() -> io::Result<()>) {
     while let Err(error) = write() {
-        assert_eq!(error.kind(), io::ErrorKind::WouldBlock, "the server is gone: {error}");
+        assert_eq!(
+            error.kind(),
+            io::ErrorKind::WouldBlock,
+            "lost the connection to the server: {error}"
+        );
         sleep(Duration::from_micros(100)).await;
     }
 }
@@ -108,8 +114,11 @@ impl Speaker {
                 for _ in 0..count {
                     let data = json!({ "room": "r", "content": TEXT });
                     let text = json!({ "type": "message", "data": data }).to_string();
-                    // What cannot be sent at once is kept, and sent by a flush.
-                    socket.write(Message::text(text)).or_else(kept).expect("it has place");
+                    // Data that cannot be sent immediately is buffered until the next flush.
+                    socket
+                        .write(Message::text(text))
+                        .or_else(kept)
+                        .expect("the write buffer has room");
                 }
                 insist(|| match socket.flush() {
                     Err(Error::Io(error)) => Err(error),
@@ -157,13 +166,14 @@ async fn read(stream: TcpStream, is_first: bool, seen: Arc<Seen>) {
 }
 
 impl Room {
-    /// So many members enter, one of whom will speak.
+    /// Connects `members` clients, one of which is the sender.
     pub(crate) async fn enter(kind: Kind, address: SocketAddr, members: usize) -> Self {
         let (seen, mut readers) = (Arc::<Seen>::default(), JoinSet::new());
         let mut speaker = None;
         for number in 0..members {
-            let (stream, own) = enter(kind, address, number).expect("somebody listens");
-            // An IRC server does not tell who speaks what it has said.
+            let (stream, own) =
+                enter(kind, address, number).expect("the server accepts the client");
+            // An IRC server does not echo messages to their sender.
             if number > 0 || kind != Kind::Irc {
                 readers.spawn(read(stream, number < 2, Arc::clone(&seen)));
             }
@@ -171,14 +181,14 @@ impl Room {
             tokio::task::yield_now().await;
         }
         settle().await;
-        let speaker = speaker.expect("a member");
+        let speaker = speaker.expect("the room is not empty");
         Self { kind, speaker, members, said: 0, seen, delays: Vec::new(), _readers: readers }
     }
 
-    /// Deliveries a second.
+    /// Returns the deliveries per second.
     pub(crate) async fn rate(&mut self, load: Load, length: Duration) -> f64 {
         let readers = self.members - usize::from(self.kind == Kind::Irc);
-        // Two readers tell how far the room is; at an IRC server it is one.
+        // Progress is tracked by two readers, or by one on an IRC server.
         let firsts = if self.kind == Kind::Irc { 1 } else { 2 };
         if let Load::Steady(_) = load {
             *self.seen.delays.lock().expect("no reader panics") = Some(Default::default());
@@ -196,7 +206,9 @@ impl Room {
                     sleep(Duration::from_micros(100)).await;
                 }
                 Load::Steady(rate) => {
-                    if let Some((said, _)) = &mut *self.seen.delays.lock().expect("no panic") {
+                    if let Some((said, _)) =
+                        &mut *self.seen.delays.lock().expect("no reader panics")
+                    {
                         said.push(Instant::now());
                     }
                     self.speaker.say(self.kind, 1).await;
@@ -212,9 +224,9 @@ impl Room {
                 sleep(Duration::from_millis(1)).await;
             }
         };
-        timeout(PATIENCE, all).await.expect("every message reaches everybody");
+        timeout(PATIENCE, all).await.expect("every message reaches every reader");
         let count = self.seen.all.load(Ordering::Relaxed);
-        assert_eq!(count, self.said * readers, "every message reaches everybody once");
+        assert_eq!(count, self.said * readers, "every message reaches every reader exactly once");
         if let Some((_, delays)) = self.seen.delays.lock().expect("no reader panics").take() {
             self.delays = delays;
         }

@@ -1,4 +1,4 @@
-//! A member dies, and its clients go on at another one.
+//! Kills a member and measures how quickly its clients resume on another one.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -14,17 +14,17 @@ use tokio_tungstenite::tungstenite::Message;
 use super::servers::{Kind, Servers};
 
 const MEMBERS: usize = 3;
-/// Messages before the member is killed, while clients find another one, and all together.
+/// The number of messages sent before the member is killed, and in total.
 const SAID: [i64; 2] = [20, 120];
 const PAUSE: Duration = Duration::from_millis(50);
 const PATIENCE: Duration = Duration::from_secs(60);
 const REST: Duration = Duration::from_millis(100);
 
-/// What the clients together have seen.
+/// Statistics aggregated over all clients.
 #[derive(Default)]
 struct Report {
     ready: usize,
-    /// The longest time from the kill until a client had its next message.
+    /// The longest time from the kill until a client received its next message.
     slowest: Duration,
     resumed: usize,
     gaps: usize,
@@ -37,7 +37,7 @@ struct Watch {
     report: Mutex<Report>,
 }
 
-/// Reads until the last message has come, at whichever server answers.
+/// Reads until the last message arrives, reconnecting to the next server after a failure.
 async fn listen(watch: Arc<Watch>, number: usize) {
     let (mut last, mut at, mut is_new, mut is_lost) = (0, number, true, false);
     while last < SAID[1] {
@@ -93,18 +93,22 @@ pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
     while !is_ready() {
         sleep(REST).await;
     }
-    let (mut speaker, _) = connect_async(&watch.servers[0]).await.expect("a member");
+    let (mut speaker, _) =
+        connect_async(&watch.servers[0]).await.expect("the first member is running");
     let join = json!({ "type": "join", "room": "r" }).to_string();
-    speaker.send(Message::text(join)).await.expect("a member");
+    speaker.send(Message::text(join)).await.expect("the first member is running");
     let mut heard = tokio::spawn(async move {
         for number in 1..=SAID[1] {
             let said = json!({ "type": "message", "data": {
                 "room": "r", "content": "hi", "clientMsgId": number.to_string(),
             }});
             let said = said.to_string();
-            // Until it is acknowledged; without a leader that takes a while.
+            // Retry until the message is acknowledged, which takes a while if there is no leader.
             'said: loop {
-                speaker.send(Message::text(said.clone())).await.expect("a member");
+                speaker
+                    .send(Message::text(said.clone()))
+                    .await
+                    .expect("the first member is running");
                 while let Some(Ok(frame)) = speaker.next().await {
                     let text = frame.to_text().unwrap_or_default();
                     let frame: Value = serde_json::from_str(text).unwrap_or_default();
@@ -119,7 +123,7 @@ pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
             sleep(PAUSE).await;
         }
     });
-    sleep(PAUSE * u32::try_from(SAID[0]).expect("a few")).await;
+    sleep(PAUSE * u32::try_from(SAID[0]).expect("the count fits in a u32")).await;
     *watch.killed.lock().expect("no client panics") = Some(Instant::now());
     servers.kill(1);
     let is_done = timeout(PATIENCE, async {

@@ -1,4 +1,4 @@
-//! Servers that end with their owner.
+//! Server processes that are killed on drop.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Whose server it is.
+/// The server implementation to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Squall,
@@ -19,7 +19,7 @@ pub(crate) enum Kind {
 
 pub(crate) struct Servers {
     children: Vec<Child>,
-    /// Where clients are served.
+    /// The addresses that clients connect to.
     pub(crate) addresses: Vec<SocketAddr>,
 }
 
@@ -29,17 +29,17 @@ impl Drop for Servers {
     }
 }
 
-/// Addresses on this machine that nobody uses.
+/// Returns `count` unused local addresses.
 fn addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
-    held.iter().map(|it| it.local_addr().expect("it has one")).collect()
+    held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
 }
 
 impl Servers {
-    /// Starts so many servers, whose files are in this folder, and waits until they serve.
+    /// Starts `count` servers with their files in `data`, and waits until they accept connections.
     pub(crate) fn start(kind: Kind, squall: &str, count: usize, data: &Path) -> Self {
-        fs::create_dir_all(data).expect("a folder");
+        fs::create_dir_all(data).expect("the directory can be created");
         let (peers, addresses) = (addresses(count), addresses(count));
         let names = peers.iter().enumerate().map(|(at, peer)| format!("n{at}={peer}"));
         let names = names.collect::<Vec<_>>().join(",");
@@ -58,7 +58,7 @@ impl Servers {
                 }
                 Kind::Irc => {
                     let file = data.join("ngircd.conf");
-                    fs::write(&file, irc_settings(&port)).expect("a file");
+                    fs::write(&file, irc_settings(&port)).expect("the file can be opened");
                     command.args(["-n", "-f"]).arg(file)
                 }
                 Kind::Nats => command.args(["-a", "127.0.0.1", "-p", &port]),
@@ -71,20 +71,20 @@ impl Servers {
         let begin = Instant::now();
         for address in &servers.addresses {
             while TcpStream::connect(address).is_err() {
-                assert!(begin.elapsed() < PATIENCE, "{kind:?} does not get ready");
+                assert!(begin.elapsed() < PATIENCE, "timed out waiting for {kind:?} to start");
                 sleep(Duration::from_millis(5));
             }
         }
         servers
     }
 
-    /// As `kill -9` does.
+    /// Kills a server, as `kill -9` would.
     pub(crate) fn kill(&mut self, at: usize) {
         self.children[at].kill().ok();
         self.children[at].wait().ok();
     }
 
-    /// Memory of a server, in bytes.
+    /// Returns a server's resident memory in bytes.
     pub(crate) fn memory(&self, at: usize) -> f64 {
         let status = format!("/proc/{}/status", self.children[at].id());
         let status = fs::read_to_string(status).unwrap_or_default();
@@ -94,7 +94,7 @@ impl Servers {
     }
 }
 
-/// Nobody is slowed down or asked for a name elsewhere.
+/// Returns an ngircd configuration without throttling or name lookups.
 fn irc_settings(port: &str) -> String {
     format!(
         "[Global]\nName = irc.example.net\nInfo = measured\nListen = 127.0.0.1\nPorts = {port}\n\

@@ -1,4 +1,4 @@
-//! What measurements beside Redis need: servers on this machine, and clients that write.
+//! Helpers for benchmarks against Redis: local servers, and clients that generate writes.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -13,7 +13,7 @@ use squall_raft_kv::client::{Answer, Client};
 const CLIENTS: usize = 50;
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A server that ends with its owner.
+/// A server process that is killed on drop.
 pub(crate) struct Server {
     pub(crate) child: Child,
     pub(crate) address: SocketAddr,
@@ -37,14 +37,14 @@ impl Drop for Server {
     }
 }
 
-/// Addresses on this machine that nobody uses.
+/// Returns `count` unused local addresses.
 pub(crate) fn addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
-    held.iter().map(|it| it.local_addr().expect("it has one")).collect()
+    held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
 }
 
-/// What one client hears, if anything.
+/// Sends one command on a new connection and returns the response, if any.
 pub(crate) fn ask(address: SocketAddr, parts: &[&[u8]]) -> Option<Answer> {
     Client::connect(address, PATIENCE).ok()?.ask(parts).ok()
 }
@@ -52,22 +52,22 @@ pub(crate) fn ask(address: SocketAddr, parts: &[&[u8]]) -> Option<Answer> {
 pub(crate) fn until(mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
-        assert!(begin.elapsed() < PATIENCE, "a server does not get ready");
+        assert!(begin.elapsed() < PATIENCE, "timed out waiting for a server");
         thread::sleep(Duration::from_millis(1));
     }
 }
 
-/// Redis with its append-only file, which is synced always.
+/// Returns a command that starts Redis with its append-only file synced on every write.
 pub(crate) fn redis_command(data: &Path, address: SocketAddr) -> Command {
     let folder = data.join(address.port().to_string());
-    fs::create_dir_all(&folder).expect("a folder");
+    fs::create_dir_all(&folder).expect("the directory can be created");
     let mut command = Command::new("redis-server");
     command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--dir"]);
     command.arg(folder).args(["--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
     command
 }
 
-/// So many servers of Redis: all but the first are its replicas.
+/// Starts `count` Redis servers: one primary followed by its replicas.
 pub(crate) fn redis(data: &Path, count: usize) -> Vec<Server> {
     let addresses = addresses(count);
     let mut servers = Vec::new();
@@ -84,7 +84,7 @@ pub(crate) fn redis(data: &Path, count: usize) -> Vec<Server> {
     servers
 }
 
-/// Says what is missing.
+/// Returns an error if a required Redis program is missing.
 pub(crate) fn need_redis() -> Result<(), String> {
     for program in ["redis-server", "redis-benchmark"] {
         let found = Command::new(program).arg("--version").stdout(Stdio::null()).status();
@@ -93,16 +93,17 @@ pub(crate) fn need_redis() -> Result<(), String> {
     Ok(())
 }
 
-/// Writes as fast as it is answered, and says how often that was.
+/// Sends writes back to back until stopped, and returns their count.
 fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 {
-    let mut client = Client::connect(address, PATIENCE).expect("somebody is there");
+    let mut client = Client::connect(address, PATIENCE).expect("the server is running");
     let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let key = format!("{tag}:{}", count % 1_000);
-        let answer = client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("an answer");
+        let answer =
+            client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
         assert_eq!(answer, Answer::Text("OK".to_owned()));
         if waits {
-            let answer = client.ask(&[b"WAIT", b"1", b"0"]).expect("an answer");
+            let answer = client.ask(&[b"WAIT", b"1", b"0"]).expect("the server responds");
             assert!(matches!(answer, Answer::Number(1..)), "{answer:?}");
         }
         count += 1;
@@ -110,7 +111,7 @@ fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 
     count
 }
 
-/// Writes for each second. `server` says where the keys with a tag are.
+/// Returns the writes per second. `server` maps a hash tag to the server that owns its keys.
 pub(crate) fn load(server: impl Fn(&str) -> SocketAddr, waits: bool, length: Duration) -> f64 {
     let stop = AtomicBool::new(false);
     let tags = (0..CLIENTS).map(|number| format!("{{key:{number}}}"));

@@ -1,4 +1,4 @@
-//! Members of the store, or of a Redis cluster.
+//! Starts and controls either a store cluster or a Redis Cluster.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -8,11 +8,11 @@ use squall_raft_kv::client::Answer;
 
 use crate::servers::{Server, addresses, ask, redis_command, until};
 
-/// Servers, and what starts each of them again.
+/// A set of servers and the commands that restart them.
 pub(crate) struct Cluster {
     pub(crate) servers: Vec<Server>,
     commands: Vec<Command>,
-    /// How many of them lead keys, and how many stand by, once all is settled.
+    /// The expected numbers of primaries and replicas once the cluster is stable.
     roles: [usize; 2],
 }
 
@@ -22,7 +22,7 @@ impl Cluster {
         Self { servers: commands.iter_mut().zip(clients).map(start).collect(), commands, roles }
     }
 
-    /// So many members, each of which leads its share.
+    /// Starts `count` store members, each leading its share of the keys.
     pub(crate) fn store(squall: &Path, data: &Path, count: usize) -> Self {
         let all = addresses(2 * count);
         let (peers, clients) = all.split_at(count);
@@ -46,7 +46,7 @@ impl Cluster {
         cluster
     }
 
-    /// Three servers of Redis with a replica each.
+    /// Starts three Redis primaries with one replica each.
     pub(crate) fn redis(data: &Path) -> Self {
         let all = addresses(12);
         let (buses, clients) = all.split_at(6);
@@ -62,17 +62,17 @@ impl Cluster {
         let mut create = Command::new("redis-cli");
         create.args(["--cluster", "create"]).args(clients.iter().map(ToString::to_string));
         create.args(["--cluster-replicas", "1", "--cluster-yes"]).stdout(Stdio::null());
-        assert!(create.status().expect("it is installed").success());
+        assert!(create.status().expect("redis-cli is installed").success());
         cluster.settle();
         cluster
     }
 
-    /// Starts a server again that was killed.
+    /// Restarts a killed server.
     pub(crate) fn revive(&mut self, at: usize) {
         self.servers[at] = Server::start(&mut self.commands[at], self.servers[at].address);
     }
 
-    /// Waits until all servers agree that every slot is served, and all replicas follow.
+    /// Waits until all servers agree that every slot is served and all replicas are connected.
     pub(crate) fn settle(&self) {
         let is_settled = |server: &Server| {
             let nodes = text(server.address, &[b"CLUSTER", b"NODES"]);
@@ -86,7 +86,7 @@ impl Cluster {
     }
 }
 
-/// An answer that is a text; else an empty one.
+/// Sends a command and returns its string response, or an empty string for any other response.
 fn text(address: SocketAddr, parts: &[&[u8]]) -> String {
     match ask(address, parts) {
         Some(Answer::Value(Some(text))) => String::from_utf8_lossy(&text).into_owned(),
@@ -94,7 +94,7 @@ fn text(address: SocketAddr, parts: &[&[u8]]) -> String {
     }
 }
 
-/// Who leads a key, as far as this server knows.
+/// Returns the address of the key's leader, according to the server at `asked`.
 pub(crate) fn owner(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
     let Answer::Number(slot) = ask(asked, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])? else {
         return None;

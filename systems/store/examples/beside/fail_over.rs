@@ -1,4 +1,4 @@
-//! The leader of some keys is killed while a client writes them.
+//! Measures failover by killing a leader while a client writes to its keys.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, owner};
 use crate::servers::{PATIENCE, ask, median, until};
 
 const KILLS: usize = 5;
-/// Writes that are acknowledged before a kill.
+/// The number of acknowledged writes before each kill.
 const WRITES: usize = 1_000;
 
 pub(crate) fn measure(squall: &Path, data: &Path) -> Value {
@@ -23,20 +23,25 @@ pub(crate) fn measure(squall: &Path, data: &Path) -> Value {
     json!({ "ours": kills(Cluster::store(squall, data, 3)), "redis": kills(Cluster::redis(data)) })
 }
 
-/// Milliseconds from the kill to the next write, and the acknowledged writes that are gone.
+/// Returns the milliseconds from the kill to the next write, and the number of acknowledged writes
+/// that were lost.
 fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
     let key = |number: usize| format!("{{round {round}}}{number}");
     let ok = Some(Answer::Text("OK".to_owned()));
-    let leader = owner(cluster.servers[0].address, &key(0)).expect("the cluster is settled");
-    let at = cluster.servers.iter().position(|it| it.address == leader).expect("one of them");
+    let leader = owner(cluster.servers[0].address, &key(0)).expect("the cluster is stable");
+    let at = cluster
+        .servers
+        .iter()
+        .position(|it| it.address == leader)
+        .expect("the leader is one of the servers");
     let other = cluster.servers[(at + 1) % cluster.servers.len()].address;
     let count = AtomicUsize::new(0);
     let killed = thread::scope(|scope| {
         scope.spawn(|| {
-            let mut client = Client::connect(leader, PATIENCE).expect("it runs");
-            // A replica of Redis that has just come back gets writes only a moment later.
-            client.ask(&[b"SET", key(0).as_bytes(), b"1"]).expect("an answer");
-            client.ask(&[b"WAIT", b"1", b"0"]).expect("an answer, or a refusal");
+            let mut client = Client::connect(leader, PATIENCE).expect("the server is running");
+            // A Redis replica that has just restarted receives writes only after a short delay.
+            client.ask(&[b"SET", key(0).as_bytes(), b"1"]).expect("the server responds");
+            client.ask(&[b"WAIT", b"1", b"0"]).expect("the server responds to WAIT");
             let next = || key(count.load(Ordering::Relaxed));
             while client.ask(&[b"SET", next().as_bytes(), b"1"]).ok() == ok {
                 count.fetch_add(1, Ordering::Relaxed);
@@ -52,9 +57,11 @@ fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
         heir.and_then(|heir| ask(heir, &[b"SET", last.as_bytes(), b"1"])) == ok
     });
     let ms = killed.elapsed().as_secs_f64() * 1e3;
-    let mut client = Client::connect(heir.expect("it has answered"), PATIENCE).expect("it runs");
+    let mut client = Client::connect(heir.expect("the new leader has responded"), PATIENCE)
+        .expect("the server is running");
     let is_lost = |number: &usize| {
-        client.ask(&[b"GET", key(*number).as_bytes()]).expect("an answer") == Answer::Value(None)
+        client.ask(&[b"GET", key(*number).as_bytes()]).expect("the server responds")
+            == Answer::Value(None)
     };
     let lost = (0..count.into_inner()).filter(is_lost).count();
     cluster.revive(at);

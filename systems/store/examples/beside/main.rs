@@ -1,10 +1,10 @@
-//! Measures the store beside Redis, in one run: `beside SQUALL speed`, `beside SQUALL fail-over`,
-//! or
-//! `beside SQUALL KEYS`, with the path of the binary. Needs Redis and its tools.
+//! Benchmarks the store against Redis. Usage: `beside SQUALL speed`, `beside SQUALL fail-over` or
+//! `beside SQUALL KEYS`, where `SQUALL` is the path of the binary. Requires Redis and its tools.
 //!
-//! Prints one JSON object. Redis syncs its append-only file before it answers, as members do.
-#![allow(clippy::disallowed_methods, reason = "an example that measures needs a clock")]
-#![allow(clippy::print_stdout, reason = "an example prints")]
+//! Prints one JSON object. Like the store, Redis is configured to sync each write before it
+//! responds.
+#![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod cluster;
 mod fail_over;
@@ -25,18 +25,20 @@ use self::servers::{load, median, need_redis, redis};
 
 const PAIRS: usize = 5;
 
-/// Requests for each second, as `redis-benchmark` measures them on so many keys.
+/// Returns the requests per second that `redis-benchmark` measures over `keys` keys.
 fn benchmark(address: SocketAddr, test: &str, pipeline: usize, keys: usize) -> f64 {
     let (port, count) = (address.port(), 40_000 * pipeline.min(8));
     let flags =
         format!("-p {port} -t {test} -P {pipeline} -n {count} -r {keys} -c 50 -d 100 --csv");
     let output = Command::new("redis-benchmark").args(flags.split(' ')).output();
-    let text = String::from_utf8_lossy(&output.expect("it is installed").stdout).into_owned();
+    let text =
+        String::from_utf8_lossy(&output.expect("redis-benchmark is installed").stdout).into_owned();
     let figure = text.lines().last().and_then(|line| line.split('"').nth(3)?.parse().ok());
-    figure.unwrap_or_else(|| panic!("no figure for {test}: {text}"))
+    figure.unwrap_or_else(|| panic!("redis-benchmark printed no result for {test}: {text}"))
 }
 
-/// The medians of so many pairs of our figure and that of Redis, and of their ratios.
+/// Takes `count` paired measurements and returns the medians for the store, for Redis and for their
+/// ratio.
 fn compared(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
     let pairs: Vec<_> = (0..count).map(|_| pair()).collect();
     let of = |part: fn(&[f64; 2]) -> f64| median(pairs.iter().map(part).collect());
@@ -53,7 +55,7 @@ fn speed(squall: &Path, data: &Path) -> Value {
     }
     drop((ours, theirs));
     let (ours, theirs) = (Cluster::store(squall, &data.join("three"), 3), redis(data, 3));
-    let leader = |tag: &str| owner(ours.servers[0].address, tag).expect("it has a leader");
+    let leader = |tag: &str| owner(ours.servers[0].address, tag).expect("every key has a leader");
     let length = Duration::from_secs(2);
     said["three"] = compared(PAIRS, || {
         [load(leader, false, length), load(|_| theirs[0].address, true, length)]
@@ -64,7 +66,7 @@ fn speed(squall: &Path, data: &Path) -> Value {
 fn main() -> Result<(), String> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let [squall, what] = &args[..] else {
-        println!("beside SQUALL speed|fail-over|KEYS");
+        println!("usage: beside SQUALL speed|fail-over|KEYS");
         return Ok(());
     };
     need_redis()?;

@@ -1,4 +1,4 @@
-//! One member with many keys: its memory, its speed, its restart, and a copy of it.
+//! Measures the memory, throughput, restart time and backup time of one member with many keys.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -16,17 +16,18 @@ use crate::cluster::Cluster;
 use crate::servers::{PATIENCE, Server, ask, redis, redis_command, until};
 use crate::{benchmark, compared};
 
-/// Connections that write or read all keys, each its part.
+/// The number of connections that share the work of writing or reading all keys.
 const CONNECTIONS: usize = 8;
-/// Requests that each has under way.
+/// The number of requests in flight per connection.
 const PIPELINE: usize = 500;
 
-/// As `redis-benchmark` names keys.
+/// Formats a key the way `redis-benchmark` does.
 fn key(number: usize) -> Vec<u8> {
     format!("key:{number:012}").into_bytes()
 }
 
-/// The request about a key, and its answer. Each value is the key's number, in 100 digits.
+/// Returns a key's request and the expected response. The value is the key's number, padded to 100
+/// digits.
 fn exchange(number: usize, writes: bool) -> [String; 2] {
     let (key, value) =
         (format!("$16\r\nkey:{number:012}\r\n"), format!("$100\r\n{number:0100}\r\n"));
@@ -36,11 +37,11 @@ fn exchange(number: usize, writes: bool) -> [String; 2] {
     }
 }
 
-/// Writes all keys, or checks that all are as they were written.
+/// Writes all keys, or verifies that they all have their expected values.
 fn pass(address: SocketAddr, keys: usize, writes: bool) {
     let part = |first: usize| {
-        let mut stream = TcpStream::connect(address).expect("it runs");
-        stream.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        let mut stream = TcpStream::connect(address).expect("the server is running");
+        stream.set_read_timeout(Some(PATIENCE)).expect("the socket is open");
         for from in (first * PIPELINE..keys).step_by(CONNECTIONS * PIPELINE) {
             let (mut requests, mut expected) = (Vec::new(), Vec::new());
             for number in from..keys.min(from + PIPELINE) {
@@ -48,10 +49,14 @@ fn pass(address: SocketAddr, keys: usize, writes: bool) {
                 requests.extend(request.bytes());
                 expected.extend(answer.bytes());
             }
-            stream.write_all(&requests).expect("it listens");
+            stream.write_all(&requests).expect("the server accepts the requests");
             let mut answers = vec![0; expected.len()];
-            stream.read_exact(&mut answers).expect("it answers");
-            assert!(answers == expected, "from key {from}: {}", answers.escape_ascii());
+            stream.read_exact(&mut answers).expect("the server responds");
+            assert!(
+                answers == expected,
+                "unexpected responses starting at key {from}: {}",
+                answers.escape_ascii()
+            );
         }
     };
     thread::scope(|scope| {
@@ -101,19 +106,21 @@ pub(crate) fn measure(squall: &Path, data: &Path, keys: u32) -> Value {
     })
 }
 
-/// Seconds of a backup while a client writes, and of its restore into a new member.
+/// Returns the seconds taken by a backup during writes, and by restoring it into a new member.
 fn copy(squall: &Path, data: &Path, from: SocketAddr, keys: usize) -> (f64, f64) {
     let run = |verb: &str, at: SocketAddr| {
         let mut command = Command::new(squall);
         command.arg(verb).arg(data.join("keys.resp")).args(["--at", &at.to_string()]);
-        seconds(|| assert!(command.stdout(Stdio::null()).status().expect("it runs").success()))
+        seconds(|| {
+            assert!(command.stdout(Stdio::null()).status().expect("squall starts").success())
+        })
     };
     let is_done = AtomicBool::new(false);
     let backup = thread::scope(|scope| {
         scope.spawn(|| {
-            let mut client = Client::connect(from, PATIENCE).expect("it runs");
+            let mut client = Client::connect(from, PATIENCE).expect("the server is running");
             for number in (0..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
-                client.ask(&[b"SET", &key(keys + number), b"new"]).expect("an answer");
+                client.ask(&[b"SET", &key(keys + number), b"new"]).expect("the server responds");
             }
         });
         let backup = run("backup", from);

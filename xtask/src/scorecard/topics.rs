@@ -1,0 +1,205 @@
+//! The heading and method description of each topic in `docs/scorecard.md`.
+//!
+//! The descriptions contain no measured values, which would go stale at the next measurement.
+
+/// The documentation of one topic.
+pub(super) struct Method {
+    pub(super) topic: &'static str,
+    /// The section heading. Only letters, spaces and hyphens are allowed, as links depend on it.
+    pub(super) title: &'static str,
+    /// How the topic's rows are measured, in Markdown.
+    pub(super) text: &'static str,
+}
+
+/// Returns the documentation of `topic`.
+pub(super) fn method(topic: &str) -> Option<&'static Method> {
+    METHODS.iter().find(|method| method.topic == topic)
+}
+
+const METHODS: &[Method] = &[
+    Method {
+        topic: "first",
+        title: "First command",
+        text: "The README's `squall test -w broadcast …` command; the time is the median of 5 \
+               runs. Its trace and history are compared across directories, `HOME` and `TZ` \
+               values, and release and debug builds.",
+    },
+    Method {
+        topic: "broadcast",
+        title: "Built-in broadcast node",
+        text: "Runs 200 seeds of `squall test -w broadcast --node-count 25 --rate 100 --latency \
+               100 --time-limit 20`. Challenge 3d requires fewer than 30 messages per operation, \
+               a median latency below 400 ms and a maximum below 600 ms; the limits of 3e are 20 \
+               messages, 1 s and 2 s.",
+    },
+    Method {
+        topic: "kafka",
+        title: "Built-in kafka node",
+        text: "The median over 200 seeds of `squall test -w kafka --rate 100 --latency 5 \
+               --time-limit 20`. The baseline, `--impl kafka-naive`, stores each log in the \
+               `lin-kv` service.",
+    },
+    Method {
+        topic: "sweeps",
+        title: "Seed sweeps",
+        text: "Each built-in node runs 10,000 seeds with `--node-count 5 --rate 20 --time-limit \
+               10 --nemesis partition,kill --nemesis-interval 1`. A seed fails if its verdict is \
+               neither `held` nor `not exercised`.",
+    },
+    Method {
+        topic: "double",
+        title: "Determinism of built-in nodes",
+        text: "Each node runs 1,000 seeds twice with the settings of the seed sweeps, and the \
+               hashes of the runs are compared. The two OS processes use `--jobs 1` and `--jobs \
+               2`; the last row uses `--double`.",
+    },
+    Method {
+        topic: "abd",
+        title: "Quorum register",
+        text: "The ABD register, with the settings of the seed sweeps. The first two rows run \
+               1,000 seeds on slow links (`--latency 20 --latency-dist exponential`), and the \
+               last compares the hashes of 10,000 seeds.",
+    },
+    Method {
+        topic: "release",
+        title: "Release rule",
+        text: "The `release` example of `squall-world` measures read latency in virtual time, \
+               with a 1 ms round trip and a 4 ms sync. `reply` waits for all earlier writes, \
+               while `reply_after` waits only for the data that it returns.",
+    },
+    Method {
+        topic: "engine",
+        title: "Simulator throughput",
+        text: "In the `engine` example of `squall-world`, five nodes keep a fixed number of \
+               messages in flight; in the idle case, each sends one per second. The baseline is a \
+               bare event heap that moves the same bytes, and results are medians of 5 runs.",
+    },
+    Method {
+        topic: "simulators",
+        title: "Other simulators",
+        text: "`versus simulators` runs the same loads on squall, turmoil and madsim, with 1 ms \
+               latency. Each result is squall's speed relative to the faster of the other two, \
+               based on CPU time and as the median of 7 rounds.",
+    },
+    Method {
+        topic: "processes",
+        title: "Child processes",
+        text: "The cost of running nodes as child processes, from the `processes` example of \
+               `squall-world` and from `squall test -w echo --clock wall`. Overheads are medians \
+               of 3 runs with 5 nodes, and lateness is measured with 25 nodes.",
+    },
+    Method {
+        topic: "turns",
+        title: "Programs in virtual time",
+        text: "The comparison with real time averages 3 seeds. The echo rows send 20,000 \
+               sequential requests to the starter from `squall new`.",
+    },
+    Method {
+        topic: "doubled",
+        title: "Determinism of programs",
+        text: "A three-node broadcast runs 200 seeds under partitions and kills in each of \
+               Python, JavaScript, TypeScript, Go and Rust. Each sweep runs twice, and the hashes \
+               of the runs are compared.",
+    },
+    Method {
+        topic: "languages",
+        title: "Finding a bug in every language",
+        text: "In each of the five languages, 50 seeds with partitions must catch a broadcast \
+               node that never retries, and a replay must reproduce the failure.",
+    },
+    Method {
+        topic: "workbench",
+        title: "Test overhead",
+        text: "The resources that `squall test` itself uses. The 1,000 processes run `echo` in \
+               real time, and the times for 100,000 messages are medians of 5 seeds.",
+    },
+    Method {
+        topic: "python",
+        title: "Python nodes",
+        text: "The example nodes in `nodes/python`. Line counts come from `wc -l`, and the \
+               challenges run in real time.",
+    },
+    Method {
+        topic: "process-twin",
+        title: "Real and virtual time",
+        text: "Compares the built-in broadcast node as a process in real time with the same node \
+               in virtual time, using seed 1. The first two rows run challenge 3d.",
+    },
+    Method {
+        topic: "foreign",
+        title: "Third-party nodes",
+        text: "Runs nodes written with a third-party Maelstrom library, built by \
+               `.ci/foreign-node.sh`.",
+    },
+    Method {
+        topic: "memory",
+        title: "Hostile nodes",
+        text: "Runs `squall test -w echo` against `testscripts/nodes/hostile.py`. Each result is \
+               the worst of seven kinds of misbehavior, such as huge lines, invalid UTF-8 and \
+               never reading input.",
+    },
+    Method {
+        topic: "build",
+        title: "Build times",
+        text: "Builds run in a clean clone, with the crates already downloaded.",
+    },
+    Method {
+        topic: "checkers",
+        title: "Checker scaling",
+        text: "The `cost` example of `squall-check` checks 10,000, 100,000 and 1,000,000 \
+               operations (best of 2 runs), and growth is the largest factor by which the time \
+               increases when the history doubles. With 100 clients on one key, the checker gives \
+               up with `unknown` once it has exhausted its budget.",
+    },
+    Method {
+        topic: "check",
+        title: "Checker speed and memory",
+        text: "In-memory cases use the `cost` example of `squall-check` (best of 3 runs, or of 2 \
+               for 1,000 operations), and cases that read a file use `squall check` (best of 2). \
+               CAS stands for compare-and-set.",
+    },
+    Method {
+        topic: "transactions",
+        title: "Invalid transaction histories",
+        text: "Runs `squall check` on files of 1 M list-append transactions, and compares the \
+               worst of four invalid histories with a valid one. Each time is the best of 3 runs.",
+    },
+    Method {
+        topic: "peers",
+        title: "Other checkers",
+        text: "The program in `versus/` compares squall with adya, porcupine-rs and todc-utils; \
+               lower time ratios are better. Porcupine itself is left out unless `$PORCUPINE` \
+               points to a checkout of it.",
+    },
+    Method {
+        topic: "members",
+        title: "Replicated key-value store",
+        text: "Three `raft-kv` members are compared with Redis with two replicas, `WAIT 1` and a \
+               sync on every write (median of 5 paired runs). The failover, page and log results \
+               are medians of 15, and the log writes 64 records of 500 bytes per sync. CPU time \
+               comes from `versus replication`, without a disk, and is the worst of batch sizes \
+               1, 16 and 256.",
+    },
+    Method {
+        topic: "queue",
+        title: "Work queue",
+        text: "The queue is compared with one beanstalkd that syncs every write (once a second in \
+               the rows with 1 M jobs). Throughput counts cycles that put, reserve and delete a \
+               100-byte job, and is the median of 5 paired runs.",
+    },
+    Method {
+        topic: "chat",
+        title: "Chat server",
+        text: "Throughput is the median of 3 rounds, and latency is measured at 20 messages/s in \
+               the room of 1,000 and at 4 messages/s in the room of 10,000. Failover uses 1,000 \
+               clients on three members, none of which may see a gap or a duplicate.",
+    },
+    Method {
+        topic: "store",
+        title: "Sharded store",
+        text: "The store is compared with a Redis that syncs before every response, using 50 \
+               clients and 100-byte values; single-member throughput comes from \
+               `redis-benchmark`, with `-P 16` for pipelining. Throughput is the median of 5 \
+               paired runs (3 with 1 M and 10 M keys), and failover is the median of 5 kills.",
+    },
+];
