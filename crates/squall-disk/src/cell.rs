@@ -1,8 +1,8 @@
-//! Cells: one small value each, replaced whole.
+//! Cells: small values that are replaced atomically.
 //!
-//! A file holds *generations*, each written twice, each copy in sectors of its own. A put never
-//! touches a generation that may be the newest durable one, so two generations serve by turns; a
-//! put that comes while a sync is under way takes a third.
+//! A file holds *generations* of the value, each stored as two copies in separate sectors. A put
+//! never overwrites a generation that may be the newest durable one, so two slots alternate. A put
+//! during a sync uses a third.
 
 use squall_node::DiskError;
 
@@ -12,13 +12,13 @@ use crate::store::{CELL_BYTES_MAX, Synced, Trust, group_of};
 /// `crc32c u32 · header-crc u32 · len u32 · group u32 · generation u64 · durable-up-to u64`
 const HEADER_BYTES: usize = 32;
 
-/// A cell, as the store knows it.
+/// The in-memory state of a cell.
 ///
-/// - `value` is that of the highest generation of which a copy is whole, `newest`.
-/// - No generation above `highest` has ever been begun. It is above `newest` after a loss of
-///   power that broke a put.
-/// - Generations up to `durable` are known to be durable; those up to `covered` may be, since a
-///   sync of them has begun.
+/// - `value` belongs to `newest`, the highest generation with an intact copy.
+/// - No generation above `highest` has ever been written. It exceeds `newest` after a power loss
+///   has torn a put.
+/// - Generations up to `durable` are known to be durable. Those up to `covered` may be durable,
+///   since a sync that covers them has begun.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     name: String,
@@ -31,23 +31,23 @@ pub(crate) struct Cell {
     pub(crate) value: Option<Vec<u8>>,
 }
 
-/// A place for one generation.
+/// The space for both copies of one generation.
 #[derive(Clone, Copy, Debug)]
 struct Slot {
-    /// Each copy has `1 << class` bytes; slots of one class share a file.
+    /// Each copy takes `1 << class` bytes. Slots of the same class share a file.
     class: u32,
     number: u64,
     file: FileId,
-    /// The highest one that has a header here, whole or not; 0 for none. What is broken must
-    /// not be overwritten either: the new bytes might make the old value whole again.
+    /// The highest generation with a header in this slot, or 0. A torn generation counts too and
+    /// must not be overwritten, because the new bytes might complete its old value.
     generation: u64,
 }
 
 impl Cell {
-    /// The file ending of cells.
+    /// The file name suffix of cells.
     pub(crate) const SUFFIX: &'static str = ".cell";
 
-    /// Reads a cell. If its value may be missing on the disk, it is written again.
+    /// Loads a cell, and rewrites its value if that may not have reached the disk.
     pub(crate) fn load<D: Device>(
         device: &mut D,
         name: &str,
@@ -75,7 +75,8 @@ impl Cell {
             cell.durable = cell.newest;
         }
         if let Some(mark) = trust.only_upto {
-            // So the slots of older generations serve again, however many lives there are.
+            // This lets the slots of older generations be reused, however often the process
+            // restarts.
             cell.durable = mark.max(claims.durable).min(cell.newest);
             if cell.newest > cell.durable {
                 cell.rewrite(device, &claims.newest)?;
@@ -84,7 +85,8 @@ impl Cell {
         Ok(cell)
     }
 
-    /// Writes the newest generation again, in its place: the same bytes can tear nothing.
+    /// Rewrites the newest generation in place. The bytes are identical, so a torn write is
+    /// harmless.
     fn rewrite<D: Device>(&self, device: &mut D, copy: &[u8]) -> Result<(), DiskError> {
         let slot = self.slots.iter().find(|slot| slot.generation == self.newest);
         let Some(&Slot { class, number, file, .. }) = slot else { return Ok(()) };
@@ -94,10 +96,10 @@ impl Cell {
         device.write_at(file, 2 * number * stride, copy)
     }
 
-    /// The same, if it has this generation, which was durable, or a later one.
+    /// Checks that the cell has reached `generation`, which is known to have been durable.
     pub(crate) fn reaching(self, generation: u64) -> Result<Self, DiskError> {
         if self.newest < generation {
-            let what = format!("cell {}: a value that was durable is gone", self.name);
+            let what = format!("cell {}: a durable value is missing", self.name);
             return Err(DiskError::Corrupt(what));
         }
         Ok(self)
@@ -153,9 +155,9 @@ impl Cell {
         scratch.clear();
         encode(scratch, self.group, (generation, self.durable), value);
         let offset = number * 2 * stride as u64;
-        // The further copy first: if there is no space for both, none is written.
+        // Write the second copy first, so that neither is written if both do not fit.
         device.write_at(file, offset + stride as u64, scratch)?;
-        // Until both are, the slot counts as holding nothing.
+        // The slot counts as empty until both copies are written.
         self.slots[at].generation = 0;
         device.write_at(file, offset, scratch)?;
         self.slots[at].generation = generation;
@@ -166,7 +168,7 @@ impl Cell {
         Ok(())
     }
 
-    /// A slot whose loss would lose nothing that may be durable and newest.
+    /// Returns a slot that cannot hold the newest durable generation, allocating one if necessary.
     fn free_slot<D: Device>(&mut self, device: &mut D, class: u32) -> Result<usize, DiskError> {
         let is_free = |slot: &Slot| {
             let is_never_synced = slot.generation > self.covered;
@@ -199,21 +201,21 @@ impl Synced for Cell {
     }
 }
 
-/// What the copies of a cell tell, valid or not.
+/// Evidence collected from all copies of a cell, including invalid ones.
 #[derive(Default)]
 struct Claims {
-    /// The highest generation that some header knows to be durable.
+    /// The highest generation that any header records as durable.
     durable: u64,
-    /// Copies of this slot that have one sector and are neither whole nor empty.
+    /// Number of single-sector copies in the current slot that are neither intact nor empty.
     broken: usize,
-    /// Whether there is a slot of which both copies are broken. A loss of power tears one.
+    /// Whether both copies in some slot are damaged. A power loss can tear only one.
     wrecked: bool,
-    /// A whole copy of the newest generation.
+    /// An intact copy of the newest generation.
     newest: Vec<u8>,
 }
 
 impl Claims {
-    /// The generation of a copy, 0 if that cannot be told, and its value, if it is whole.
+    /// Returns a copy's generation (0 if unreadable), and its value if that is intact.
     fn read<'c>(&mut self, copy: &'c [u8], group: u32, class: u32) -> (u64, Option<&'c [u8]>) {
         let mut generation = 0;
         if let Some(header) = decode_header(copy, group) {
@@ -229,7 +231,7 @@ impl Claims {
         (generation, None)
     }
 
-    /// A cell whose newest durable value is gone is never taken for an older or an empty one.
+    /// Fails if the newest durable value is lost, so that the cell never appears older or empty.
     fn judge(&self, cell: &Cell) -> Result<(), DiskError> {
         let is_lost = cell.newest < self.durable;
         let is_wrecked = cell.value.is_none() && self.wrecked;
@@ -279,7 +281,7 @@ fn decode_header(copy: &[u8], group: u32) -> Option<Header> {
     })
 }
 
-/// The size class of a file of this cell.
+/// Returns the size class of a file, if it belongs to `cell`.
 fn class_of(file_name: &str, cell: &str) -> Option<u32> {
     let class = file_name.strip_prefix(cell)?.strip_prefix('.')?.strip_suffix(Cell::SUFFIX)?;
     class.parse().ok().filter(|class| (12..=32).contains(class))

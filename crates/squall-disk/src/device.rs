@@ -1,12 +1,13 @@
-//! What a store needs of the machine below it.
+//! The interface between a store and the underlying storage.
 
 use squall_node::DiskError;
 
-/// Writes are split at multiples of this; a power loss keeps or loses each part on its own.
+/// The sector size. Writes are split at sector boundaries, and a power loss keeps or drops each
+/// part independently.
 pub const SECTOR_BYTES: u64 = 4096;
 
-/// A file of a device, while the device lives. A file that was removed keeps its number; one of
-/// the same name that is created later gets another.
+/// A file handle that is valid for the lifetime of its device. IDs are never reused, even if a
+/// removed file is created again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileId(pub(crate) u32);
 
@@ -20,105 +21,108 @@ impl FileId {
     }
 }
 
-/// A sync that has begun and not ended: how far it reaches.
+/// Identifies a sync in progress and the changes that it covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SyncMark(pub(crate) u64);
 
-/// Named files of bytes in one directory.
+/// A flat directory of named files.
 ///
-/// - A write, a creation, a removal is visible at once and durable when a sync that began after
-///   it has ended. In between, a loss of power keeps any part of such changes.
-/// - A sync has two halves, so that time may pass between them, and a loss of power too.
-/// - What was never written reads as zeros, up to the length of the file.
+/// - A write, creation or removal is visible immediately, and becomes durable when a sync that
+///   began after it has ended. Until then, a power loss may keep any part of it.
+/// - A sync has separate begin and end calls, so that time can pass, or power can fail, between
+///   them.
+/// - Unwritten bytes within a file's length read as zeros.
 pub trait Device {
-    /// The process that used it has ended, and another one begins.
+    /// Notifies the device that the process using it has restarted.
     fn restart(&mut self) {}
 
-    /// Whether reads may show something that a former life wrote and that is not on the disk,
-    /// although nothing waits for a sync. After a failed sync the page cache of an operating system
-    /// does that: the lost pages count as clean, and only writing them again gets them to the disk.
-    /// False once a sync has succeeded in this life.
+    /// Returns whether reads may return data from an earlier incarnation that is neither on disk
+    /// nor waiting for a sync.
+    ///
+    /// This happens after a failed sync, when the page cache marks the lost pages as clean; only
+    /// rewriting them gets them to disk. Returns `false` once a sync has succeeded in this
+    /// incarnation.
     fn may_show_lost(&self) -> bool {
         false
     }
 
-    /// Writes the name of a file again, which a former life may have failed to make durable. The
-    /// name is durable when a sync that began after this has ended.
+    /// Rewrites a file's directory entry, which an earlier incarnation may have failed to make
+    /// durable. It becomes durable with the next sync that begins.
     ///
     /// # Errors
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Failed`] on an I/O error.
     fn renew_name(&mut self, _file: FileId) -> Result<(), DiskError> {
         Ok(())
     }
 
-    /// The names of all files, in ascending order.
+    /// Returns the names of all files in ascending order.
     ///
     /// # Errors
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Failed`] on an I/O error.
     fn names(&mut self) -> Result<Vec<String>, DiskError>;
 
-    /// The file of this name, created empty if there is none.
+    /// Opens a file, creating it if it does not exist.
     ///
     /// # Errors
-    /// [`DiskError::Full`] or [`DiskError::Failed`].
+    /// Returns [`DiskError::Full`] if there is no space, or [`DiskError::Failed`] on an I/O error.
     fn open(&mut self, name: &str) -> Result<FileId, DiskError>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Failed`] on an I/O error.
     fn remove(&mut self, file: FileId) -> Result<(), DiskError>;
 
-    /// The length of a file.
+    /// Returns the length of a file.
     ///
     /// # Errors
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Failed`] on an I/O error.
     fn len(&mut self, file: FileId) -> Result<u64, DiskError>;
 
-    /// Reads into the beginning of `into` from `offset` on, and says how many bytes it has read: at
-    /// least one, unless the file ends there.
+    /// Reads from `offset` into `into`. Returns the number of bytes read, which is 0 only at the
+    /// end of the file.
     ///
     /// # Errors
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Failed`] on an I/O error.
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError>;
 
-    /// Writes all of `bytes` at `offset`, or nothing that a read can see.
+    /// Writes all of `bytes` at `offset`. A failed write has no visible effect.
     ///
     /// # Errors
-    /// [`DiskError::Full`] if the file would have to grow and cannot; it has not changed then.
-    /// [`DiskError::Failed`].
+    /// Returns [`DiskError::Full`] if the file cannot grow, or [`DiskError::Failed`] on an I/O
+    /// error.
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;
 
     /// Begins a sync of everything that has been issued so far.
     fn begin_sync(&mut self) -> SyncMark;
 
-    /// Ends a sync: what it covers is durable.
+    /// Ends a sync, which makes the changes that it covers durable.
     ///
     /// # Errors
-    /// [`DiskError::Failed`]: what it covers may be lost and still be read. A later sync that
-    /// succeeds says nothing of it, as pages that were lost may count as clean.
+    /// Returns [`DiskError::Failed`] if the changes may be lost, although they stay readable. A
+    /// later successful sync does not cover them, because the lost pages may be marked clean.
     fn end_sync(&mut self, mark: SyncMark) -> Result<(), DiskError>;
 
-    /// Whether there are changes that no finished sync has covered.
+    /// Returns whether any change is not yet covered by a finished sync.
     fn is_dirty(&self) -> bool;
 
-    /// Whether only a reserve for short writes is left.
+    /// Returns whether only the reserve for short writes is left.
     fn is_nearly_full(&mut self) -> bool {
         false
     }
 
-    /// Leaves a remark for the next life, in the place of the last one. It is never synced: a
-    /// process that is killed leaves it, a loss of power may leave an older one, or none.
+    /// Stores a hint for the next incarnation, replacing the previous one. The hint is never
+    /// synced: it survives a kill, but a power loss may leave an older one or none.
     fn leave(&mut self, _remark: &dyn Fn() -> String) {}
 
-    /// The remark that was left.
+    /// Returns the hint stored by [`Device::leave`], if any.
     fn left(&mut self) -> Option<String> {
         None
     }
 }
 
-/// Fills `into` from `offset` on, and says how many bytes there were: fewer than asked for only if
-/// the file ends.
+/// Fills `into` from `offset`. Returns the number of bytes read, which falls short only at the end
+/// of the file.
 pub(crate) fn read_full<D: Device>(
     device: &mut D,
     file: FileId,

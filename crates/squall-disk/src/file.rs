@@ -1,4 +1,4 @@
-//! Real files in one directory.
+//! A device backed by real files in one directory.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -13,72 +13,70 @@ use crate::log::Log;
 use crate::removed::Removals;
 use crate::sync::{Piece, SyncJob, Written, write_whole};
 
-/// Space is reserved in steps of this, so that a full disk is noticed before anything is promised.
+/// Step size for preallocation, which detects a full disk before a write is accepted.
 const RESERVE_BYTES: u64 = 2 << 20;
-/// And if that fails, in steps of this.
+/// The fallback step size, used if a larger preallocation fails.
 const BLOCK_BYTES: u64 = 4 << 10;
-/// A file that only takes space. It goes when there is no other left, so that a node with a full
-/// disk can still write what makes some: votes, short entries, a small snapshot.
+/// A ballast file that is deleted when the disk fills up. The node can then still write the votes,
+/// short entries and small snapshots that it needs to free space.
 pub(crate) const SPARE: &str = "SPARE";
 const SPARE_BYTES: u64 = 4 << 20;
-/// The part of it that the file gets whose write took it.
+/// The share of the spare space that goes to the file whose write released it.
 const UNDER_WAY_BYTES: u64 = 1 << 20;
-/// The file of [`Device::leave`]: `crc32c u32 · length u32 · text`.
+/// The file written by [`Device::leave`]: `crc32c u32 · length u32 · text`.
 const REMARK: &str = "DURABLE";
-/// The name of a file that is being renewed ends with this for a moment.
+/// The temporary suffix of a file while its directory entry is being rewritten.
 const RENEWED: &str = ".renewed";
-/// No longer write gets of that space.
+/// Maximum size of a write that may use the spare space.
 const SHORT_BYTES: usize = 512 << 10;
-/// A life gets a journal when one sync covers so many logs. One Raft group has fewer.
+/// A journal is created once a single sync covers this many logs. One Raft group has fewer.
 const JOURNALED_LOGS_MIN: usize = 3;
 
 /// A directory of real files.
 ///
-/// What is written stays in memory until a sync. That writes it, each stretch in one piece, and
-/// then calls `fdatasync` for each file, and `fsync` for the directory if names have changed. So a
-/// process that is killed loses what a machine without power loses, and no more: nobody has been
-/// told of it. Where many logs are written at a time, one journal is synced in their place.
+/// Writes are buffered in memory until a sync. The sync writes each contiguous range at once, then
+/// calls `fdatasync` on each file, and `fsync` on the directory if its entries have changed. A
+/// killed process therefore loses what a power loss could, none of which was acknowledged. When
+/// many logs are written together, a single journal is synced instead.
 ///
-/// A sync can run on another thread: [`FileDevice::job`] hands it out after
-/// [`Device::begin_sync`], and [`FileDevice::done`] takes back what became of it before
-/// [`Device::end_sync`].
+/// A sync can run on another thread. Take it with [`FileDevice::job`] after [`Device::begin_sync`],
+/// and pass its result to [`FileDevice::done`] before [`Device::end_sync`].
 ///
-/// Nothing tells whether a former life has synced what it left behind. So a directory that is not
-/// empty counts as dirty, and the first sync covers all files in it. That alone would not do: if a
-/// sync has failed, the page cache still shows what the disk lacks, and no later sync writes it.
-/// See [`Device::may_show_lost`].
+/// There is no way to know whether an earlier incarnation synced its writes, so a non-empty
+/// directory starts out dirty, and the first sync covers all of its files. That alone is not
+/// enough: after a failed sync, the page cache holds data that no later sync will write. See
+/// [`Device::may_show_lost`].
 #[derive(Debug)]
 pub struct FileDevice {
     directory: PathBuf,
     files: Vec<Handle>,
     removals: Removals,
     journal: Option<Journal>,
-    /// False once a journal was tried, or a sync has failed.
+    /// False once creating a journal has been attempted, or a sync has failed.
     may_begin_journal: bool,
     names_changed: bool,
-    /// What a former life left has not been synced yet.
+    /// Whether the files of an earlier incarnation still need a sync.
     inherited: bool,
-    /// What is written there needs no sync.
+    /// The hint file, which is never synced.
     remark: Option<File>,
-    /// The sync that has begun and was not handed out.
+    /// The current sync, until [`FileDevice::job`] takes it.
     begun: Option<SyncJob>,
-    /// What became of the one that was.
+    /// The result passed to [`FileDevice::done`].
     outcome: Option<Result<(), DiskError>>,
-    /// Whether the space of [`SPARE`] is taken.
+    /// Whether the [`SPARE`] file is allocated.
     has_spare: bool,
     syncs: u64,
-    /// Which sync fails, for tests.
+    /// The number of the sync that is made to fail, for tests.
     fails_at: Option<u64>,
     /// See [`FileDevice::only_writing`].
     only_writes: bool,
 }
 
-/// A file. What it seems to hold are its bytes on the disk, over them those that are being written,
-/// and over these the ones that wait.
+/// An open file. Reads see the bytes on disk, overlaid by `writing` and then by `waiting`.
 #[derive(Debug)]
 struct Handle {
     name: String,
-    /// `None` once it was removed: an open file keeps its space.
+    /// `None` once the file is removed, since an open handle would keep its space allocated.
     file: Option<Arc<File>>,
     length: u64,
     reserved: u64,
@@ -87,10 +85,10 @@ struct Handle {
 }
 
 impl FileDevice {
-    /// The device of a directory, which is created if there is none.
+    /// Opens a directory as a device, creating it if necessary.
     ///
     /// # Errors
-    /// If it can neither be read nor created.
+    /// Fails if the directory cannot be read or created.
     pub fn open(directory: &Path) -> Result<Self, DiskError> {
         create(directory).map_err(|error| failed(directory, &error))?;
         let mut device = Self {
@@ -117,35 +115,35 @@ impl FileDevice {
         Ok(device)
     }
 
-    /// Lets a sync write without waiting for the disk. The bytes then outlast the process, but not
-    /// a loss of power: for nodes whose faults are simulated.
+    /// Makes syncs write without flushing to disk. The data then survives a kill but not a power
+    /// loss, which is enough for nodes whose faults are simulated.
     #[must_use]
     pub const fn only_writing(mut self) -> Self {
         self.only_writes = true;
         self
     }
 
-    /// Lets the sync of this number fail, the first being 1. For tests of what is said then.
+    /// Makes the sync with this number fail, counting from 1. Used to test error handling.
     pub const fn fail_sync(&mut self, number: u64) {
         self.fails_at = Some(number);
     }
 
-    /// The sync that has begun, to be carried out elsewhere.
+    /// Takes the sync that has begun, so that it can run on another thread.
     pub const fn job(&mut self) -> Option<SyncJob> {
         self.begun.take()
     }
 
-    /// What became of it.
+    /// Records the result of the sync taken with [`FileDevice::job`].
     pub fn done(&mut self, outcome: Result<(), DiskError>) {
         self.outcome = Some(outcome);
     }
 
-    /// Gives files their names back that were being renewed when the last life ended.
+    /// Restores the names of files whose renaming was interrupted by a crash.
     fn restore_names(&mut self) -> Result<(), DiskError> {
         for name in self.names()? {
             let Some(original) = name.strip_suffix(RENEWED) else { continue };
             let (from, to) = (self.directory.join(&name), self.directory.join(original));
-            // If both names are there, they are names of the same file.
+            // If both names exist, they refer to the same file.
             let done = if to.exists() { fs::remove_file(&from) } else { fs::rename(&from, &to) };
             done.map_err(|error| failed(&from, &error))?;
             self.names_changed = true;
@@ -153,7 +151,7 @@ impl FileDevice {
         Ok(())
     }
 
-    /// Takes the spare space, if there is any.
+    /// Allocates the spare file, if there is enough space.
     fn spare(&mut self) {
         let path = self.directory.join(SPARE);
         let take = || -> io::Result<()> {
@@ -166,7 +164,7 @@ impl FileDevice {
         }
     }
 
-    /// Makes sure that there is space in a file up to `end`.
+    /// Preallocates a file up to `end`.
     fn reserve(&mut self, file: FileId, end: u64, is_short: bool) -> Result<(), DiskError> {
         let handle = &mut self.files[file.index()];
         if end <= handle.reserved {
@@ -191,7 +189,8 @@ impl FileDevice {
             && fs::remove_file(self.directory.join(SPARE)).is_ok()
         {
             self.has_spare = false;
-            // What is under way needs space, too, until others know how little is left.
+            // Writes already in flight also need space, until the other members learn that the disk
+            // is nearly full.
             outcome = to(UNDER_WAY_BYTES);
             if outcome.as_ref().is_err_and(is_full) {
                 outcome = to(BLOCK_BYTES);
@@ -203,11 +202,11 @@ impl FileDevice {
         })
     }
 
-    /// All that a sync covers which begins now.
+    /// Collects everything that a sync starting now must cover.
     fn gather(&mut self) -> SyncJob {
         let mut must_fail = self.fails_at == Some(self.syncs);
         if self.inherited {
-            // What is not covered must not count as durable.
+            // Fail the sync if a file cannot be included, so that it does not count as durable.
             let names = self.names();
             let mut opened = names.iter().flatten().map(|name| self.open(name).is_ok());
             must_fail |= !opened.all(|is_open| is_open) || names.is_err();
@@ -223,7 +222,7 @@ impl FileDevice {
         });
         let (logs, cells): (Vec<_>, Vec<_>) = files.partition(|(it, _)| it.ends_with(Log::SUFFIX));
         let mut has_names = std::mem::take(&mut self.names_changed) || self.inherited;
-        // The journal can neither create a file nor remove one: new names need a checkpoint.
+        // The journal cannot record the creation or removal of a file, so those need a checkpoint.
         let journal = self.journal.as_mut().filter(|_| !has_names && !logs.is_empty());
         let record = journal.and_then(|journal| journal.record(&logs));
         let [mut logs, mut files]: [Vec<Written>; 2] =
@@ -254,7 +253,7 @@ impl FileDevice {
         }
     }
 
-    /// Creates the journal, if there is space, and says what is to be written into it.
+    /// Creates the journal if there is space, and returns the write that initializes it.
     fn begin_journal(&mut self) -> Option<Written> {
         let path = self.directory.join(journal::NAME);
         let file = File::create(&path).and_then(|file| {
@@ -276,8 +275,8 @@ impl Device for FileDevice {
         self.inherited
     }
 
-    /// Only a change makes a directory write an entry again: the file gets another name, and its
-    /// own one back.
+    /// Renames the file and renames it back, since a directory entry is rewritten only if it
+    /// changes.
     fn renew_name(&mut self, file: FileId) -> Result<(), DiskError> {
         let path = self.directory.join(&self.files[file.index()].name);
         let mut other = path.clone().into_os_string();
@@ -317,7 +316,10 @@ impl Device for FileDevice {
             self.removals.hurry();
         }
         if self.removals.has(name) {
-            return Err(DiskError::Failed(format!("{}: is being removed", path.display())));
+            return Err(DiskError::Failed(format!(
+                "{}: the file is being removed",
+                path.display()
+            )));
         }
         let is_new = !path.exists();
         let open = || -> io::Result<(File, u64)> {
@@ -402,14 +404,14 @@ impl Device for FileDevice {
         let outcome = match (self.outcome.take(), self.begun.take()) {
             (Some(outcome), _) => outcome,
             (None, Some(job)) => job.run(),
-            (None, None) => Err(DiskError::Failed("nobody knows how a sync has ended".to_owned())),
+            (None, None) => Err(DiskError::Failed("the outcome of a sync is unknown".to_owned())),
         };
         if outcome.is_ok() {
             self.inherited = false;
             let written = self.files.iter_mut().filter(|handle| !handle.writing.is_empty());
             written.for_each(|handle| handle.writing = Arc::default());
         } else {
-            // After a checkpoint that has failed, the next life needs the journal as it is.
+            // After a failed checkpoint, the next incarnation needs the journal unchanged.
             (self.journal, self.may_begin_journal) = (None, false);
         }
         outcome
@@ -437,7 +439,7 @@ impl Device for FileDevice {
         let length = u32::try_from(text.len()).unwrap_or(0);
         let said = [&length.to_le_bytes()[..], text.as_bytes()].concat();
         let bytes = [&crc32c::crc32c(&said).to_le_bytes()[..], &said].concat();
-        // Without it less is vouched for, and nothing is wrong.
+        // The hint is optional: without it, fewer records are known to be durable.
         self.remark.iter().for_each(|file| drop(write_whole(file, 0, &bytes)));
     }
 
@@ -459,7 +461,7 @@ impl Handle {
 }
 
 impl Piece {
-    /// Copies what it has of `into`, which begins at `offset`.
+    /// Copies the part of this piece that overlaps `into`, which starts at `offset`.
     fn lay_over(&self, offset: u64, into: &mut [u8]) {
         let end = offset + into.len() as u64;
         let (from, upto) = (self.offset, self.offset + self.bytes.len() as u64);
@@ -467,13 +469,14 @@ impl Piece {
         if first >= last {
             return;
         }
-        let index = |at: u64, base: u64| usize::try_from(at - base).expect("within a buffer");
+        let index =
+            |at: u64, base: u64| usize::try_from(at - base).expect("the offset is within a buffer");
         into[index(first, offset)..index(last, offset)]
             .copy_from_slice(&self.bytes[index(first, from)..index(last, from)]);
     }
 }
 
-/// Creates a directory, and makes its name durable, and those of its parents that are new.
+/// Creates a directory, and makes its entry and those of any new parents durable.
 pub(crate) fn create(directory: &Path) -> io::Result<()> {
     let is_new = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let new_count = directory.ancestors().take_while(is_new).count();
@@ -496,9 +499,11 @@ pub(crate) fn failed(path: &Path, error: &io::Error) -> DiskError {
     DiskError::Failed(format!("{}: {error}", path.display()))
 }
 
-/// Makes sure that there is space for these bytes of a file. Where the file system cannot promise
-/// that, a full disk is noticed by the sync. Unless the file `grows`, its length stays. Logs grow:
-/// they may end with zeros, and a sync is a third shorter if it has no new length to write.
+/// Preallocates a range of a file. If the file system does not support that, a full disk is
+/// detected by the sync instead.
+///
+/// The file's length changes only if `grows` is set. Logs set it because they may end in zeros, and
+/// a sync is a third faster if the length is unchanged.
 #[cfg(target_os = "linux")]
 fn reserve(file: &File, from: u64, upto: u64, grows: bool) -> io::Result<()> {
     use rustix::fs::{FallocateFlags, fallocate};
@@ -514,7 +519,7 @@ fn reserve(_file: &File, _from: u64, _upto: u64, _grows: bool) -> io::Result<()>
     Ok(())
 }
 
-/// Makes the names in a directory durable. Only Unix has a call for it.
+/// Makes a directory's entries durable. This is possible only on Unix.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
 }

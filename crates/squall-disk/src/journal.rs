@@ -1,12 +1,12 @@
-//! One sync for many logs.
+//! A journal that makes many logs durable with one sync.
 //!
-//! A sync of twelve files takes three times as long as a sync of one. So what is appended to logs
-//! is written to them without a sync, and once more to one journal, which is synced. A *checkpoint*
-//! syncs the logs themselves, and the journal begins a new lap at its start. The next life copies
-//! the records of the last lap into the logs before it reads them.
+//! Syncing twelve files takes three times as long as syncing one. Appends are therefore written to
+//! their logs without a sync, and again to a single journal, which is synced. A *checkpoint* syncs
+//! the logs themselves, after which the journal starts a new lap at offset 0. After a restart, the
+//! records of the last lap are copied into the logs before those are read.
 //!
-//! A log never has other bytes at a place that it has written once. So copying a record that a
-//! checkpoint has already covered does no harm, and the start of a lap needs no sync of its own.
+//! A log never overwrites a range with different bytes. Replaying a record that a checkpoint has
+//! already covered is therefore harmless, and starting a lap needs no sync of its own.
 //!
 //! A record is `crc32c u32 · length u32 · lap u64`, then for each piece
 //! `name length u32 · name · offset u64 · length u32 · bytes`.
@@ -25,41 +25,43 @@ use crate::file::sync_directory;
 use crate::log::Log;
 use crate::sync::{Piece, Written, write_whole};
 
-/// The name of the file.
+/// The journal's file name.
 pub(crate) const NAME: &str = "JOURNAL";
-/// Its length. It is written whole once, so that later syncs change nothing but data.
+/// The journal's size. It is zero-filled once, so that later syncs need not update metadata.
 pub(crate) const BYTES: usize = 4 << 20;
-/// Maximum bytes of a record; more are written once, by a checkpoint.
+/// Maximum size of a record. Larger batches bypass the journal and cause a checkpoint.
 const RECORD_BYTES_MAX: usize = 1 << 20;
-/// Checksum and length.
+/// Size of a record's checksum and length.
 const PREFIX_BYTES: usize = 8;
 
 /// The journal of a directory.
 ///
 /// - Every piece that a finished sync has covered is durable in its log, or in a record of this
 ///   lap.
-/// - `covered` has the logs of these records, by name.
+/// - `covered` holds the logs that this lap's records refer to, by name.
 #[derive(Debug)]
 pub(crate) struct Journal {
     file: Arc<File>,
     lap: u64,
-    /// Where the next record goes.
+    /// The offset of the next record.
     end: usize,
-    /// A removed file must not keep its space for the journal's sake.
+    /// The references are weak so that the journal does not keep a removed file's space allocated.
     covered: BTreeMap<String, Weak<File>>,
 }
 
 impl Journal {
-    /// A journal in this empty file, and what the next sync must write before it is used.
+    /// Creates a journal in an empty file. Also returns the write that the next sync must perform
+    /// before the journal is used.
     pub(crate) fn new(file: File) -> (Self, Written) {
         let file = Arc::new(file);
         let zeros = (Arc::clone(&file), Arc::new(vec![Piece { offset: 0, bytes: vec![0; BYTES] }]));
-        // Values of clients lie behind the last record, and must not be able to pass for one.
+        // Stale client data follows the last record. A random lap number keeps it from passing as a
+        // valid record.
         let lap = RandomState::new().hash_one(NAME);
         (Self { file, lap, end: 0, covered: BTreeMap::new() }, zeros)
     }
 
-    /// The write that makes these pieces of logs durable. `None`: they do not fit.
+    /// Returns the journal write that makes these log pieces durable, or `None` if they do not fit.
     pub(crate) fn record(&mut self, logs: &[(&str, Written)]) -> Option<Written> {
         let size = |(name, (_, pieces)): &(&str, Written)| -> usize {
             pieces.iter().map(|piece| name.len() + 16 + piece.bytes.len()).sum()
@@ -102,7 +104,7 @@ impl Journal {
     }
 }
 
-/// Makes durable in the logs of a directory what its journal has, and removes the journal.
+/// Copies a directory's journal into its logs, syncs them, and removes the journal.
 pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     let path = directory.join(NAME);
     let bytes = match fs::read(&path) {
@@ -124,7 +126,8 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     sync_directory(directory)
 }
 
-/// The pieces of each record, up to the first one that is torn or of another lap.
+/// Iterates over the records' pieces, stopping at the first record that is torn or from another
+/// lap.
 fn last_lap(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut first_lap = None;
     std::iter::from_fn(move || {
@@ -142,7 +145,7 @@ fn next_piece<'b>(from: &mut Reader<'b>) -> Result<(String, u64, &'b [u8]), Wire
     Ok((from.text()?, from.u64()?, from.bytes()?))
 }
 
-/// `None`: it was removed since, or it is no log of this directory.
+/// Opens a log for replay. Returns `None` if it has been removed or is not a log in this directory.
 fn open_log(directory: &Path, name: &str) -> io::Result<Option<File>> {
     if !name.ends_with(Log::SUFFIX) || name.contains(std::path::is_separator) {
         return Ok(None);

@@ -1,30 +1,31 @@
-//! The disks behind a node's verbs: what keeps its promise when the power goes.
+//! Crash-safe storage for nodes.
 //!
 //! ```text
 //! squall_node::Disk   cells and logs, as a node sees them
 //!       Store         their formats: checksums, generations, segments, recovery
-//!      Device         named files of bytes, synced in two halves
+//!      Device         named files, with a two-phase sync
 //! MemoryDevice   FileDevice
 //! ```
 //!
-//! The same [`Store`] runs on memory and on real files, so checksums and torn tails are exercised
-//! by every simulated power loss. A [`MemoryDevice`] keeps what was synced apart from what was
-//! only written; [`MemoryDevice::power_loss`] keeps a random part of the rest.
+//! The same [`Store`] runs in memory and on real files, so every simulated power loss exercises the
+//! checksums and torn-tail recovery. A [`MemoryDevice`] tracks synced and unsynced data separately,
+//! and [`MemoryDevice::power_loss`] keeps a random part of the unsynced data.
 //!
-//! # Promises of the store
+//! # Guarantees
 //!
-//! - What a finished sync has covered survives any number of kills and power losses, unchanged.
-//! - What none has covered is there or not, piece by piece: a cell is old or new, never a
-//!   mixture; a log ends before its first hole. No read ever returns bytes that were not written.
-//! - Damage to what was known to be durable is [`DiskError::Corrupt`](squall_node::DiskError),
-//!   never an empty disk or a shorter log.
+//! - Data covered by a finished sync survives any number of kills and power losses unchanged.
+//! - Unsynced data may be partly lost: a cell has either its old or its new value, and a log ends
+//!   before its first hole. A read never returns bytes that were not written.
+//! - Damage to data that was known to be durable is reported as
+//!   [`DiskError::Corrupt`](squall_node::DiskError), and never appears as an empty disk or a
+//!   shorter log.
 //!
 //! # What this does not do
 //!
-//! - Damage to the newest synced records of a log, with no younger record to tell that they
-//!   were durable, looks like a torn tail and is cut. [`Store::remember`] makes that rare.
-//! - No repair: a node gets lost records back from its peers.
-//! - No blobs yet.
+//! - Damage to a log's newest synced records looks like a torn tail, and is truncated, if no later
+//!   record shows that they were durable. [`Store::remember`] makes this rare.
+//! - It does not repair damage. A node recovers lost records from its peers.
+//! - It does not store blobs.
 
 mod store;
 

@@ -1,37 +1,37 @@
-//! One process, one directory.
+//! A lock that gives one process exclusive use of a directory.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
 
-/// The file that is locked. No store has it for its own.
+/// The name of the lock file. No store uses this name for data.
 pub(crate) const NAME: &str = "LOCK";
-/// What it begins with.
+/// The prefix of the lock file's contents.
 const HOLDER: &str = "process ";
 
-/// A directory that belongs to this process until this is dropped, or the process ends, however it
-/// does.
+/// An exclusive lock on a directory. It is released on drop, or when the process exits for any
+/// reason.
 #[derive(Debug)]
 pub struct DirectoryLock {
     _file: File,
 }
 
-/// Why a directory could not be taken.
+/// The reason why a directory could not be locked.
 #[derive(Debug)]
 pub enum LockError {
-    /// Another process has it; this is what it wrote of itself.
+    /// Another process holds the lock. The string is the contents of the lock file.
     Taken(String),
-    /// There is a file of this name in it that no store has made.
+    /// The directory contains the named file, which no store has created.
     Foreign(String),
-    /// It cannot be written.
+    /// The directory cannot be read or written.
     Io(io::Error),
 }
 
 impl DirectoryLock {
-    /// Takes a directory, which is created if there is none.
+    /// Locks a directory, creating it if necessary.
     ///
     /// # Errors
-    /// [`LockError`]. Nothing has changed then.
+    /// Returns a [`LockError`], leaving the directory unchanged.
     pub fn take(directory: &Path) -> Result<Self, LockError> {
         crate::file::create(directory).map_err(LockError::Io)?;
         let path = directory.join(NAME);
@@ -58,8 +58,8 @@ impl DirectoryLock {
     }
 }
 
-/// A file that shows that the directory is somebody else's. Once there is a lock, it is ours,
-/// whatever is put there.
+/// Returns the name of a file that shows that the directory belongs to another program. A directory
+/// with our lock file is ours, whatever else it contains.
 fn foreign(directory: &Path) -> io::Result<Option<String>> {
     match fs::read(directory.join(NAME)) {
         Ok(text) if text.is_empty() || text.starts_with(HOLDER.as_bytes()) => return Ok(None),
@@ -70,7 +70,7 @@ fn foreign(directory: &Path) -> io::Result<Option<String>> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        // Systems put files with a dot everywhere.
+        // Ignore dotfiles, which operating systems create in any directory.
         if entry.file_type()?.is_file() && !name.starts_with('.') {
             return Ok(Some(name));
         }

@@ -1,36 +1,34 @@
-//! Files that nobody needs any more. It takes a file system some ms to free the space of one, and
-//! the files of a large snapshot are many, so they go a few with each sync, on the thread that
-//! syncs.
+//! Deferred file removal. Freeing a file's space takes milliseconds, and a large snapshot has many
+//! files, so each sync removes only a few, on the sync thread.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
-/// So many go with a sync: the next one waits for them.
+/// Maximum number of files removed per sync, since the next sync waits for them.
 const AT_ONCE: usize = 2;
 
-/// A file that goes when this is dropped. If the process is killed before, the next life removes
-/// it as well.
+/// A file that is deleted on drop. If the process is killed first, the next incarnation deletes it.
 #[derive(Debug)]
 pub(crate) struct Removed {
     name: String,
     path: PathBuf,
-    /// Its space is free when nobody has it open.
+    /// Keeps the file open, because its space is freed when the last handle closes.
     _file: Arc<File>,
 }
 
 impl Drop for Removed {
     fn drop(&mut self) {
-        // Whatever keeps it here costs space and nothing else.
+        // A failure only wastes space.
         fs::remove_file(&self.path).ok();
     }
 }
 
-/// Files that go in this life.
+/// The files scheduled for removal in this incarnation.
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
     waiting: Vec<Arc<Removed>>,
-    /// All that may still be there.
+    /// All scheduled files that may still exist.
     all: Vec<Weak<Removed>>,
 }
 
@@ -42,22 +40,22 @@ impl Removals {
         self.waiting.push(removed);
     }
 
-    /// Those that go with the next sync.
+    /// Takes the files to remove with the next sync.
     pub(crate) fn next(&mut self) -> Vec<Arc<Removed>> {
         self.waiting.drain(..self.waiting.len().min(AT_ONCE)).collect()
     }
 
-    /// Removes at once what no sync has taken with it.
+    /// Immediately removes the files that no sync has taken yet.
     pub(crate) fn hurry(&mut self) {
         self.waiting.clear();
     }
 
-    /// Whether a file of this name may still be there.
+    /// Returns whether a file with this name is still awaiting removal.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.all.iter().any(|it| it.upgrade().is_some_and(|it| it.name == name))
     }
 
-    /// The names that nobody should see.
+    /// Returns the names of the files awaiting removal, which listings must hide.
     pub(crate) fn names(&self) -> Vec<String> {
         self.all.iter().filter_map(|it| Some(it.upgrade()?.name.clone())).collect()
     }

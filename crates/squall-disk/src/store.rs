@@ -9,26 +9,26 @@ use crate::device::{Device, SyncMark};
 use crate::log::Log;
 use crate::{Harm, MemoryDevice};
 
-/// The longest value of a cell. A longer one is refused as [`DiskError::Full`].
+/// Maximum size of a cell's value. A larger one is refused with [`DiskError::Full`].
 pub const CELL_BYTES_MAX: usize = READ_BYTES_MAX;
-/// The cell that counts the lives of a process.
+/// The cell that counts the process's incarnations.
 const INCARNATION: &str = "incarnation";
-/// The cell that says how far all others, and all logs, are known to be durable.
+/// The cell that records how far each log and each other cell is known to be durable.
 const MARKS: &str = "marks";
-/// The longest payload of a record. A longer one is refused as [`DiskError::Full`].
+/// Maximum size of a record's payload. A larger one is refused with [`DiskError::Full`].
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
-/// A segment of a log that has grown to this many bytes is followed by another one.
+/// A log starts a new segment once the current one reaches this size.
 pub const SEGMENT_BYTES_MAX: u64 = 8 << 20;
 
 /// The cells and logs of a node, on a device.
 ///
-/// - Files are read when they are first asked for, and known from then on.
-/// - One sync at a time: it begins, then it ends.
-/// - `is_settled`: what a former life left on the device is durable. It is false from a start on
-///   a dirty device to the end of the first sync.
-/// - Until then, if the device may show what a former life has lost, whatever is read is written
-///   again, but for what is known to be durable.
-/// - Once a sync has failed, none succeeds in this life.
+/// - Each cell or log is loaded on first use, and then cached.
+/// - At most one sync is in progress at a time.
+/// - `is_settled` means that the writes of earlier incarnations are durable. After a start on a
+///   dirty device, it is false until the first sync ends.
+/// - Until then, if the device may return lost data, everything that is loaded and not known to be
+///   durable is rewritten.
+/// - Once a sync has failed, all later syncs in this incarnation fail.
 #[derive(Clone, Debug)]
 pub struct Store<D> {
     device: D,
@@ -36,17 +36,18 @@ pub struct Store<D> {
     logs: Table<Log>,
     is_settled: bool,
     syncing: Option<Syncing>,
-    /// Why no sync succeeds any more.
+    /// The error that all further syncs return.
     failure: Option<DiskError>,
     is_damaged: bool,
-    /// What [`MARKS`] says, and what the last sync has left; `None` until it was read.
+    /// The durability marks from [`MARKS`] and from the last sync's hint. `None` until they are
+    /// loaded.
     marks: Option<BTreeMap<String, u64>>,
     /// See [`Store::ignore_checksums`].
     trusts: bool,
     scratch: Vec<u8>,
 }
 
-/// A sync under way: what each cell and log will know to be durable.
+/// A sync in progress, with the position up to which it covers each cell and log.
 #[derive(Clone, Debug)]
 struct Syncing {
     mark: SyncMark,
@@ -55,7 +56,7 @@ struct Syncing {
 }
 
 impl<D: Device> Store<D> {
-    /// The store on a device, empty or as a former life left it.
+    /// Creates a store on a device, which may be empty or hold data from an earlier incarnation.
     #[must_use]
     pub fn new(device: D) -> Self {
         Self {
@@ -72,8 +73,8 @@ impl<D: Device> Store<D> {
         }
     }
 
-    /// Begins a new life on the same device: everything known is forgotten and read again, a
-    /// sync that was under way never ends.
+    /// Simulates a process restart: all cached state is dropped, and any sync in progress is
+    /// abandoned.
     pub fn restart(&mut self) {
         self.device.restart();
         self.is_settled = !self.device.is_dirty();
@@ -84,36 +85,36 @@ impl<D: Device> Store<D> {
         self.marks = None;
     }
 
-    /// From the next life on, logs take what they read for what was written. For tests that show
-    /// what checksums are for.
+    /// Makes logs skip checksum verification after the next restart. Used by tests that show why
+    /// checksums are needed.
     pub fn ignore_checksums(&mut self) {
         self.trusts = true;
     }
 
-    /// Whether something was damaged that was asked for in this life.
+    /// Returns whether an access in this incarnation has found corrupt data.
     #[must_use]
     pub const fn is_damaged(&self) -> bool {
         self.is_damaged
     }
 
-    /// The device.
+    /// Returns the underlying device.
     #[must_use]
     pub fn device(&self) -> &D {
         &self.device
     }
 
-    /// The device. Whoever changes its bytes must call [`Store::restart`] afterwards.
+    /// Returns the underlying device. Call [`Store::restart`] after changing its contents.
     pub fn device_mut(&mut self) -> &mut D {
         &mut self.device
     }
 
-    /// Begins a sync of everything written so far. The first one of a life covers everything that
-    /// the former ones have left, too.
+    /// Begins a sync of everything written so far. The first sync of an incarnation also covers the
+    /// writes of earlier ones.
     ///
     /// # Panics
-    /// If one is under way.
+    /// Panics if a sync is already in progress.
     pub fn begin_sync(&mut self) -> SyncMark {
-        assert!(self.syncing.is_none(), "one sync at a time");
+        assert!(self.syncing.is_none(), "a sync is already in progress");
         if self.device.may_show_lost() && self.failure.is_none() {
             self.failure = self.take_over().err();
         }
@@ -123,30 +124,30 @@ impl<D: Device> Store<D> {
         mark
     }
 
-    /// Ends the sync that is under way: what was written before it began is durable.
+    /// Ends the current sync, which makes all writes before its start durable.
     ///
     /// # Errors
-    /// [`DiskError::Failed`]: nothing may be taken for durable, and the node must stop.
+    /// Returns [`DiskError::Failed`] if the writes may not be durable. The node must then stop.
     ///
     /// # Panics
-    /// If another sync is under way, or none.
+    /// Panics if `mark` does not belong to the sync in progress.
     pub fn end_sync(&mut self, mark: SyncMark) -> Result<(), DiskError> {
         self.end_sync_first(mark)?;
         self.vouch();
         Ok(())
     }
 
-    /// The same without the remark for the next life: for whoever has clients that wait, and calls
-    /// [`Store::vouch`] once they have their answers.
+    /// Like [`Store::end_sync`], but does not write the hint for the next incarnation. The caller
+    /// can respond to waiting clients first, and then call [`Store::vouch`].
     ///
     /// # Errors
-    /// As those of [`Store::end_sync`].
+    /// See [`Store::end_sync`].
     ///
     /// # Panics
-    /// As [`Store::end_sync`].
+    /// See [`Store::end_sync`].
     pub fn end_sync_first(&mut self, mark: SyncMark) -> Result<(), DiskError> {
         let syncing = self.syncing.take().filter(|syncing| syncing.mark == mark);
-        let syncing = syncing.expect("the sync that was begun is ended");
+        let syncing = syncing.expect("the mark belongs to the sync in progress");
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
@@ -158,36 +159,36 @@ impl<D: Device> Store<D> {
         self.logs.end_sync(&mut self.device, syncing.logs)
     }
 
-    /// Leaves a remark for the next life: how far logs are durable. Until then it trusts the last
-    /// records no more than those of an older remark.
+    /// Writes a hint that tells the next incarnation how far each log is durable. Without it,
+    /// recovery falls back on an older hint.
     pub fn vouch(&mut self) {
-        // Before a log was opened in this life, the last remark is still the best.
+        // Keep the previous hint until a log has been opened in this incarnation.
         let logs = &self.logs;
         if !logs.parts.is_empty() {
             self.device.leave(&|| lines(logs.durable(), Log::SUFFIX));
         }
     }
 
-    /// Makes durable what was written so far.
+    /// Makes everything written so far durable.
     ///
     /// # Errors
-    /// As [`Store::end_sync`].
+    /// See [`Store::end_sync`].
     ///
     /// # Panics
-    /// If a sync is under way.
+    /// Panics if a sync is already in progress.
     pub fn sync(&mut self) -> Result<(), DiskError> {
         let mark = self.begin_sync();
         self.end_sync(mark)
     }
 
-    /// Counts a life of the process that has this disk, from 0. The count is durable when it is
-    /// given, so nobody is ever told of a life that another one takes for its own.
+    /// Assigns the next incarnation number, starting at 0. The number is durable before it is
+    /// returned, so it is never reused.
     ///
     /// # Errors
-    /// If the disk fails or is damaged.
+    /// Fails on an I/O error or corruption.
     ///
     /// # Panics
-    /// If a sync is under way.
+    /// Panics if a sync is already in progress.
     pub fn count_life(&mut self) -> Result<u32, DiskError> {
         let last = self.get(INCARNATION)?.and_then(|value| value.try_into().ok());
         let this = last.map_or(0, |last| u32::from_le_bytes(last).saturating_add(1));
@@ -196,21 +197,22 @@ impl<D: Device> Store<D> {
         Ok(this)
     }
 
-    /// Writes down how far everything is known to be durable. Until the next time this tells a file
-    /// that somebody has cut or removed from one that a loss of power has left so: nothing in a log
-    /// itself can vouch for its last records. What has come since is vouched for by a remark that
-    /// each sync leaves, unless the machine loses power. For whoever has nothing else to do.
+    /// Records how far each cell and log is known to be durable. Call this when idle.
+    ///
+    /// A log cannot prove that its own last records were durable, so these marks are needed to
+    /// distinguish a truncated or deleted file from the result of a power loss. Later records are
+    /// covered by the hint that each sync leaves, which a power loss may discard.
     ///
     /// # Errors
-    /// As [`Disk::put`].
+    /// See [`Disk::put`].
     pub fn remember(&mut self) -> Result<(), DiskError> {
         let marks =
             lines(self.cells.durable(), Cell::SUFFIX) + &lines(self.logs.durable(), Log::SUFFIX);
         self.put(MARKS, marks.as_bytes())
     }
 
-    /// Reads all cells and logs, and so writes again what may be lost. What is damaged stays as it
-    /// is: whoever asks for it is told.
+    /// Loads all cells and logs, which rewrites any data that may have been lost. Corruption is
+    /// left to be reported on first use.
     fn take_over(&mut self) -> Result<(), DiskError> {
         let is_damaged = self.is_damaged;
         for file in self.device.names()? {
@@ -228,7 +230,8 @@ impl<D: Device> Store<D> {
         Ok(())
     }
 
-    /// How far a file is known to have been durable, by its name without epoch or class.
+    /// Returns how far a file is known to have been durable. `name` excludes the epoch or size
+    /// class.
     fn mark(&mut self, name: &str) -> Result<u64, DiskError> {
         if self.marks.is_none() {
             let cell = Cell::load(&mut self.device, MARKS, Trust::default())?.value;
@@ -247,13 +250,13 @@ impl<D: Device> Store<D> {
         Ok(self.marks.iter().flatten().find(|(it, _)| *it == name).map_or(0, |(_, upto)| *upto))
     }
 
-    /// How far to trust what is read of a file that was durable up to `mark`.
+    /// Returns how far to trust the contents of a file that was durable up to `mark`.
     fn trust(&self, mark: u64) -> Trust {
         let durable = (!self.is_settled && self.device.may_show_lost()).then_some(mark);
         Trust { is_settled: self.is_settled, only_upto: durable }
     }
 
-    /// A cell, read from the device if it is not known yet, and what is needed to change it.
+    /// Opens a cell for modification, loading it if necessary.
     fn cell(&mut self, name: &str) -> Result<Open<'_, Cell, D>, DiskError> {
         let mark = match self.cells.places.contains_key(name) || name == MARKS {
             true => 0,
@@ -267,7 +270,7 @@ impl<D: Device> Store<D> {
         Ok(Open { part: &mut self.cells.parts[at], device, scratch: &mut self.scratch })
     }
 
-    /// A log, as [`Store::cell`].
+    /// Opens a log for modification, loading it if necessary.
     fn log(&mut self, name: &str) -> Result<Open<'_, Log, D>, DiskError> {
         let mark = match self.logs.places.contains_key(name) {
             true => 0,
@@ -283,15 +286,15 @@ impl<D: Device> Store<D> {
 }
 
 impl Store<MemoryDevice> {
-    /// The machine loses power and starts again; see [`MemoryDevice::power_loss`].
+    /// Simulates a power loss and a restart; see [`MemoryDevice::power_loss`].
     pub fn power_loss(&mut self, key: u64) {
         self.device.power_loss(key);
         self.restart();
     }
 
-    /// Something goes wrong with the disk until [`Store::heal`]; says whether there was anything to
-    /// strike. Damage strikes only what some durable mark vouches for: where none does, no log
-    /// could tell it from a torn tail.
+    /// Injects a fault that lasts until [`Store::heal`]. Returns `false` if there was no data to
+    /// corrupt. Only data covered by a durability mark is corrupted, since other damage is
+    /// indistinguishable from a torn tail.
     pub fn harm(&mut self, harm: Harm, key: u64) -> bool {
         if !harm.is_damage() {
             return self.device.harm(harm, key);
@@ -309,12 +312,12 @@ impl Store<MemoryDevice> {
         keys.into_iter().find(is_noticed).is_some_and(|key| self.device.harm(harm, key))
     }
 
-    /// The disk is well again.
+    /// Ends all disk faults.
     pub fn heal(&mut self) {
         self.device.heal();
     }
 
-    /// A number for everything that the device holds.
+    /// Returns a hash of all cells and logs.
     fn contents(&mut self) -> Result<u64, DiskError> {
         let mut sum = 0;
         let mut add = |text: &str, bytes: &[u8]| {
@@ -337,7 +340,7 @@ impl Store<MemoryDevice> {
     }
 }
 
-/// So many places are tried until one is found where damage can be noticed.
+/// Maximum number of attempts to find a location where corruption is detectable.
 const DAMAGES_MAX: u64 = 16;
 const DOMAIN_DAMAGE: u64 = 0x6461_6d61_6765_0001;
 
@@ -395,7 +398,7 @@ impl<D: Device> Disk for Store<D> {
     }
 }
 
-/// How far files are durable, a line each.
+/// Formats durability marks, one file per line.
 fn lines<'n>(durable: impl Iterator<Item = (&'n str, u64)>, suffix: &str) -> String {
     durable.map(|(name, upto)| format!("{name}{suffix} {upto}\n")).collect()
 }
@@ -404,50 +407,49 @@ const fn is_damage(error: &DiskError) -> bool {
     matches!(error, DiskError::Corrupt(_))
 }
 
-/// Whether this can be the name of a cell or a log.
+/// Returns whether `name` is a valid name for a cell or log.
 fn is_name(name: &str) -> bool {
     let is_fit = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     !name.is_empty() && name.bytes().all(is_fit)
 }
 
-/// How far bytes that are read can be relied on.
+/// How far the data read from a device can be trusted.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Trust {
-    /// Nothing on the device waits for a sync.
+    /// Whether everything on the device has been synced.
     pub(crate) is_settled: bool,
-    /// What is younger than this may be missing on the disk although it can be read, and must be
-    /// written again. `None`: whatever can be read is there, or waits for a sync.
+    /// Data after this position may be readable without being on disk, and must be rewritten.
+    /// `None` if all readable data is on disk or waiting for a sync.
     pub(crate) only_upto: Option<u64>,
 }
 
-/// What knows which of its writes are durable.
+/// A cell or log that tracks which of its writes are durable.
 pub(crate) trait Synced {
-    /// A sync of everything written so far begins. It will make durable what is numbered up to
-    /// the result.
+    /// Records the start of a sync, and returns the last position that it covers.
     fn begin_sync(&mut self) -> u64;
 
-    /// What is durable, by the same numbers.
+    /// Returns the last durable position.
     fn durable(&self) -> u64;
 
-    /// That sync has ended.
+    /// Records that the sync covering `upto` has ended.
     fn end_sync<D: Device>(&mut self, device: &mut D, upto: u64) -> Result<(), DiskError>;
 }
 
-/// The cells or the logs that are known in this life.
+/// The cells or logs loaded in this incarnation.
 #[derive(Clone, Debug)]
 struct Table<T> {
     places: BTreeMap<String, usize>,
     parts: Vec<Part<T>>,
 }
 
-/// A cell or a log, and whether the next sync tells it something new.
+/// A cell or log, and whether the next sync must update it.
 #[derive(Clone, Debug)]
 struct Part<T> {
     it: T,
     is_dirty: bool,
 }
 
-/// A cell or a log, and what is needed to change it.
+/// A cell or log, with the device and buffer needed to modify it.
 struct Open<'s, T, D> {
     part: &'s mut Part<T>,
     device: &'s mut D,
@@ -455,7 +457,7 @@ struct Open<'s, T, D> {
 }
 
 impl<T: Synced> Table<T> {
-    /// How far each is durable.
+    /// Returns the name and last durable position of each part.
     fn durable(&self) -> impl Iterator<Item = (&str, u64)> {
         self.places.iter().map(|(name, &at)| (name.as_str(), self.parts[at].it.durable()))
     }
@@ -469,8 +471,9 @@ impl<T: Synced> Table<T> {
         if let Some(&at) = self.places.get(name) {
             return Ok(at);
         }
-        assert!(is_name(name), "a name of [a-z0-9-]: {name:?}");
-        // What is not settled yet has to hear of the next sync, written or not.
+        assert!(is_name(name), "a name must consist of [a-z0-9-]: {name:?}");
+        // Until the store is settled, the next sync must update this part even if it is not
+        // written.
         self.parts.push(Part { it: load()?, is_dirty: !is_settled });
         self.places.insert(name.to_owned(), self.parts.len() - 1);
         Ok(self.parts.len() - 1)
@@ -502,7 +505,7 @@ impl<T> Default for Table<T> {
     }
 }
 
-/// A number for the name of a file, written into everything that belongs to it.
+/// Returns the checksum of a cell's or log's name, which is stored in all of its headers.
 pub(crate) fn group_of(name: &str) -> u32 {
     crc32c::crc32c(name.as_bytes())
 }

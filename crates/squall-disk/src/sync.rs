@@ -1,4 +1,4 @@
-//! What a sync writes, and how it makes that durable.
+//! The writes and flushes that make up a sync.
 
 use std::fs::File;
 use std::io;
@@ -17,29 +17,29 @@ pub(crate) struct Piece {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// A file, and what is to be written into it.
+/// A file and the pieces to write to it.
 pub(crate) type Written = (Arc<File>, Arc<Vec<Piece>>);
 
-/// A sync to be carried out, on any thread.
+/// A sync that can run on any thread.
 #[derive(Debug)]
 pub struct SyncJob {
     pub(crate) files: Vec<Written>,
-    /// Logs that are only written: the journal among the `files` has the same pieces.
+    /// Logs that are written but not synced, because the journal in `files` has the same pieces.
     pub(crate) journaled: Vec<Written>,
-    /// Its names have changed.
+    /// The directory to sync, if its entries have changed.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) path: PathBuf,
     pub(crate) must_fail: bool,
     pub(crate) only_writes: bool,
-    /// Files that go with this.
+    /// Files that are deleted when the job is dropped.
     pub(crate) removed: Vec<Arc<Removed>>,
 }
 
-/// Maximum bytes that a disk takes as fast as a few.
+/// Writes up to this size take about as long to sync as a tiny one.
 const SHORT_JOB_BYTES: usize = 64 << 10;
 
 impl SyncJob {
-    /// Whether it takes no longer than any sync must: it writes little, to one file.
+    /// Returns whether this is a minimal sync: a small write to at most one file.
     #[must_use]
     pub fn is_short(&self) -> bool {
         let pieces = self.files.iter().flat_map(|(_, pieces)| pieces.iter());
@@ -51,20 +51,20 @@ impl SyncJob {
     /// Writes and syncs.
     ///
     /// # Errors
-    /// [`DiskError::Failed`]: nobody knows what is on the disk.
+    /// Returns [`DiskError::Failed`] on an I/O error. The disk's contents are then unknown.
     pub fn run(self) -> Result<(), DiskError> {
         self.sync()
     }
 
-    /// Does the same. Files that nobody needs any more go when this is dropped, which takes a
-    /// while: whoever waits for the outcome should be told before.
+    /// Writes and syncs without consuming the job. Dropping the job deletes obsolete files, which
+    /// is slow, so report the result first.
     ///
     /// # Errors
-    /// As [`SyncJob::run`].
+    /// See [`SyncJob::run`].
     pub fn sync(&self) -> Result<(), DiskError> {
         let run = || -> io::Result<()> {
             if self.must_fail {
-                return Err(io::Error::other("not all files can be synced"));
+                return Err(io::Error::other("some files cannot be synced"));
             }
             self.journaled.iter().try_for_each(write_pieces)?;
             if self.only_writes {
@@ -77,11 +77,11 @@ impl SyncJob {
     }
 }
 
-/// Files that are synced at the same time: a disk carries out their syncs together, which takes a
-/// third of the time that it needs for one after the other.
+/// Maximum number of files synced in parallel. The disk merges their syncs, which is three times as
+/// fast as running them in sequence.
 const SYNCED_TOGETHER: usize = 12;
 
-/// Writes and syncs each file. No order is promised between files.
+/// Writes and syncs each file, in no particular order.
 fn sync_files(files: &[Written]) -> io::Result<()> {
     let each = |files: &[Written]| -> io::Result<()> {
         for written in files {
@@ -96,13 +96,13 @@ fn sync_files(files: &[Written]) -> io::Result<()> {
         for part in others.chunks(mine.len().max(1)) {
             match thread::Builder::new().spawn_scoped(scope, move || each(part)) {
                 Ok(worker) => workers.push(worker),
-                // The machine gives no more threads.
+                // If no thread can be spawned, sync on this one.
                 Err(_) => outcome = outcome.and(each(part)),
             }
         }
         outcome = outcome.and(each(mine));
         for worker in workers {
-            let panicked = || Err(io::Error::other("a sync has panicked"));
+            let panicked = || Err(io::Error::other("a sync thread panicked"));
             outcome = outcome.and(worker.join().unwrap_or_else(|_| panicked()));
         }
         outcome

@@ -1,48 +1,48 @@
-//! A state machine that a group of nodes keeps as one: whatever a client was told stays true
-//! although nodes stop, restart, or cannot hear each other.
+//! A replicated state machine. Every response to a client remains valid even if nodes crash,
+//! restart or are partitioned.
 //!
-//! An author writes a [`State`], which knows commands and nothing of networks, and a [`Service`],
-//! which says what the words of clients ask of it. [`Replicated`] is a node that does the rest: any
-//! member takes requests, and hands them to the leader. It reads by itself if the leader says from
-//! which entry on it may.
+//! Implement [`State`], which applies commands and has no access to the network, and [`Service`],
+//! which translates client requests into commands and queries. The [`Replicated`] node does the
+//! rest. Any member accepts requests and forwards them to the leader, and can serve a read itself
+//! once the leader has sent it a read index.
 //!
 //! # Guarantees
 //!
-//! - Commands take effect in one order, each once, between request and answer: the state is
-//!   linearizable.
-//! - Reads see every command that was answered before they were asked, and write nothing.
-//! - A request that is repeated with its `msg_id`, at any member, has its effect once and gets the
-//!   first answer again (*sessions*, D §6.3).
-//! - An error with a definite code means that nothing has happened. If nobody can know, the code
-//!   is 0, as after a time-out.
+//! - The state is linearizable: commands take effect in a single order, each exactly once, between
+//!   its request and its response.
+//! - A read sees every command that was acknowledged before the read began, and writes nothing.
+//! - A request that is retried with the same `msg_id`, on any member, takes effect once and
+//!   receives the original response (*sessions*, Ongaro's dissertation, §6.3).
+//! - An error with a definite code means that the request had no effect. If the outcome is unknown,
+//!   the code is 0, as for a timeout.
 //!
 //! # Waiting, deadlines, departures
 //!
-//! A state may do more than answer whoever asks. States that use none of this pay for none.
+//! These features are optional, and cost nothing if a state does not use them.
 //!
-//! | to | a state has | and a service asks by |
+//! | feature | in the state | in the service |
 //! |---|---|---|
-//! | let a command wait until it is possible | [`not_yet`], [`State::touched`] | [`Ask::Wait`] |
-//! | tell something as soon as it is there | the same | [`Ask::Follow`] |
-//! | do something at a time | [`State::deadline`], [`State::tick`] | |
-//! | know who asks, and who has left | [`State::KNOWS_OWNERS`], [`State::left`] | |
+//! | block a command until it can succeed | [`not_yet`], [`State::touched`] | [`Ask::Wait`] |
+//! | block a query until it has a result | [`not_yet`], [`State::touched`] | [`Ask::Follow`] |
+//! | act at a given time | [`State::deadline`], [`State::tick`] | |
+//! | track clients and their disconnects | [`State::KNOWS_OWNERS`], [`State::left`] | |
 //!
-//! - A request waits at the member that its client speaks to. When a topic is touched, the first
-//!   command that waits for it is tried again, and every query. [`State::is_too_early`] keeps
-//!   commands out of the log that would be tried in vain.
-//! - A new leader changes nothing for who waits. A command that had to wait has its effect once,
-//!   and an answer of [`not_yet`] means that it has none and never will.
-//! - Deadlines pass by entries of the log, at the same moment everywhere. A new leader lets them
-//!   pass later, never earlier.
-//! - The clients of a member that dies are let go when it is back, or after ten seconds of silence.
+//! - A blocking request waits on the member that its client is connected to. Touching a topic
+//!   retries the first command and all queries that wait on it. [`State::is_too_early`] keeps
+//!   futile attempts out of the log.
+//! - A leader change does not affect blocking requests. A blocked command takes effect at most
+//!   once, and a [`not_yet`] response means that it never will.
+//! - Deadlines expire through log entries, and thus at the same index on every member. A leader
+//!   change may delay them, but never advances them.
+//! - The clients of a crashed member are treated as disconnected when it restarts, or after ten
+//!   seconds of silence.
 //!
 //! # What this does not do
 //!
-//! - It answers nothing while no majority of its members can hear each other.
-//! - Of each client the last request is remembered, and of so many clients; see
-//!   [`SESSIONS_MAX`].
-//! - Entries of waiting requests, deadlines and departures cannot be read by versions from before
-//!   there were any: a state that begins to use them needs all members to be of this version.
+//! - It serves no requests unless a majority of the members can communicate.
+//! - It remembers only the last request of each client, for at most [`SESSIONS_MAX`] clients.
+//! - Versions that predate blocking requests, deadlines and departures cannot read their log
+//!   entries. Upgrade all members before a state starts to use them.
 #![no_std]
 
 extern crate alloc;

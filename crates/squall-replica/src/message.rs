@@ -1,4 +1,4 @@
-//! Everything that is said to a member.
+//! The messages that a member receives.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -11,54 +11,53 @@ use squall_raft::{Index, Members, Term};
 
 use crate::record::{Departure, Forward, RequestId, put_word, word};
 
-/// What clients and members say.
+/// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message<M> {
-    /// A word of clients.
+    /// A client request or response.
     Client(M),
-    /// A question of a client that takes an old answer rather than none: this member answers by
-    /// what it has.
+    /// A read that accepts a stale result, and is served from the local state.
     Anyway(M),
-    /// A word of members about their log.
+    /// A Raft message.
     Member(squall_raft::Message),
-    /// A request that a client has made elsewhere.
+    /// A client request that another member has forwarded to the leader.
     Forward(Forward<M>),
-    /// A request that a client has made at a member of another group. It is served as if the client
-    /// had asked here.
+    /// A client request relayed by a member outside the group. It is served as if the client were
+    /// connected here.
     Proxy(Forward<M>),
-    /// The leader's answer to one that reads: read yourself what the state is after this entry, or
-    /// after a later one.
+    /// The leader's response to a forwarded read: the follower can serve it once it has applied
+    /// this entry.
     ReadIndex {
-        /// Which entry.
+        /// The read index.
         index: Index,
-        /// It is committed, and you have it.
+        /// Whether the follower is known to have the committed entry.
         is_there: bool,
     },
-    /// The answer of a member that does not lead: it has done nothing.
+    /// The response of a member that is not the leader. The request had no effect.
     Elsewhere,
-    /// Clients have left a member; the leader is to write it down.
+    /// Asks the leader to log that clients have disconnected from a member.
     Departure(Departure),
-    /// What a member that leads is to do for the good of all groups. Only itself can say it.
+    /// A rebalancing action for the leader. It is accepted only from the member itself.
     Wish(Wish),
-    /// What the clock of the group shows to its leader.
+    /// The leader's reading of the group clock.
     Time {
         /// The leader's term.
         term: Term,
-        /// The time, ms.
+        /// The time in milliseconds.
         time_ms: u64,
     },
 }
 
-/// What a leader is to do.
+/// A rebalancing action for a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// Let another member lead.
+    /// Transfers leadership to this member.
     HandOver(ActorId),
-    /// Go on with these members.
+    /// Changes the group's membership.
     Members(Members),
 }
 
-/// Names that clients' own binary words cannot have.
+/// Reserved message names, which binary client messages must not use.
 const FORWARD: &str = "forward";
 const READ_INDEX: &str = "read-index";
 const ELSEWHERE: &str = "elsewhere";
@@ -111,7 +110,7 @@ impl<M: Wire> Wire for Message<M> {
                 put_u64(out, index.0);
                 out.push(u8::from(*is_there));
             }
-            // It is never sent.
+            // This message is never sent over the network.
             Self::Wish(_) => {}
             Self::Elsewhere => {}
             Self::Departure(departure) => departure.encode(out),
@@ -160,8 +159,8 @@ impl<M: Wire> Wire for Message<M> {
     }
 }
 
-/// What a person reads of a message between members: `append, term 3, 2 entries after 7`. `None` if
-/// it is none of ours.
+/// Describes a message between members, for example `append, term 3, 2 entries after 7`. Returns
+/// `None` for an unrecognized message.
 #[must_use]
 pub fn describe(name: &str, body: &[u8]) -> Option<String> {
     if name == READ_INDEX {
@@ -171,7 +170,7 @@ pub fn describe(name: &str, body: &[u8]) -> Option<String> {
     if matches!(name, FORWARD | FORWARD_ASYNC | PROXY | PROXY_ASYNC) {
         let id = RequestId::decode(&mut Reader::new(body)).ok()?;
         let number = id.number.map_or_else(String::new, |number| format!(" {number}"));
-        return Some(format!("{name}, request{number} of {}", id.owner.client));
+        return Some(format!("{name}, request{number} from {}", id.owner.client));
     }
     if name == ELSEWHERE {
         return Some(ELSEWHERE.into());

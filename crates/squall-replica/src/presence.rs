@@ -1,4 +1,4 @@
-//! Which clients the state has heard, so that it learns who has left.
+//! Tracks the clients that have changed the state, so that it can be notified when they disconnect.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -10,45 +10,46 @@ use squall_node::{ActorId, WireError};
 use crate::record::Seat;
 use crate::state::{Owner, Source};
 
-/// Clients that have changed the state and have not left, by the member that they speak to.
+/// The connected clients that have changed the state, by member.
 ///
-/// A member numbers its eras. When it is taken for gone, all clients of its era are let go, and
-/// nothing more is taken from that era: a member that was only silent begins the next one.
+/// Each member has a sequence of numbered eras. When a member is presumed dead, its era ends: all
+/// of the era's clients are treated as disconnected, and its requests are rejected. If the member
+/// was merely unreachable, it starts the next era.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Presence(BTreeMap<ActorId, Clients>);
 
 #[derive(Clone, Debug, Default)]
 struct Clients {
-    /// The first era that was not let go.
+    /// The first era that has not ended.
     era: u64,
-    /// The first request of each, and its era.
+    /// The first request ID and the era of each client.
     there: BTreeMap<String, (u64, u64)>,
 }
 
 impl Presence {
-    /// Whether nothing is known.
+    /// Returns whether no member is tracked.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The first era of a member that was not let go.
+    /// Returns the first era of `member` that has not ended.
     pub(crate) fn era_of(&self, member: ActorId) -> u64 {
         self.0.get(&member).map_or(0, |clients| clients.era)
     }
 
-    /// Whether the clients of this era were let go.
+    /// Returns whether the era of `seat` has ended.
     pub(crate) fn is_over(&self, seat: Seat) -> bool {
         self.0.get(&seat.member).is_some_and(|clients| seat.era < clients.era)
     }
 
-    /// The members with clients that are there, and the first era of each that was not let go.
+    /// Returns the members that have clients, each with its first era that has not ended.
     pub(crate) fn members(&self) -> impl Iterator<Item = (ActorId, u64)> {
         let some = self.0.iter().filter(|(_, clients)| !clients.there.is_empty());
         some.map(|(&member, clients)| (member, clients.era))
     }
 
-    /// Somebody has changed the state. Whoever had the same name before has left, and the state was
-    /// told if it had to be.
+    /// Records a client that has changed the state. An earlier client with the same name has
+    /// already left, and the state was notified if necessary.
     pub(crate) fn enter(&mut self, owner: &Owner, seat: Seat) {
         let there = &mut self.0.entry(seat.member).or_default().there;
         match there.get_mut(&owner.client) {
@@ -57,7 +58,7 @@ impl Presence {
         }
     }
 
-    /// Somebody has left.
+    /// Removes a client that has disconnected.
     pub(crate) fn leave(&mut self, member: ActorId, owner: &Owner) {
         let Some(clients) = self.0.get_mut(&member) else { return };
         if clients.there.get(&owner.client).is_some_and(|&(first, _)| first == owner.first) {
@@ -65,7 +66,7 @@ impl Presence {
         }
     }
 
-    /// Lets all clients of a member go that it had in this era or before.
+    /// Ends a member's eras up to and including `era`, and returns their clients.
     pub(crate) fn let_go(&mut self, member: ActorId, era: u64) -> Vec<Owner> {
         let clients = self.0.entry(member).or_default();
         clients.era = clients.era.max(era.saturating_add(1));

@@ -1,4 +1,4 @@
-//! Commands as they stand in the log, and requests as members hand them on.
+//! The encodings of log entries and forwarded requests.
 
 use alloc::vec::Vec;
 
@@ -7,19 +7,19 @@ use squall_node::{ActorId, Form, Wire, WireError};
 
 use crate::state::Owner;
 
-/// Which request: a client numbers its own, and repeats the number when it repeats the request.
+/// The identity of a request. A client numbers its requests, and reuses the number for a retry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RequestId {
     /// The client.
     pub(crate) owner: Owner,
-    /// `None`: it expects no answer, and nobody can tell a repetition.
+    /// `None` if the client expects no response. Duplicates cannot be detected then.
     pub(crate) number: Option<u64>,
 }
 
-/// What is said of a request only if its state knows its owners, or if it may have to wait.
+/// Metadata that a request carries only if it may block or the state tracks owners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Seat {
-    /// The member that the client speaks to, and which of that member's eras it is: see
+    /// The member that the client is connected to, and that member's era; see
     /// [`Presence`](crate::presence::Presence).
     pub(crate) member: ActorId,
     pub(crate) era: u64,
@@ -29,72 +29,73 @@ pub(crate) struct Seat {
 /// How a request is served.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Turn {
-    /// Once, in the order of its client.
+    /// Exactly once, in the order in which the client sent it.
     #[default]
     Once,
-    /// It may be tried again. All requests of its client that wait have this number or a later one.
+    /// As one attempt of a blocking request, which may be retried.
     Again {
-        /// The lowest of them.
+        /// The lowest ID among the client's blocking requests.
         open_from: u64,
-        /// There will be no other try: if it comes too early, it stays so.
+        /// Whether this is the final attempt, whose result stands even if it is `not_yet`.
         is_last: bool,
     },
-    /// It is only asked which entry its member must see to serve it.
+    /// Only a read index is requested.
     Look,
 }
 
-/// What stands in the log.
+/// The payload of a log entry.
 #[derive(Clone, Debug)]
 pub(crate) struct Record<C> {
-    /// The group's clock, as the leader had it.
+    /// The leader's reading of the group clock.
     pub(crate) time_ms: u64,
     pub(crate) event: Event<C>,
 }
 
-/// What has happened to the state.
+/// An input to the state machine.
 #[derive(Clone, Debug)]
 pub(crate) enum Event<C> {
-    /// A client has said this.
+    /// A client's command.
     Command { id: RequestId, seat: Option<Seat>, command: C },
     /// The deadline of the state has passed.
     Tick,
-    /// Clients have left.
+    /// One or more clients have disconnected.
     Departure(Departure),
 }
 
-/// Who has left a member.
+/// Clients that have disconnected from a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Departure {
-    /// A client.
+    /// A single client.
     Client {
-        /// Whom it has spoken to.
+        /// The member that the client was connected to.
         member: ActorId,
-        /// Who it was.
+        /// The client's identity.
         owner: Owner,
-        /// The number of its last request.
+        /// The ID of the client's last request.
         last: u64,
     },
-    /// All clients that it had in this era and before.
+    /// All of a member's clients up to and including an era.
     Era {
-        /// Whom they have spoken to.
+        /// The member that the clients were connected to.
         member: ActorId,
-        /// The last of these eras.
+        /// The last era that has ended.
         era: u64,
     },
 }
 
-/// In place of the length of a client's name: something else follows.
+/// Written in place of the client name's length to mark a record other than a plain command.
 const OTHER: u32 = u32::MAX;
 const SEATED: u8 = 1;
 const TICK: u8 = 2;
 const DEPARTURE: u8 = 3;
 
-/// A client's request on its way from one member to the leader.
+/// A client request that a member forwards to the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forward<M> {
     pub(crate) id: RequestId,
     pub(crate) seat: Option<Seat>,
-    /// The leader may answer before the others have it. The name of its message tells that.
+    /// Whether the leader may respond before replicating the command. This is encoded in the
+    /// message name.
     pub(crate) is_async: bool,
     pub(crate) request: M,
 }
@@ -102,7 +103,7 @@ pub struct Forward<M> {
 impl RequestId {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         put_bytes(out, self.owner.client.as_bytes());
-        // Numbers of messages stay far below the last one.
+        // Message IDs never come close to `u64::MAX`, so it can stand for `None`.
         put_u64(out, self.number.map_or(u64::MAX, |number| number.min(u64::MAX - 1)));
     }
 
@@ -127,7 +128,7 @@ impl Seat {
         put_u64(out, open_from);
     }
 
-    /// Also the number of the connection's first request.
+    /// Decodes the ID of the connection's first request, and the seat.
     fn decode(from: &mut Reader<'_>) -> Result<(u64, Self), WireError> {
         let (first, member, era) = (from.u64()?, ActorId(from.u32()?), from.u64()?);
         let (kind, open_from) = (from.u8()?, from.u64()?);
@@ -135,7 +136,7 @@ impl Seat {
             0 => Turn::Once,
             1 | 2 => Turn::Again { open_from, is_last: kind == 2 },
             3 => Turn::Look,
-            _ => return Err(WireError::Malformed("a request of an unknown kind".into())),
+            _ => return Err(WireError::Malformed("unknown kind of request".into())),
         };
         Ok((first, Self { member, era, turn }))
     }
@@ -214,7 +215,11 @@ impl<C: Wire> Record<C> {
         let event = match kind {
             TICK => Event::Tick,
             DEPARTURE => Event::Departure(Departure::decode(&mut from)?),
-            _ => return Err(WireError::Malformed("an entry of a later version".into())),
+            _ => {
+                return Err(WireError::Malformed(
+                    "the entry was written by a newer version".into(),
+                ));
+            }
         };
         from.end()?;
         Ok(Self { time_ms, event })
@@ -252,10 +257,10 @@ impl<M: Wire> Forward<M> {
     }
 }
 
-/// Most records are shorter: a buffer of this length need not grow.
+/// Initial buffer capacity, which is enough for most records.
 const USUAL_BYTES: usize = 256;
 
-/// Appends a message with all that it takes to read it again.
+/// Appends a message together with its form and name.
 pub(crate) fn put_word<M: Wire>(out: &mut Vec<u8>, message: &M) {
     out.push(u8::from(message.form() == Form::Binary));
     put_bytes(out, message.name().as_bytes());
@@ -264,10 +269,10 @@ pub(crate) fn put_word<M: Wire>(out: &mut Vec<u8>, message: &M) {
     put_bytes(out, &body);
 }
 
-/// Reads what [`put_word`] has written.
+/// Decodes a message written by [`put_word`].
 pub(crate) fn word<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
     let form = if from.u8()? == 1 { Form::Binary } else { Form::Json };
     let name = core::str::from_utf8(from.bytes()?);
-    let name = name.map_err(|_| WireError::Malformed("no UTF-8".into()))?;
+    let name = name.map_err(|_| WireError::Malformed("invalid UTF-8".into()))?;
     M::decode(name, form, from.bytes()?)
 }

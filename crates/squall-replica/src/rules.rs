@@ -1,20 +1,20 @@
-//! States that can leave out one of their rules, to see what it is for.
+//! Support for states whose rules can be disabled, to show why each is needed.
 
-/// Writes down the rules of a state as `Rule`, `RULES` and `Known`. The state has
-/// `fn without(Rule) -> Self`, which is its beginning without a rule.
+/// Declares a state's rules as `Rule`, `RULES` and `Known`. The state must provide `fn
+/// without(Rule) -> Self`, which returns its initial value with that rule disabled.
 #[macro_export]
 macro_rules! state_rules {
     (
         $state:ty;
         $($tag:literal $rule:ident $name:literal $text:literal, without $without:literal;)*
     ) => {
-        /// A rule that can be left out.
+        /// A rule that can be disabled.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Rule {
             $(#[doc = $text] $rule = $tag,)*
         }
 
-        /// Every rule that can be left out.
+        /// All rules that can be disabled.
         pub const RULES: &[Known] = &[$(Known {
             rule: Rule::$rule,
             name: $name,
@@ -22,27 +22,27 @@ macro_rules! state_rules {
             initial: || <$state>::without(Rule::$rule),
         },)*];
 
-        /// What is written down of a rule.
+        /// The description of a rule.
         #[derive(Clone, Copy, Debug)]
         pub struct Known {
             /// The rule.
             pub rule: Rule,
-            /// Its name, for commands.
+            /// The rule's name on the command line.
             pub name: &'static str,
-            /// What happens without it.
+            /// The consequence of disabling the rule.
             pub without: &'static str,
-            /// The state at the beginning, without it.
+            /// Creates the initial state with the rule disabled.
             pub initial: fn() -> $state,
         }
 
         impl Rule {
-            /// What is written down of it.
+            /// Returns the rule's description.
             #[must_use]
             pub const fn known(self) -> &'static Known {
                 &RULES[self as usize - 1]
             }
 
-            /// The rule of this name.
+            /// Looks up a rule by name.
             #[must_use]
             pub fn find(name: &str) -> Option<Self> {
                 RULES.iter().find(|known| known.name == name).map(|known| known.rule)

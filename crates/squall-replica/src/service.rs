@@ -1,4 +1,4 @@
-//! What clients say, and what it asks of the state.
+//! Translates client requests into commands and queries.
 
 use alloc::vec::Vec;
 
@@ -6,85 +6,85 @@ use squall_node::{Refusal, Wire};
 
 use crate::state::State;
 
-/// The words of clients, over a replicated state.
+/// A client protocol on top of a replicated state.
 pub trait Service {
-    /// What clients say and hear.
+    /// The type of requests and responses.
     type Message: Wire + Clone;
-    /// What is replicated.
+    /// The replicated state machine.
     type State: State;
 
-    /// The state at the beginning of everything.
+    /// Returns the initial state.
     fn initial() -> Self::State;
 
-    /// What a request asks for.
+    /// Translates a request into a command or query.
     ///
     /// # Errors
-    /// For the client, if it is no request or cannot be served.
+    /// Returns a refusal for the client if the message is not a request or cannot be served.
     fn ask(request: &Self::Message) -> Result<Ask<Self::State>, Refusal>;
 
-    /// Whether a request may make the state smaller. Only such ones are still taken when most
-    /// members have only a reserve of disk space left, or the memory limit is reached.
+    /// Returns whether a request may shrink the state. Only such requests are accepted when a
+    /// majority has only reserve disk space left, or the memory limit is reached.
     fn may_free_space(_request: &Self::Message) -> bool {
         true
     }
 
-    /// How a request is treated while disks are nearly full.
+    /// Returns the priority of a request while disks are nearly full.
     fn urgency(_request: &Self::Message) -> Urgency {
         Urgency::Normal
     }
 
-    /// Whether the group's clock stops while disks are nearly full. Deadlines then do not pass at a
-    /// time when clients cannot act on them.
+    /// Returns whether the group clock stops while disks are nearly full, so that deadlines do not
+    /// expire while clients cannot act on them.
     fn pauses_when_full() -> bool {
         false
     }
 
-    /// The answer to a command that is the same whatever the state is, if this is such a one. A
-    /// client that does not wait for a majority gets it as soon as the leader has the command.
+    /// Returns the response to a command if it does not depend on the state. A client that does not
+    /// wait for a majority receives it as soon as the leader has the command.
     fn answer_in_advance(_request: &Self::Message) -> Option<Self::Message> {
         None
     }
 
-    /// The state's answer in words of clients.
+    /// Converts the state's result into a response.
     fn answer(answer: <Self::State as State>::Answer) -> Self::Message;
 }
 
-/// How a request is treated while disks are nearly full.
+/// The priority of a request while disks are nearly full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Urgency {
-    /// It starts work whose result might not be stored, so it is refused.
+    /// The request starts work whose result might not be stored, so it is refused.
     Deferrable,
-    /// It is tried occasionally; see [`Service::may_free_space`].
+    /// The request is attempted occasionally; see [`Service::may_free_space`].
     Normal,
-    /// It finishes work that was started, so it may use the reserve.
+    /// The request finishes work in progress, so it may use the reserve space.
     Urgent,
 }
 
-/// What a request asks of the state.
+/// The operation that a request performs on the state.
 #[derive(Debug)]
 pub enum Ask<S: State> {
-    /// To change.
+    /// A command, which changes the state.
     Change(S::Command),
-    /// To tell something.
+    /// A query, which only reads the state.
     Read(S::Query),
-    /// To change as soon as it can: while it answers [`not_yet`](crate::not_yet), the command is
-    /// tried again when one of the topics has been touched.
+    /// A blocking command. As long as it returns [`not_yet`](crate::not_yet), it is retried
+    /// whenever one of its topics is touched.
     Wait {
-        /// What it waits for; see [`State::touched`].
+        /// The topics to wait on; see [`State::touched`].
         topics: Vec<u64>,
-        /// How long, from the arrival of the request. 0: one try.
+        /// The timeout, counted from the request's arrival. 0 means a single attempt.
         wait_ms: u64,
-        /// What is to be done.
+        /// The command to apply.
         command: S::Command,
     },
-    /// To tell something as soon as there is something to tell, in the same way.
+    /// A blocking query, which is retried like [`Ask::Wait`] until it has a result.
     Follow {
-        /// What it waits for; see [`State::touched`].
+        /// The topics to wait on; see [`State::touched`].
         topics: Vec<u64>,
-        /// How long, from the arrival of the request. 0: one try.
+        /// The timeout, counted from the request's arrival. 0 means a single attempt.
         wait_ms: u64,
-        /// What is asked. To follow, ask from where the last answer has ended.
+        /// The query to run. To follow a stream, start each query where the last result ended.
         query: S::Query,
     },
 }

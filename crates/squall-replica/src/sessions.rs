@@ -1,4 +1,5 @@
-//! Every request has its effect once, however often it is repeated (D §6.3).
+//! Client sessions, which make a request take effect only once however often it is retried
+//! (Ongaro's dissertation, §6.3).
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -12,38 +13,39 @@ use crate::presence::Presence;
 use crate::record::{Departure, Event, Record, RequestId, Seat, Turn, put_word, word};
 use crate::state::{Applied, Owner, Source, State};
 
-/// The last request of so many clients is remembered; beyond that, of those that spoke last. Who
-/// repeats a request after so many others have spoken may cause its effect again.
+/// Maximum number of sessions. The least recently active one is evicted, so a retry from its client
+/// may take effect twice.
 pub const SESSIONS_MAX: usize = 10_000;
-/// Maximum answers that are remembered of one client's requests that had to wait, while an earlier
-/// one still waits; beyond it, the earlier one ends without a known outcome.
+/// Maximum number of cached responses to one client's blocking requests while an earlier one is
+/// still waiting. At the limit, the earlier request ends with an unknown outcome.
 const DONE_MAX: usize = 100;
-/// In place of a time, at the beginning of a snapshot: more follows than older versions know.
+/// Written in place of the time at the start of a snapshot to mark data that older versions cannot
+/// read.
 const MORE: u64 = u64::MAX;
 
 type Answer<S> = Result<<S as State>::Answer, Refusal>;
 
-/// A state, and what its clients were answered last. It belongs to the replicated state: a new
-/// leader has to know it, and a snapshot to keep it.
+/// A state and the last response to each of its clients. Sessions are replicated and included in
+/// snapshots, because every new leader needs them.
 #[derive(Clone, Debug)]
 pub(crate) struct Sessions<S: State> {
     pub(crate) state: S,
-    /// The group's clock at the last command.
+    /// The group clock as of the last entry.
     pub(crate) time_ms: u64,
     clients: Recent<Session<S::Answer>>,
-    /// The same for requests that may be tried again.
+    /// The sessions of blocking requests.
     waits: Recent<Settled<S::Answer>>,
-    /// Who is there, if the state wants to know.
+    /// The connected clients, if the state tracks owners.
     pub(crate) presence: Presence,
-    /// A rule that is left out; see [`Rule`].
+    /// The disabled rule, if any; see [`Rule`].
     pub(crate) without: Option<Rule>,
 }
 
-/// What is known of the clients that spoke last.
+/// A map that keeps only the most recently active clients.
 #[derive(Clone, Debug)]
 struct Recent<T> {
     clients: BTreeMap<String, (Index, T)>,
-    /// Clients by their last command.
+    /// Client names by the index of their last command.
     by_age: BTreeMap<Index, String>,
 }
 
@@ -53,21 +55,21 @@ struct Session<A> {
     answer: Result<A, Refusal>,
 }
 
-/// - No request below `open_from` waits, and nothing of it is remembered.
-/// - `done` has the answers of the others that have had their effect.
+/// - Requests below `open_from` have finished and are forgotten.
+/// - `done` holds the responses to the later requests that have taken effect.
 #[derive(Clone, Debug)]
 struct Settled<A> {
     open_from: u64,
     done: BTreeMap<u64, Result<A, Refusal>>,
 }
 
-/// What became of a command.
+/// The outcome of a command.
 pub(crate) enum Outcome<A> {
-    /// It took effect now.
+    /// The command has just taken effect.
     First(Result<A, Refusal>),
-    /// It had taken effect before, and this was the answer.
+    /// The command is a duplicate, and this was the original response.
     Again(Result<A, Refusal>),
-    /// Its client has asked for something else since, and waits for no answer.
+    /// The client has since sent a newer request, and no longer expects a response.
     Old,
 }
 
@@ -109,14 +111,14 @@ impl<S: State> Sessions<S> {
         Self { state, time_ms: 0, clients, waits, presence, without }
     }
 
-    /// The client's number for its last command that had an effect; 0 if it is not known.
+    /// Returns the ID of the client's last applied command, or 0 if it is unknown.
     pub(crate) fn last_of(&self, client: &str) -> u64 {
         let once = self.clients.get(client).map_or(0, |session| session.number);
         let waited = self.waits.get(client).and_then(|it| it.done.last_key_value());
         once.max(waited.map_or(0, |(&number, _)| number))
     }
 
-    /// What became of a request that may be tried again; `None`: nothing yet.
+    /// Returns the outcome of a blocking request, or `None` if it has none yet.
     pub(crate) fn outcome_of(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
         let known = self.waits.get(client)?;
         match known.done.get(&number) {
@@ -125,13 +127,13 @@ impl<S: State> Sessions<S> {
         }
     }
 
-    /// Takes an entry of the log, unless it has been taken before.
+    /// Applies a log entry, unless it duplicates an earlier request.
     pub(crate) fn apply(
         &mut self,
         index: Index,
         record: &Record<S::Command>,
     ) -> Outcome<S::Answer> {
-        // A new leader may know less of the time than the one before it.
+        // A new leader's clock may be behind its predecessor's.
         self.time_ms = self.time_ms.max(record.time_ms);
         let at = Applied { index, time_ms: self.time_ms };
         match &record.event {
@@ -163,7 +165,8 @@ impl<S: State> Sessions<S> {
         command: &S::Command,
     ) -> Outcome<S::Answer> {
         if seat.is_some_and(|seat| self.presence.is_over(seat)) {
-            let text = "this member was taken for gone, and its clients were let go: ask again";
+            let text =
+                "this member was presumed dead, and its client sessions were closed: try again";
             let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.into() };
             return Outcome::First(Err(refusal));
         }
@@ -177,7 +180,7 @@ impl<S: State> Sessions<S> {
                 return outcome;
             }
             let answer = self.take(at, &id.owner, seat, command);
-            // Nothing has happened, and the same request may succeed later.
+            // `not_yet` is cached only for the final attempt, since a retry may succeed.
             if is_last || !is_not_yet(&answer) {
                 self.settle((at.index, client), number, open_from, answer.clone());
             }
@@ -198,7 +201,7 @@ impl<S: State> Sessions<S> {
         Outcome::First(answer)
     }
 
-    /// Lets the state take a command.
+    /// Applies a command to the state.
     fn take(
         &mut self,
         at: Applied,
@@ -213,7 +216,8 @@ impl<S: State> Sessions<S> {
         answer
     }
 
-    /// Remembers the answer to a request that had to wait, and forgets what nobody asks for again.
+    /// Caches the response to a blocking request, and drops the responses that are no longer
+    /// needed.
     fn settle(
         &mut self,
         (at, client): (Index, &str),
@@ -235,7 +239,7 @@ impl<S: State> Sessions<S> {
         self.waits.put(client, at, Settled { open_from, done });
     }
 
-    /// A client has left. What it has asked and is still on its way comes too late.
+    /// Handles a client's departure. Any of its requests that are still in flight will be rejected.
     fn leave(&mut self, at: Applied, member: ActorId, owner: &Owner, last: u64) {
         let is_later = |session: &Session<_>| session.number > last;
         if !self.clients.get(&owner.client).is_some_and(is_later) {
@@ -244,7 +248,7 @@ impl<S: State> Sessions<S> {
         }
         let open_from = last.saturating_add(1);
         if self.waits.get(&owner.client).is_none_or(|it| it.open_from < open_from) {
-            // What somebody has asked since under the same name is remembered.
+            // Keep the responses of a later client with the same name.
             let known = self.waits.take(&owner.client);
             let done = known.map_or_else(BTreeMap::new, |mut it| it.done.split_off(&open_from));
             self.waits.put(&owner.client, at.index, Settled { open_from, done });
@@ -253,7 +257,7 @@ impl<S: State> Sessions<S> {
         self.state.left(at, owner);
     }
 
-    /// Hands out the first part of a snapshot: all but the state, which follows.
+    /// Writes the first part of a snapshot: everything except the state, which follows.
     pub(crate) fn snapshot(&self, sink: &mut dyn FnMut(&[u8])) {
         let mut out = Vec::new();
         if !self.waits.clients.is_empty() || !self.presence.is_empty() {
@@ -292,7 +296,7 @@ impl<S: State> Sessions<S> {
         }
     }
 
-    /// Reads that part: all but the state, which is to be read into `state`.
+    /// Reads the first part of a snapshot. The caller then restores the rest into `state`.
     pub(crate) fn restore(
         from: &mut Source<'_>,
         state: S,
@@ -333,7 +337,7 @@ fn restore_waits<S: State>(
     Ok(())
 }
 
-/// Whether nothing has happened, and something may later.
+/// Returns whether the response is `not_yet`: the request had no effect, but may succeed later.
 fn is_not_yet<A>(answer: &Result<A, Refusal>) -> bool {
     matches!(answer, Err(refusal) if refusal.code == code::NOT_YET)
 }
@@ -361,7 +365,7 @@ fn decode_answer<S: State>(bytes: &[u8]) -> Result<Answer<S>, WireError> {
     }
 }
 
-/// Nobody waits for the answer any more, or knows it.
+/// Returns an indefinite error: the request may or may not have taken effect.
 pub(crate) fn unknown(text: &str) -> Refusal {
     Refusal { code: code::TIMEOUT, text: text.into() }
 }

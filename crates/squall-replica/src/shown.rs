@@ -1,4 +1,4 @@
-//! What people should know of a member.
+//! A member's status in human-readable form.
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -6,8 +6,8 @@ use alloc::string::String;
 
 use squall_node::{Field, View};
 
-/// Who leads, as a sentence, from what [`Replicated`](crate::Replicated) shows of itself. `None`:
-/// it is starting.
+/// Returns a sentence that names the leader, given the view of a [`Replicated`](crate::Replicated).
+/// Returns `None` while the member is starting.
 #[must_use]
 pub fn summary(node: &View) -> Option<String> {
     let text = |name: &str| match node.fields.iter().find(|(it, _)| it == name) {
@@ -16,8 +16,8 @@ pub fn summary(node: &View) -> Option<String> {
     };
     Some(match (text("leader"), text("role")) {
         (_, "") => return None,
-        (_, "leader") => "this member leads now".to_owned(),
-        ("", _) => "no member leads, as far as this one knows".to_owned(),
-        (leader, _) => format!("{leader} leads now"),
+        (_, "leader") => "this member is now the leader".to_owned(),
+        ("", _) => "this member has no known leader".to_owned(),
+        (leader, _) => format!("{leader} is now the leader"),
     })
 }

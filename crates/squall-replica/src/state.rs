@@ -1,4 +1,4 @@
-//! What is replicated.
+//! The interface of a replicated state machine.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,68 +6,70 @@ use alloc::vec::Vec;
 use squall_node::{Bytes, Refusal, View, Wire, WireError, code};
 use squall_raft::Index;
 
-/// When a command takes effect. The same on every member.
+/// The point at which a command takes effect. It is the same on every member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// Its place among all entries.
+    /// The command's log index.
     pub index: Index,
-    /// Milliseconds of the group's own clock: it runs while there is a leader, never goes back,
-    /// and no clock of a machine can move it.
+    /// The group clock in milliseconds. It runs only while there is a leader, is monotonic, and is
+    /// independent of the machines' wall clocks.
     pub time_ms: u64,
 }
 
-/// Who has asked: one client, for as long as it stays connected to one member. No other client ever
-/// gets the same.
+/// The identity of a client for the duration of its connection to one member. It is never reused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner {
-    /// The name of its connection, which is given again after it has left.
+    /// The name of the connection, which may be reused after it closes.
     pub client: String,
-    /// The number of the first request of this connection.
+    /// The ID of the connection's first request.
     pub first: u64,
 }
 
-/// What a state says to a command or a query that is to be tried again when something has changed.
-/// It has changed nothing. It is the client's answer, too, once the time to wait is over.
+/// Returns the error for a command or query that had no effect and should be retried once the state
+/// changes. The client also receives it if the request times out.
 #[must_use]
 pub fn not_yet() -> Refusal {
     Refusal { code: code::NOT_YET, text: "not yet: try again".into() }
 }
 
-/// A state machine: the same commands in the same order lead to the same state, everywhere.
+/// A deterministic state machine: the same commands in the same order produce the same state on
+/// every member.
 ///
-/// It has no clock, no chance, no thread and no file, and iterates over nothing whose order is an
-/// accident. An error is an answer like any other: it has to be the same on every member.
+/// It must not use clocks, randomness, threads, files or unspecified iteration order. Errors must
+/// be as deterministic as any other result.
 pub trait State: Sized {
-    /// What changes it.
+    /// An operation that changes the state.
     type Command: Wire;
-    /// What it answers.
+    /// The result of a command or query.
     type Answer: Wire + Clone;
-    /// What is asked without changing it.
+    /// A read-only operation.
     type Query: Clone;
-    /// The state as it was at one moment. Taking one is cheap, and later commands do not change it.
+    /// A point-in-time view of the state. It must be cheap to create and unaffected by later
+    /// commands.
     type View: Clone;
 
-    /// Whether the state wants to know who asks, and who has left. If not, [`Owner::first`] is 0,
-    /// [`State::left`] is never called, and the log has no word about either.
+    /// Whether the state tracks clients and their disconnects. If not, [`Owner::first`] is 0,
+    /// [`State::left`] is never called, and the log records neither.
     const KNOWS_OWNERS: bool = false;
 
-    /// Whether there is a [`State::deadline`]. If not, it is never asked for.
+    /// Whether the state has deadlines. If not, [`State::deadline`] is never called.
     const HAS_DEADLINES: bool = Self::KNOWS_OWNERS;
 
-    /// Whether a read must not find what a deadline takes away that has passed before it began.
-    /// Then it waits for [`State::tick`], if there is one to come.
+    /// Whether a read must reflect every deadline that passed before it began. If so, it waits for
+    /// any pending [`State::tick`].
     const READS_ON_TIME: bool = false;
 
-    /// Takes a command.
+    /// Applies a command.
     ///
     /// # Errors
-    /// For the client, with a definite code: the command has changed nothing.
+    /// Returns a refusal for the client. Its code must be definite, and the state unchanged.
     fn apply(&mut self, at: Applied, command: &Self::Command) -> Result<Self::Answer, Refusal>;
 
-    /// Takes a command of somebody. It may answer [`not_yet`], if it has changed nothing.
+    /// Applies a command on behalf of a client. It may return [`not_yet`] if it has changed
+    /// nothing.
     ///
     /// # Errors
-    /// As [`State::apply`].
+    /// See [`State::apply`].
     fn apply_for(
         &mut self,
         at: Applied,
@@ -77,18 +79,18 @@ pub trait State: Sized {
         self.apply(at, command)
     }
 
-    /// Whether [`State::apply_for`] would answer [`not_yet`] to this command. If it can tell, a
-    /// command that waits is written to the log only when it may succeed.
+    /// Returns whether [`State::apply_for`] would return [`not_yet`] for this command. If this is
+    /// implemented, a blocking command is logged only when it may succeed.
     fn is_too_early(&self, _who: &Owner, _command: &Self::Command) -> bool {
         false
     }
 
-    /// The approximate size of the state in memory, which the memory limit applies to.
+    /// Returns the approximate size of the state in memory, to which the memory limit applies.
     fn bytes(&self) -> usize {
         0
     }
 
-    /// An upper estimate of the memory that a command may allocate beyond its own size.
+    /// Returns an upper estimate of the memory that a command may allocate beyond its own size.
     fn growth(&self, _command: &Self::Command) -> usize {
         0
     }
@@ -97,115 +99,116 @@ pub trait State: Sized {
     /// still precede the command.
     fn prepare(&self, _command: &mut Self::Command) {}
 
-    /// The approximate size of an answer to a query, if answers can be large.
+    /// Returns the approximate size of a query result. Implement this if results can be large.
     fn answer_bytes(_answer: &Self::Answer) -> usize {
         0
     }
 
-    /// When [`State::tick`] is to be called, in milliseconds of the group's clock, if the state
-    /// [has deadlines](State::HAS_DEADLINES). It may be late, as while there is no leader, and is
-    /// never early.
+    /// Returns when [`State::tick`] is next due, in milliseconds on the group clock, if the state
+    /// [has deadlines](State::HAS_DEADLINES). The tick may be late, for example while there is no
+    /// leader, but is never early.
     fn deadline(&self) -> Option<u64> {
         None
     }
 
-    /// The deadline has passed. Afterwards there is another one, or none.
+    /// Handles an expired deadline, and advances or clears it.
     fn tick(&mut self, _at: Applied) {}
 
-    /// A client that wanted changes has left: its connection has ended, or its member was silent
-    /// for too long. It may be told twice. Clients that are only one request, as those of HTTP, may
-    /// leave unnoticed.
+    /// Called when a client that sent commands has disconnected, or its member has been silent for
+    /// too long. It may be called twice for one client, and not at all for single-request clients
+    /// such as those of HTTP.
     fn left(&mut self, _at: Applied, _who: &Owner) {}
 
-    /// Hands out what has changed since it was asked last, so that those who wait for it try again:
-    /// as many of them as the topic is named here.
+    /// Appends the topics that have changed since the last call. Each occurrence of a topic wakes
+    /// one blocked command and all blocked queries.
     fn touched(&mut self, _topics: &mut Vec<u64>) {}
 
-    /// Hands out what clients that listen are to hear of the commands since it was asked last. It
-    /// is no part of the state: whoever does not listen at that moment never hears it.
+    /// Returns the notification for subscribers about the commands since the last call. It is not
+    /// part of the state, so only current subscribers receive it.
     fn announcement(&mut self) -> Option<Self::Answer> {
         None
     }
 
-    /// Adds what people should see of the state at the member of this name.
+    /// Adds the values to display for this state on the named member.
     fn show(&self, _member: &str, _out: &mut View) {}
 
-    /// The state as it is now.
+    /// Returns a view of the current state.
     fn view(&self) -> Self::View;
 
-    /// Answers a question.
+    /// Runs a query against a view.
     ///
     /// # Errors
-    /// For the client.
+    /// Returns a refusal for the client.
     fn query(view: &Self::View, query: &Self::Query) -> Result<Self::Answer, Refusal>;
 
-    /// Hands out everything that [`State::restore`] needs, in pieces of any size.
+    /// Writes everything that [`State::restore`] needs to `sink`, in pieces of any size.
     fn snapshot(view: &Self::View, sink: &mut dyn FnMut(&[u8]));
 
-    /// The state of a snapshot.
+    /// Restores a state from a snapshot.
     ///
     /// # Errors
-    /// If the bytes are none.
+    /// Fails if the bytes are not a valid snapshot.
     fn restore(from: &mut Source<'_>) -> Result<Self, WireError>;
 
-    /// Hands out the next bytes of what [`State::snapshot`] hands out: the first ones if `cursor`
-    /// is 0, and then those that follow where it was told to go on. `None`: that was all.
+    /// Writes the next part of the output of [`State::snapshot`], starting at `cursor` (0 for the
+    /// beginning). Returns the next cursor, or `None` at the end.
     ///
-    /// A state whose snapshot takes longer than a few ms has this, and hands out one entry or so at
-    /// a time. Then its member does its other work in between. No other calls are made on this
-    /// view, so the state may let go of what it has handed out: a [`Table`](crate::Table) can.
+    /// Implement this if a snapshot takes more than a few milliseconds, and write about one entry
+    /// per call, so that the member can do other work in between. The view is not used for anything
+    /// else, so written entries can be freed, as [`Table`](crate::Table) allows.
     fn snapshot_from(
         view: &mut Self::View,
         cursor: u64,
         sink: &mut dyn FnMut(&[u8]),
     ) -> Option<u64> {
-        debug_assert!(cursor == 0, "everything was handed out at once");
+        debug_assert!(cursor == 0, "the default implementation writes the snapshot in one call");
         Self::snapshot(view, sink);
         None
     }
 
-    /// Reads the next part of a snapshot into `state`, which is that of the beginning if `cursor`
-    /// is 0. Says where to go on, as [`State::snapshot_from`] does; the two need not cut alike.
+    /// Reads the next part of a snapshot into `state`, which is the initial state if `cursor` is 0.
+    /// Returns the next cursor, like [`State::snapshot_from`], although the two may split the
+    /// snapshot differently.
     ///
     /// # Errors
-    /// If the bytes are none.
+    /// Fails if the bytes are not a valid snapshot.
     fn restore_from(
         state: &mut Self,
         cursor: u64,
         from: &mut Source<'_>,
     ) -> Result<Option<u64>, WireError> {
-        debug_assert!(cursor == 0, "everything was read at once");
+        debug_assert!(cursor == 0, "the default implementation reads the snapshot in one call");
         *state = Self::restore(from)?;
         Ok(None)
     }
 
-    /// A number that differs when states do, as good as always.
+    /// Returns a hash of the state. Different states should almost always have different hashes.
     fn digest(&self) -> u64;
 }
 
-/// The bytes of a snapshot, read from its beginning. Not more than a piece is in memory at a time.
+/// A sequential reader for a snapshot. It holds at most one piece in memory.
 pub struct Source<'p> {
     next: &'p mut dyn FnMut() -> Option<Bytes>,
     piece: Bytes,
 }
 
 impl<'p> Source<'p> {
-    /// Reads what `next` hands out, until it has nothing more.
+    /// Creates a source that reads pieces from `next` until it returns `None`.
     pub fn new(next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
         Self::behind(Bytes::new(), next)
     }
 
-    /// Reads `piece` first, which another source had left.
+    /// Creates a source that starts with `piece`, the remainder of an earlier source.
     pub(crate) fn behind(piece: Bytes, next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
         Self { next, piece }
     }
 
-    /// What was handed out and not read.
+    /// Returns the unread remainder of the current piece.
     pub(crate) fn into_rest(self) -> Bytes {
         self.piece
     }
 
-    /// Whether there is no more.
+    /// Returns whether all bytes have been read.
     pub fn is_at_end(&mut self) -> bool {
         while self.piece.is_empty() {
             match (self.next)() {
@@ -216,15 +219,15 @@ impl<'p> Source<'p> {
         false
     }
 
-    /// The next `count` bytes.
+    /// Reads `count` bytes.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if the snapshot is truncated.
     pub fn take(&mut self, count: usize) -> Result<Vec<u8>, WireError> {
         let mut taken = Vec::new();
         while taken.len() < count {
             if self.is_at_end() {
-                return Err(WireError::Malformed("the snapshot ends too early".into()));
+                return Err(WireError::Malformed("the snapshot is truncated".into()));
             }
             let some = self.piece.len().min(count - taken.len());
             taken.extend_from_slice(&self.piece[..some]);
@@ -233,27 +236,27 @@ impl<'p> Source<'p> {
         Ok(taken)
     }
 
-    /// The next number of 8 bytes, as [`squall_node::binary::put_u64`] writes it.
+    /// Reads an integer written by [`squall_node::binary::put_u64`].
     ///
     /// # Errors
-    /// If there are fewer bytes.
+    /// Fails if the snapshot is truncated.
     pub fn u64(&mut self) -> Result<u64, WireError> {
         let bytes = self.take(8)?;
         Ok(bytes.first_chunk().map_or(0, |&bytes| u64::from_le_bytes(bytes)))
     }
 
-    /// The next text, written as bytes.
+    /// Reads a length-prefixed string.
     ///
     /// # Errors
-    /// If there are fewer bytes, or they are not UTF-8.
+    /// Fails if the snapshot is truncated or the string is not UTF-8.
     pub(crate) fn text(&mut self) -> Result<String, WireError> {
-        String::from_utf8(self.bytes()?).map_err(|_| WireError::Malformed("no UTF-8".into()))
+        String::from_utf8(self.bytes()?).map_err(|_| WireError::Malformed("invalid UTF-8".into()))
     }
 
-    /// The next bytes behind their length, as [`squall_node::binary::put_bytes`] writes them.
+    /// Reads a length-prefixed byte string written by [`squall_node::binary::put_bytes`].
     ///
     /// # Errors
-    /// If there are fewer bytes.
+    /// Fails if the snapshot is truncated.
     pub fn bytes(&mut self) -> Result<Vec<u8>, WireError> {
         let length = self.take(4)?;
         let length = length.first_chunk().map_or(0, |&bytes| u32::from_le_bytes(bytes));
@@ -263,6 +266,6 @@ impl<'p> Source<'p> {
 
 impl core::fmt::Debug for Source<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        write!(f, "Source with {} bytes at hand", self.piece.len())
+        write!(f, "Source with {} bytes buffered", self.piece.len())
     }
 }

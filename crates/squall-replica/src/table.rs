@@ -1,20 +1,20 @@
-//! An ordered map of which a copy costs next to nothing, when it is made and later.
+//! An ordered copy-on-write map.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::cmp::Ordering;
 
-/// Entries that are copied together, at most.
+/// Maximum number of entries in a leaf, which is the unit of copying.
 const LEAF_MAX: usize = 128;
 
-/// An ordered map for states: a clone shares everything with the original, and each change copies
-/// the few entries beside it, once. So a state can hand out a view at any time, and a snapshot be
-/// written of it while commands go on, in little more memory than the state has.
+/// An ordered copy-on-write map for states. A clone shares all entries with the original, and a
+/// change copies only the affected leaf, once. A state can thus provide a view at any time, and be
+/// snapshotted while commands continue, with little extra memory.
 ///
-/// - Keys ascend, within a leaf and from leaf to leaf.
-/// - No leaf is empty, but those that [`Table::release`] has let go.
-/// - Beside each leaf is its first key: a search opens one leaf.
+/// - Keys are in ascending order, within and across leaves.
+/// - No leaf is empty, except those freed by [`Table::release`].
+/// - Each leaf's first key is stored next to it, so a search visits only one leaf.
 #[derive(Debug)]
 pub struct Table<K, V> {
     leaves: Arc<Vec<(K, Leaf<K, V>)>>,
@@ -22,36 +22,36 @@ pub struct Table<K, V> {
 }
 
 type Leaf<K, V> = Arc<Vec<(K, V)>>;
-/// A leaf, and where in it a key is or would be.
+/// The index of a leaf, and a key's position or insertion point in it.
 type Spot = (usize, Result<usize, usize>);
 
-/// Keys that are ordered by a hash first. It tells about where a key is, so that a search touches
-/// a few lines of the cache in place of a dozen.
+/// A key that is ordered by its hash first. The hash predicts the key's position, so a search
+/// touches a few cache lines instead of a dozen.
 pub trait Hashed: Ord {
-    /// The hash. Searches are quick if hashes are spread over all numbers.
+    /// Returns the hash. Searches are fastest if hashes are uniformly distributed.
     fn number(&self) -> u64;
 }
 
 impl<K, V> Table<K, V> {
-    /// The number of entries.
+    /// Returns the number of entries.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there is none.
+    /// Returns whether the table has no entries.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// All entries in ascending order.
+    /// Iterates over the entries in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = &(K, V)> {
         self.leaves.iter().flat_map(|(_, leaf)| leaf.iter())
     }
 
-    /// The entry at `cursor`, and the cursor of the next one. The first entry is at 0. A cursor
-    /// means something only to the very table that has given it, before any change.
+    /// Returns the entry at `cursor` and the cursor of the next one. The first cursor is 0. A
+    /// cursor is valid only for the table that returned it, and only until that table changes.
     #[must_use]
     pub fn at(&self, cursor: u64) -> Option<(&(K, V), u64)> {
         let (leaf, place) = places(cursor);
@@ -61,18 +61,18 @@ impl<K, V> Table<K, V> {
     }
 }
 
-/// A cursor has the number of a leaf, and below it a place in that.
+/// The low bits of a cursor, which hold the position in a leaf. The high bits hold the leaf's
+/// index.
 const PLACES: u64 = 0xffff;
 
 fn places(cursor: u64) -> (usize, usize) {
-    let place = usize::try_from(cursor & PLACES).expect("two bytes");
+    let place = usize::try_from(cursor & PLACES).expect("16 bits fit in a usize");
     (usize::try_from(cursor >> PLACES.count_ones()).unwrap_or(usize::MAX), place)
 }
 
 impl<K: Ord + Clone, V: Clone> Table<K, V> {
-    /// Lets go of the entries before `cursor`, in whole leaves: whoever reads a view from its
-    /// beginning to its end so keeps no more of it than is needed. Of the table only [`Table::at`]
-    /// may be used from then on.
+    /// Frees the whole leaves before `cursor`, so that a sequential reader retains only the entries
+    /// it still needs. Afterwards, only [`Table::at`] may be used on this table.
     pub fn release(&mut self, cursor: u64) {
         let (next, place) = places(cursor);
         if let Some(done) = next.checked_sub(1).filter(|_| place == 0)
@@ -82,7 +82,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         }
     }
 
-    /// The entry with this key.
+    /// Returns the entry for `key`.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&(K, V)>
     where
         K: Borrow<Q>,
@@ -91,7 +91,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         Some(&leaf[search(leaf, key).ok()?])
     }
 
-    /// The entries from this key on, in ascending order.
+    /// Iterates over the entries in ascending order, starting at `key`.
     pub fn range_from<'t, Q: Ord + ?Sized>(
         &'t self,
         key: &Q,
@@ -107,7 +107,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         self.leaves[first..].iter().flat_map(|(_, leaf)| leaf.iter()).skip(before)
     }
 
-    /// Puts an entry in the place of the one with the same key, if there is one, and gives that.
+    /// Inserts an entry, and returns the entry that it replaces, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
         let at = self.leaf_of(&key).unwrap_or(0);
         let found = self.leaves.get(at).map_or(Err(0), |(_, leaf)| search(leaf, &key));
@@ -134,7 +134,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
             Arc::make_mut(leaf).insert(place, (key, value));
             return None;
         }
-        // Keys that come in ascending order leave full leaves behind.
+        // Split at the end when appending, so that ascending inserts fill each leaf.
         let middle = if place == LEAF_MAX { LEAF_MAX } else { LEAF_MAX / 2 };
         let leaf = Arc::make_mut(leaf);
         let mut upper = leaf.split_off(middle);
@@ -147,7 +147,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         None
     }
 
-    /// Removes the entry with this key, and gives it.
+    /// Removes and returns the entry for `key`.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
     where
         K: Borrow<Q>,
@@ -169,14 +169,14 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         if leaf.len() < LEAF_MAX / 4
             && leaves.get(at + 1).is_some_and(|(_, next)| next.len() < LEAF_MAX / 2)
         {
-            // Small neighbours become one.
+            // Merge small adjacent leaves.
             let (_, next) = leaves.remove(at + 1);
             Arc::make_mut(&mut leaves[at].1).extend(next.iter().cloned());
         }
         Some(entry)
     }
 
-    /// The leaf in which this key is, or would be; `None` if it comes before all others.
+    /// Returns the leaf that would contain `key`, or `None` if it precedes all keys.
     fn leaf_of<Q: Ord + ?Sized>(&self, key: &Q) -> Option<usize>
     where
         K: Borrow<Q>,
@@ -186,14 +186,14 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
 }
 
 impl<K: Hashed + Clone, V: Clone> Table<K, V> {
-    /// The entry with this hash whose key `order` finds equal. It says how keys with the same hash
-    /// stand to the one that is sought.
+    /// Returns the entry with the hash `number` for which `order` returns `Equal`. `order` compares
+    /// a key that has this hash with the key being sought.
     pub fn find(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
         let (at, found) = self.spot(number, order);
         self.leaves.get(at)?.1.get(found.ok()?)
     }
 
-    /// The same as [`Table::insert`], and quicker.
+    /// Like [`Table::insert`], but uses the hash to find the position faster.
     pub fn insert_hashed(&mut self, key: K, value: V) -> Option<(K, V)> {
         let spot = self.spot(key.number(), |other| other.cmp(&key));
         self.put(spot, key, value)
@@ -212,13 +212,13 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
     }
 }
 
-/// The place among so many that `part` has among the numbers up to `whole`.
+/// Scales `part` from the range `0..=whole` to `0..=count`.
 fn share(part: u64, whole: u64, count: usize) -> usize {
     let step = whole / (count as u64).max(1);
     usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
 }
 
-/// The partition point, in time logarithmic in its distance from `guess`.
+/// Returns the partition point, in time logarithmic in its distance from `guess`.
 fn gallop<T>(items: &[T], guess: usize, is_before: impl Fn(&T) -> bool) -> usize {
     let (mut low, mut high, mut step) = (guess, guess, 1);
     while items.get(high).is_some_and(&is_before) {

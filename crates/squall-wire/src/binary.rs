@@ -1,4 +1,4 @@
-//! Binary bodies on lines of JSON, so that any Maelstrom harness can carry them:
+//! Binary bodies wrapped in JSON, so that any Maelstrom harness can carry them:
 //! `{"type":"squall","name":"append","b":"<base64>"}`.
 
 use std::borrow::Cow;
@@ -10,10 +10,10 @@ use serde::Deserialize;
 
 use crate::write::{push_number, push_text};
 
-/// The `type` of a body that holds a binary one.
+/// The `type` of a JSON body that wraps a binary one.
 pub const BINARY_NAME: &str = "squall";
 
-/// Appends the JSON body that carries a binary one.
+/// Appends a JSON body that wraps a binary one.
 pub fn write_binary(
     out: &mut Vec<u8>,
     name: &str,
@@ -33,14 +33,16 @@ pub fn write_binary(
     out.extend_from_slice(b",\"b\":\"");
     let start = out.len();
     out.resize(start + body.len().div_ceil(3) * 4, 0);
-    STANDARD.encode_slice(body, &mut out[start..]).expect("room for four letters of each three");
+    STANDARD
+        .encode_slice(body, &mut out[start..])
+        .expect("the buffer was sized for the base64 output");
     out.extend_from_slice(b"\"}");
 }
 
-/// The name and the bytes that a JSON body of type [`BINARY_NAME`] carries.
+/// Returns the name and bytes wrapped in a JSON body of type [`BINARY_NAME`].
 ///
 /// # Errors
-/// If a key is missing or the bytes are not in base64 as `write_binary` writes it.
+/// Fails if a key is missing or the bytes are not valid base64.
 pub fn decode_binary(body: &[u8]) -> Result<(Cow<'_, str>, Vec<u8>), BinaryError> {
     let wrapper: Wrapper<'_> =
         serde_json::from_slice(body).map_err(|error| BinaryError(error.to_string()))?;
@@ -50,13 +52,13 @@ pub fn decode_binary(body: &[u8]) -> Result<(Cow<'_, str>, Vec<u8>), BinaryError
     Ok((wrapper.name, bytes))
 }
 
-/// Why a body of type [`BINARY_NAME`] carries nothing. It is to be refused as malformed.
+/// An invalid body of type [`BINARY_NAME`]. The message should be refused as malformed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BinaryError(String);
 
 impl fmt::Display for BinaryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "no binary body: {}", self.0)
+        write!(f, "invalid binary body: {}", self.0)
     }
 }
 

@@ -1,50 +1,50 @@
-//! Why a line is no message, told so that its author can mend the program.
+//! Errors for lines that are not valid messages, with hints on how to fix the program.
 
 use std::fmt;
 
-/// A line that is no message. It is to be skipped and reported; the lines after it are good.
+/// A line that is not a valid message. It should be reported and skipped; later lines are
+/// unaffected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineError {
-    /// What is wrong.
+    /// The kind of error.
     pub fault: LineFault,
-    /// Where: the byte in the line, from 1.
+    /// The 1-based byte position in the line.
     pub column: usize,
 }
 
-/// What can be wrong with a line.
+/// The ways in which a line can be invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LineFault {
-    /// Nothing but white space.
+    /// The line contains only whitespace.
     Empty,
-    /// A byte that does not belong to UTF-8.
+    /// The line is not valid UTF-8.
     NotUtf8,
-    /// No JSON; the reason.
+    /// The line is not valid JSON, for the given reason.
     NotJson(String),
-    /// The line ends within an object, or begins within one: it is a part of JSON that was printed
-    /// over several lines.
+    /// The line starts or ends inside an object, as when JSON is printed over several lines.
     Piece,
     /// The body has more than [`DEPTH_MAX`](crate::DEPTH_MAX) levels.
     TooDeep,
-    /// JSON, but of this kind instead of an object.
+    /// The line is a JSON value of the given kind instead of an object.
     NotObject(&'static str),
-    /// This key is missing.
+    /// A required key is missing.
     Missing(&'static str),
-    /// The value of a key is of the wrong kind.
+    /// A key's value has the wrong type.
     WrongKind {
         /// The key.
         key: &'static str,
-        /// What it must be.
+        /// The required type.
         expected: &'static str,
-        /// What it is.
+        /// The actual type.
         found: &'static str,
     },
-    /// A key beside `src`, `dest`, `body` and `id`.
+    /// A key other than `src`, `dest`, `body` and `id`.
     UnknownKey(String),
 }
 
 /// The keys of an envelope.
 const ENVELOPE_KEYS: [&str; 4] = ["src", "dest", "body", "id"];
-/// What else people call them.
+/// Common wrong names for the envelope keys.
 const ALIASES: [(&str, &str); 9] = [
     ("from", "src"),
     ("source", "src"),
@@ -56,12 +56,12 @@ const ALIASES: [(&str, &str); 9] = [
     ("message", "body"),
     ("payload", "body"),
 ];
-/// Keys that belong one level deeper.
+/// Keys that belong inside the body.
 const BODY_KEYS: [&str; 5] = ["type", "msg_id", "in_reply_to", "code", "text"];
 
 impl LineError {
-    /// The code under which the error is explained at length: SQ01 for what is no JSON, SQ04 for
-    /// what is JSON of the wrong shape.
+    /// Returns the error's finding code: SQ01 for invalid JSON, or SQ04 for JSON of the wrong
+    /// shape.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self.fault {
@@ -76,26 +76,26 @@ impl LineError {
         }
     }
 
-    /// One line that says what to do.
+    /// Returns a one-line suggestion for fixing the error.
     #[must_use]
     pub fn hint(&self) -> String {
-        const WIRE: &str = "stdout is the wire: print everything else to stderr";
+        const WIRE: &str = "stdout is for messages only: print everything else to stderr";
         const SHAPE: &str = r#"a message is {"src":"n0","dest":"c1","body":{…}}"#;
         match &self.fault {
             LineFault::Empty | LineFault::NotJson(_) => WIRE.to_owned(),
             LineFault::Piece => {
-                "one message is one line: print JSON without newlines and indentation".to_owned()
+                "print each message on one line, without newlines or indentation".to_owned()
             }
-            LineFault::NotUtf8 => "a line is one JSON object in UTF-8".to_owned(),
+            LineFault::NotUtf8 => "each line must be one JSON object, encoded as UTF-8".to_owned(),
             LineFault::TooDeep => {
-                "send flatter JSON, or the deep part of it as a string".to_owned()
+                "flatten the JSON, or send the deeply nested part as a string".to_owned()
             }
             LineFault::NotObject(_) | LineFault::WrongKind { key: "id", .. } => SHAPE.to_owned(),
             LineFault::Missing("src") | LineFault::WrongKind { key: "src", .. } => {
-                "src is this node's own id, the node_id of init".to_owned()
+                "src must be this node's id, which is the node_id in init".to_owned()
             }
             LineFault::Missing("dest") | LineFault::WrongKind { key: "dest", .. } => {
-                "dest of a reply is the src of its request".to_owned()
+                "a reply's dest must be the src of its request".to_owned()
             }
             LineFault::Missing(_) | LineFault::WrongKind { .. } => SHAPE.to_owned(),
             LineFault::UnknownKey(key) if BODY_KEYS.contains(&key.as_str()) => {
@@ -103,12 +103,12 @@ impl LineError {
             }
             LineFault::UnknownKey(key) => match nearest(key) {
                 Some(known) => format!("did you mean `{known}`?"),
-                None => "an envelope has the keys src, dest, body and id only".to_owned(),
+                None => "an envelope may only have the keys src, dest, body and id".to_owned(),
             },
         }
     }
 
-    /// The key of an envelope that was probably meant by an unknown one.
+    /// Returns the envelope key that an unknown key was probably meant to be.
     #[must_use]
     pub fn nearest(&self) -> Option<&'static str> {
         match &self.fault {
@@ -134,19 +134,23 @@ impl fmt::Display for LineError {
                 write!(f, "the line is not JSON at column {}: {why}", self.column)
             }
             LineFault::Piece => {
-                write!(f, "the line is a piece of a JSON object, cut at column {}", self.column)
+                write!(
+                    f,
+                    "the line is an incomplete JSON object, cut off at column {}",
+                    self.column
+                )
             }
             LineFault::TooDeep => {
                 write!(f, "the body is nested deeper than {} levels", crate::DEPTH_MAX)
             }
             LineFault::NotObject(found) => {
-                write!(f, "the line is JSON, but {found} instead of an object")
+                write!(f, "the line is valid JSON, but is {found} instead of an object")
             }
             LineFault::Missing(key) => write!(f, "the message has no `{key}`"),
             LineFault::WrongKind { key, expected, found } => {
-                write!(f, "`{key}` must be {expected}, and it is {found}")
+                write!(f, "`{key}` must be {expected}, but is {found}")
             }
-            LineFault::UnknownKey(key) => write!(f, "a message has no key `{key}`"),
+            LineFault::UnknownKey(key) => write!(f, "the message has an unknown key `{key}`"),
         }
     }
 }
@@ -162,10 +166,10 @@ fn nearest(key: &str) -> Option<&'static str> {
     (close.0 <= 1 || (close.0 == 2 && lower.len() >= 3)).then_some(close.1)
 }
 
-/// Longer keys are not compared: no misspelling of ours is so long.
+/// Longer keys cannot be misspellings of an envelope key, and are not compared.
 const KEY_BYTES_MAX: usize = 32;
 
-/// Levenshtein's distance.
+/// Returns the Levenshtein distance.
 fn distance(a: &str, b: &str) -> usize {
     if a.len() > KEY_BYTES_MAX {
         return a.len();

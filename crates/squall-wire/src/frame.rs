@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// The longest payload of a frame. A longer one is never written, and ends the connection that
-/// announces it.
+/// Maximum size of a frame's payload. A larger frame is never written, and receiving one closes the
+/// connection.
 pub const FRAME_BYTES_MAX: usize = 16 << 20;
 
 const PREFIX_BYTES: usize = 4;
@@ -11,7 +11,7 @@ const PREFIX_BYTES: usize = 4;
 /// Appends a frame.
 ///
 /// # Errors
-/// If the payload is longer than [`FRAME_BYTES_MAX`]; nothing was appended.
+/// Fails without appending anything if the payload exceeds [`FRAME_BYTES_MAX`].
 pub fn write_frame(out: &mut Vec<u8>, payload: &[u8]) -> Result<(), FrameError> {
     let too_long = FrameError { length: payload.len() };
     let length = u32::try_from(payload.len()).map_err(|_| too_long)?;
@@ -23,10 +23,11 @@ pub fn write_frame(out: &mut Vec<u8>, payload: &[u8]) -> Result<(), FrameError> 
     Ok(())
 }
 
-/// The first frame and what follows it; `None` until the frame is complete.
+/// Returns the first frame and the remaining bytes, or `None` if the frame is incomplete.
 ///
 /// # Errors
-/// If the frame announces more than [`FRAME_BYTES_MAX`]: what follows cannot be read.
+/// Fails if the length prefix exceeds [`FRAME_BYTES_MAX`]. The rest of the stream is then
+/// unreadable.
 pub fn read_frame(bytes: &[u8]) -> Result<Option<Frame<'_>>, FrameError> {
     let Some((prefix, rest)) = bytes.split_first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
     let length = usize::try_from(u32::from_le_bytes(*prefix)).unwrap_or(usize::MAX);
@@ -39,22 +40,22 @@ pub fn read_frame(bytes: &[u8]) -> Result<Option<Frame<'_>>, FrameError> {
 /// A complete frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// What it carries.
+    /// The frame's contents.
     pub payload: &'a [u8],
-    /// What follows it.
+    /// The bytes after the frame.
     pub rest: &'a [u8],
 }
 
-/// A frame above [`FRAME_BYTES_MAX`].
+/// A frame that exceeds [`FRAME_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameError {
-    /// Its length.
+    /// The length of the payload.
     pub length: usize,
 }
 
 impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a frame of {} bytes; at most {FRAME_BYTES_MAX} are allowed", self.length)
+        write!(f, "a frame of {} bytes exceeds the limit of {FRAME_BYTES_MAX}", self.length)
     }
 }
 

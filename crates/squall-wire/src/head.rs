@@ -7,33 +7,33 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// `type`, `msg_id` and `in_reply_to` of a body. Nothing else in it is looked at.
+/// The `type`, `msg_id` and `in_reply_to` of a body. All other keys are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Head<'a> {
     /// The value of `type`, if it is a string.
     pub name: Option<Cow<'a, str>>,
     /// The id of the message.
     pub msg_id: Id,
-    /// The id of the message that it answers.
+    /// The id of the request that this message responds to.
     pub in_reply_to: Id,
 }
 
-/// An id of a message, as it was written.
+/// A message id as it appeared in the JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Id {
-    /// The key is not there.
+    /// The key is missing.
     #[default]
     Absent,
-    /// `null`, which is legal towards nodes and services and never matches.
+    /// `null`, which is allowed in messages to nodes and services, and never matches a request.
     Null,
     /// An integer.
     Number(u64),
-    /// Something else, such as `1.0`, `"1"`, `-1` or 2^70. It never matches.
+    /// Any other value, such as `1.0`, `"1"`, `-1` or 2^70. It never matches a request.
     Other,
 }
 
 impl Id {
-    /// The id, if it is one.
+    /// Returns the id if it is a valid integer.
     #[must_use]
     pub const fn number(self) -> Option<u64> {
         match self {
@@ -42,7 +42,7 @@ impl Id {
         }
     }
 
-    /// Whether the key is there and holds no integer that could be an id.
+    /// Returns whether the key holds something other than a valid id or `null`.
     #[must_use]
     pub const fn is_odd(self) -> bool {
         matches!(self, Self::Other)
@@ -51,7 +51,7 @@ impl Id {
     fn of(raw: &RawValue) -> Self {
         match raw.get() {
             "null" => Self::Null,
-            // A leading sign or zero is no JSON, or no id: what parses as `u64` is what counts.
+            // Only plain digits that fit in a `u64` form a valid id.
             text if text.bytes().all(|b| b.is_ascii_digit()) => {
                 text.parse().map_or(Self::Other, Self::Number)
             }
@@ -61,13 +61,13 @@ impl Id {
 }
 
 impl<'a> Head<'a> {
-    /// The head of a body; an empty one of what is no JSON object.
+    /// Parses the head of a body. The head is empty if the body is not a JSON object.
     #[must_use]
     pub fn of(body: &'a [u8]) -> Self {
         serde_json::from_slice(body).unwrap_or_default()
     }
 
-    /// The head of a body that is known to be JSON.
+    /// Parses the head of a body that is known to be valid JSON.
     pub(crate) fn of_text(body: &'a str) -> Self {
         serde_json::from_str(body).unwrap_or_default()
     }
@@ -104,7 +104,7 @@ impl<'de> Visitor<'de> for HeadVisitor {
     }
 }
 
-/// The string that a piece of JSON is, if it is one.
+/// Returns the contents of a JSON value if it is a string.
 pub(crate) fn text_of(raw: &RawValue) -> Option<Cow<'_, str>> {
     let text = raw.get();
     let content = text.strip_prefix('"')?.strip_suffix('"')?;

@@ -1,23 +1,23 @@
-//! What travels between processes, as bytes: Maelstrom's JSON lines, and binary frames.
+//! Wire formats for messages between processes: Maelstrom's JSON lines, and binary frames.
 //!
 //! ```text
 //! {"src":"n0","dest":"c2","body":{"type":"echo_ok","in_reply_to":1,"echo":"hi"}}
 //! ```
 //!
-//! [`parse_line`] reads the envelope and the three keys of the body that belong to the protocol
-//! (`type`, `msg_id`, `in_reply_to`). Everything else in the body is passed on byte for byte:
-//! integers of any size, the order of keys, white space. [`write_line`] is the way back.
+//! [`parse_line`] reads the envelope and the three protocol keys of the body (`type`, `msg_id`,
+//! `in_reply_to`). The body is passed on byte for byte, which preserves large integers, key order
+//! and whitespace. [`write_line`] is the inverse.
 //!
 //! # Bounds
 //!
-//! Decoding is total: any bytes give a value or a [`LineError`] that names the column and what to
-//! do about it. It takes linear time and never recurses, however deep a line is nested; a body of
-//! more than [`DEPTH_MAX`] levels is an error, so that whoever reads it after us may recurse.
+//! Decoding never panics: any input yields a value or a [`LineError`] with a column and a hint. It
+//! takes linear time and does not recurse. A body nested deeper than [`DEPTH_MAX`] levels is
+//! rejected, so that later parsers can recurse safely.
 //!
 //! # What this does not do
 //!
-//! - No reading from pipes: a line is a slice that somebody else has found the end of.
-//! - No check of bodies against a workload: that is the workload's matter.
+//! - It does not read from pipes. The caller splits the input into lines.
+//! - It does not validate bodies. Each workload does that itself.
 
 mod error;
 mod head;

@@ -1,4 +1,4 @@
-//! One line of a process, as a message.
+//! Parses a line of a process's output as a message.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,29 +10,31 @@ use serde_json::value::RawValue;
 use crate::head::{Head, Text, text_of};
 use crate::{LineError, LineFault};
 
-/// How many levels a body may have, itself counted: what `serde_json` reads by recursion.
+/// Maximum nesting depth of a body, counting the body itself. This is the recursion limit of
+/// `serde_json`.
 pub const DEPTH_MAX: usize = 127;
 
-/// A message as a process wrote it. Nothing is copied unless it has escapes.
+/// A message as a process wrote it. Strings are borrowed unless they contain escapes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line<'a> {
-    /// Who says it. Not compared with the process that printed it.
+    /// The claimed sender. It is not checked against the process that printed the line.
     pub src: Cow<'a, str>,
-    /// Whom it is for.
+    /// The recipient.
     pub dest: Cow<'a, str>,
-    /// The body, byte for byte: JSON of any kind, an object if a client or service is addressed.
+    /// The body, byte for byte. It may be any JSON value, but must be an object if sent to a client
+    /// or service.
     pub body: &'a str,
     /// A parsed copy of the keys of the body that belong to the protocol.
     pub head: Head<'a>,
-    /// What follows on the same line without its first white space: a newline is missing. It can
-    /// be parsed as a line again.
+    /// Any text after the message, without leading whitespace. It indicates a missing newline, and
+    /// can be parsed as another line.
     pub rest: &'a [u8],
 }
 
-/// Reads the first message of a line. The newline at its end may be there or not.
+/// Parses the first message of a line. The trailing newline is optional.
 ///
 /// # Errors
-/// If the line does not begin with an envelope; nothing of it is to be delivered then.
+/// Fails if the line does not start with a valid envelope. No part of it should be delivered then.
 pub fn parse_line(line: &[u8]) -> Result<Line<'_>, LineError> {
     let Some(start) = line.iter().position(|b| !b.is_ascii_whitespace()) else {
         return Err(LineError { fault: LineFault::Empty, column: 1 });
@@ -51,14 +53,15 @@ pub fn parse_line(line: &[u8]) -> Result<Line<'_>, LineError> {
     envelope.check(&place, start + 1).map(|checked| Line { rest, ..checked })
 }
 
-/// The keys of an envelope as they were found; the last one counts, as in Maelstrom.
+/// The raw values of an envelope's keys. If a key is repeated, the last value wins, as in
+/// Maelstrom.
 #[derive(Default)]
 struct Envelope<'a> {
     src: Option<&'a RawValue>,
     dest: Option<&'a RawValue>,
     body: Option<&'a RawValue>,
     id: Option<&'a RawValue>,
-    /// The first key that is none of ours, and its value.
+    /// The first unknown key and its value.
     unknown: Option<(Cow<'a, str>, &'a RawValue)>,
 }
 
@@ -128,7 +131,7 @@ impl<'de> Visitor<'de> for EnvelopeVisitor {
     }
 }
 
-/// A line that does not begin with an object: other JSON, or none.
+/// Returns the error for a line that does not start with `{`.
 fn no_object(line: &[u8], start: usize) -> LineError {
     if matches!(line[start], b'}' | b']') {
         return LineError { fault: LineFault::Piece, column: start + 1 };
@@ -160,17 +163,17 @@ fn no_json(line: &[u8], error: &serde_json::Error) -> LineError {
         return LineError { fault: LineFault::Piece, column };
     }
     let text = error.to_string();
-    // The column is told beside it.
+    // Strip serde's position, since the column is reported separately.
     let why = text.split(" at line ").next().unwrap_or_default().to_owned();
     LineError { fault: LineFault::NotJson(why), column }
 }
 
-/// The column of a part of the line.
+/// Returns the 1-based column at which `part` starts in `line`.
 fn column(line: &[u8], part: &str) -> usize {
     part.as_ptr().addr().saturating_sub(line.as_ptr().addr()) + 1
 }
 
-/// What a piece of JSON is, for people.
+/// Describes the type of a JSON value, for error messages.
 fn kind(text: &str) -> &'static str {
     match text.as_bytes().first() {
         Some(b'{') => "an object",
@@ -183,10 +186,10 @@ fn kind(text: &str) -> &'static str {
     }
 }
 
-/// Where a body, which is JSON, goes deeper than [`DEPTH_MAX`] levels.
+/// Returns the offset at which a valid JSON body exceeds [`DEPTH_MAX`] levels, if it does.
 fn too_deep(body: &[u8]) -> Option<usize> {
     let is_open = |byte: u8| matches!(byte, b'{' | b'[');
-    // Nearly every body ends here, without a look at its strings.
+    // Fast path: almost all bodies have too few brackets to exceed the limit.
     if body.iter().map(|&b| usize::from(is_open(b))).sum::<usize>() <= DEPTH_MAX {
         return None;
     }

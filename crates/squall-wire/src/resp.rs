@@ -1,27 +1,27 @@
-//! RESP, the protocol of Redis: requests in, replies out, both versions.
+//! The Redis protocol (RESP2 and RESP3): parses requests and writes replies.
 
 use std::fmt;
 use std::ops::Range;
 
-/// A request has no more parts.
+/// Maximum number of parts in a request.
 pub const PARTS_MAX: usize = 1 << 20;
-/// No part is longer.
+/// Maximum size of one part.
 pub const BULK_BYTES_MAX: usize = 8 << 20;
-/// And a request has no more bytes in all.
+/// Maximum total size of a request.
 pub const REQUEST_BYTES_MAX: usize = 12 << 20;
-/// A request typed by hand fits into this.
+/// Maximum size of an inline request.
 const INLINE_BYTES_MAX: usize = 64 << 10;
 
-/// A request: where its parts lie in the bytes, and how many of these it takes.
+/// A parsed request, as ranges of the input buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The parts; none for an empty line.
+    /// The range of each part. An empty line has none.
     pub parts: Vec<Range<usize>>,
-    /// Its bytes.
+    /// Number of bytes consumed.
     pub used: usize,
 }
 
-/// Bytes that are no request. Nothing that follows can be understood.
+/// A protocol error. The rest of the stream cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RespError(String);
 
@@ -33,21 +33,21 @@ impl fmt::Display for RespError {
 
 impl std::error::Error for RespError {}
 
-/// How far a request has been read whose end has not come: what is there is not read again.
+/// The parser's progress through an incomplete request, which avoids parsing its start again.
 #[derive(Clone, Debug, Default)]
 pub struct Partial {
     parts: Vec<Range<usize>>,
-    /// Parts that are still to come; `None` before their number was read.
+    /// Number of parts remaining, or `None` until the count has been read.
     left: Option<usize>,
-    /// Where the next part begins.
+    /// The offset of the next part.
     at: usize,
 }
 
-/// The first request of some bytes; `None`: there is more to come. Then the same bytes come again,
-/// with more behind them, and the same `partial`.
+/// Parses the first request in `bytes`. Returns `None` if it is incomplete; call again with the
+/// same `partial` once more bytes have been appended.
 ///
 /// # Errors
-/// In the words of Redis.
+/// Fails on a malformed or oversized request, with Redis's wording where there is one.
 pub fn read_request(partial: &mut Partial, bytes: &[u8]) -> Result<Option<Request>, RespError> {
     if bytes.first() != Some(&b'*') {
         return read_inline(bytes);
@@ -76,7 +76,7 @@ pub fn read_request(partial: &mut Partial, bytes: &[u8]) -> Result<Option<Reques
     Ok(Some(Request { parts, used }))
 }
 
-/// The part that begins at `at`.
+/// Parses the part that starts at `at`.
 fn read_part(bytes: &[u8], at: usize) -> Result<Option<Range<usize>>, RespError> {
     match bytes.get(at) {
         None => return Ok(None),
@@ -92,16 +92,20 @@ fn read_part(bytes: &[u8], at: usize) -> Result<Option<Range<usize>>, RespError>
     let length =
         usize::try_from(length).map_err(|_| RespError("invalid bulk length".to_owned()))?;
     if length > BULK_BYTES_MAX {
-        return Err(RespError(format!("a value has at most {BULK_BYTES_MAX} bytes, not {length}")));
+        return Err(RespError(format!(
+            "a value of {length} bytes exceeds the limit of {BULK_BYTES_MAX}"
+        )));
     }
     let end = start + length;
     if end > REQUEST_BYTES_MAX {
-        return Err(RespError(format!("a request has at most {REQUEST_BYTES_MAX} bytes")));
+        return Err(RespError(format!(
+            "the request exceeds the limit of {REQUEST_BYTES_MAX} bytes"
+        )));
     }
     Ok((bytes.len() >= end + 2).then_some(start..end))
 }
 
-/// A line of words, as people type them.
+/// Parses an inline request: a line of words, as typed by hand.
 fn read_inline(bytes: &[u8]) -> Result<Option<Request>, RespError> {
     let Some(end) = bytes.iter().take(INLINE_BYTES_MAX).position(|&b| b == b'\n') else {
         return match bytes.len() {
@@ -122,7 +126,8 @@ fn read_inline(bytes: &[u8]) -> Result<Option<Request>, RespError> {
     Ok(Some(Request { parts, used: end + 1 }))
 }
 
-/// The word that begins at `at` in a line, and where it ends. A quoted one may have spaces in it.
+/// Parses the word at `at`, and returns its range and the offset after it. A quoted word may
+/// contain spaces.
 fn read_word(line: &[u8], at: usize) -> Result<(Range<usize>, usize), RespError> {
     let quote = Some(line[at]).filter(|byte| b"\"'".contains(byte));
     let start = at + usize::from(quote.is_some());
@@ -139,14 +144,16 @@ fn read_word(line: &[u8], at: usize) -> Result<(Range<usize>, usize), RespError>
         return Err(RespError("unbalanced quotes in request".to_owned()));
     }
     if quote.is_some() && word.contains(&b'\\') {
-        return Err(RespError("no escapes are known in a line: use a client".to_owned()));
+        return Err(RespError(
+            "inline requests do not support escapes: use a Redis client".to_owned(),
+        ));
     }
     Ok((start..end, end + usize::from(quote.is_some())))
 }
 
-/// A number that ends its line, and where the next line begins.
+/// Parses a number that ends a line, and returns it with the offset of the next line.
 fn read_number(bytes: &[u8], at: usize, wrong: &str) -> Result<Option<(i64, usize)>, RespError> {
-    /// The longest number, its sign and the end of its line.
+    /// Maximum length of a number, including its sign and line ending.
     const LINE_BYTES_MAX: usize = 24;
     let rest = &bytes[at.min(bytes.len())..];
     let Some(end) = rest.iter().take(LINE_BYTES_MAX).position(|&b| b == b'\n') else {
@@ -163,27 +170,27 @@ fn read_number(bytes: &[u8], at: usize, wrong: &str) -> Result<Option<(i64, usiz
 /// A reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply<'r> {
-    /// A short text, such as OK.
+    /// A simple string, such as OK.
     Simple(&'r str),
-    /// An error. Its first word is what clients match.
+    /// An error. Clients match on its first word.
     Error(&'r str),
-    /// A number.
+    /// An integer.
     Integer(i64),
-    /// Bytes.
+    /// A bulk string.
     Bulk(&'r [u8]),
-    /// Nothing: there is no such key.
+    /// The null reply, as for a missing key.
     Null,
-    /// So many replies follow and belong together.
+    /// The header of an array with this many elements.
     Array(usize),
-    /// So many pairs of replies follow.
+    /// The header of a map with this many pairs.
     Map(usize),
 }
 
-/// Appends a reply. `is_third`: the client has asked for version 3.
+/// Appends a reply, in RESP3 if `is_third` is set and otherwise in RESP2.
 pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
     let mut line = |kind: u8, text: &str| {
         out.push(kind);
-        // A line has one end.
+        // Replace line breaks, which would end the reply early.
         out.extend(text.bytes().map(|b| if b == b'\r' || b == b'\n' { b' ' } else { b }));
         out.extend_from_slice(b"\r\n");
     };

@@ -1,8 +1,9 @@
-//! Messages as lines, without optional white space: the common Go library dies on long lines.
+//! Writes messages as lines. Optional whitespace is omitted, because the widely used Go library
+//! fails on long lines.
 
 use std::io::Write;
 
-/// Appends the line of a message to a node. `body` is JSON, and is written as it is.
+/// Appends a message to a node as one line. `body` must be JSON, and is copied verbatim.
 pub fn write_line(out: &mut Vec<u8>, id: u64, src: &str, dest: &str, body: &[u8]) {
     out.extend_from_slice(b"{\"id\":");
     push_number(out, id);
@@ -10,7 +11,7 @@ pub fn write_line(out: &mut Vec<u8>, id: u64, src: &str, dest: &str, body: &[u8]
     envelope(out, src, dest, body);
 }
 
-/// Appends the line of a message from a node, which has no `id`.
+/// Appends a message from a node as one line. Such messages have no `id`.
 pub fn write_node_line(out: &mut Vec<u8>, src: &str, dest: &str, body: &[u8]) {
     out.push(b'{');
     envelope(out, src, dest, body);
@@ -35,10 +36,10 @@ pub(crate) fn push_text(out: &mut Vec<u8>, text: &str) {
         out.push(b'"');
         return;
     }
-    serde_json::to_writer(out, text).expect("a string is JSON, and memory takes it");
+    serde_json::to_writer(out, text).expect("writing a string to a Vec cannot fail");
 }
 
 /// Appends a number.
 pub(crate) fn push_number(out: &mut Vec<u8>, number: u64) {
-    write!(out, "{number}").expect("memory takes it");
+    write!(out, "{number}").expect("writing to a Vec cannot fail");
 }

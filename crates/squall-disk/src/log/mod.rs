@@ -1,9 +1,9 @@
 //! Logs: numbered records, appended to a chain of segments.
 //!
-//! Nothing that may be durable is ever overwritten: truncation and compaction are records too.
-//! A new life goes on behind the last whole record; if anything but zeros lies there, it begins
-//! a new segment, whose header says how much of the former one counts. So the bytes of a tail
-//! that was cut can never be taken for records again.
+//! Data that may be durable is never overwritten: truncation and compaction are records too. After
+//! a restart, writing continues after the last intact record. If anything but zeros follows that
+//! record, a new segment is started, and its header records the valid length of the previous one. A
+//! discarded tail can therefore never be mistaken for records.
 
 mod record;
 mod recover;
@@ -18,27 +18,27 @@ use self::segment::State;
 use crate::device::{Device, FileId, read_full};
 use crate::store::{PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Synced};
 
-/// A log, as the store knows it.
+/// The in-memory state of a log.
 ///
 /// - `chain` is in ascending order of epochs; each segment continues the one before it.
-/// - `entries` holds the places of `state.first .. state.next`.
+/// - `entries` holds the locations of `state.first .. state.next`.
 /// - Records are written at `end` of the last segment, or, if it is sealed, to a new one.
 #[derive(Clone, Debug)]
 pub(crate) struct Log {
     name: String,
     group: u32,
-    /// Whether what is read is taken for what was written, whatever its checksums say.
+    /// Whether checksums are ignored when reading.
     trusts: bool,
     state: State,
     entries: VecDeque<Entry>,
     chain: Vec<Segment>,
     end: u64,
     is_sealed: bool,
-    /// The highest epoch ever seen, those of segments that are not part of the chain included.
+    /// The highest epoch seen, including segments outside the chain.
     epoch_max: u32,
-    /// Segments that no longer count. They go when the log is written next.
+    /// Segments outside the chain. The next write to the log removes them.
     orphans: Vec<u32>,
-    /// Segments that may go once the record of this sequence number is durable.
+    /// Segments that can be removed once the record with the given sequence number is durable.
     outdated: Vec<(u64, FileId)>,
 }
 
@@ -48,7 +48,7 @@ struct Segment {
     file: FileId,
 }
 
-/// Where an entry is. Epoch 0: in a segment that is gone.
+/// The location of an entry. Epoch 0 means that its segment is missing.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     epoch: u32,
@@ -57,10 +57,10 @@ struct Entry {
 }
 
 impl Log {
-    /// The file ending of segments.
+    /// The file name suffix of segments.
     pub(crate) const SUFFIX: &'static str = ".log";
 
-    /// The same, if it has the record of this sequence number, which was durable.
+    /// Checks that the log contains the record `sequence`, which is known to have been durable.
     pub(crate) fn reaching(self, sequence: u64) -> Result<Self, DiskError> {
         if self.state.sequence <= sequence {
             return Err(self.damaged(self.state.next));
@@ -72,7 +72,7 @@ impl Log {
         Bounds { first: self.state.first, next: self.state.next }
     }
 
-    /// Appends an entry and says its index.
+    /// Appends an entry and returns its index.
     pub(crate) fn append<D: Device>(
         &mut self,
         device: &mut D,
@@ -90,7 +90,7 @@ impl Log {
         Ok(index)
     }
 
-    /// Removes the entries from `index` on.
+    /// Removes the entry at `index` and all later ones.
     pub(crate) fn truncate_from<D: Device>(
         &mut self,
         device: &mut D,
@@ -107,8 +107,8 @@ impl Log {
         Ok(())
     }
 
-    /// Forgets the entries up to `index`, which may lie beyond the last one: the next entry then
-    /// comes after it.
+    /// Discards the entries up to `index`. If `index` is past the last entry, the log continues at
+    /// `index + 1`.
     pub(crate) fn compact<D: Device>(
         &mut self,
         device: &mut D,
@@ -128,7 +128,7 @@ impl Log {
         Ok(())
     }
 
-    /// Hands out entries; see [`squall_node::Disk::read`].
+    /// Passes entries to `sink`; see [`squall_node::Disk::read`].
     pub(crate) fn read<D: Device>(
         &self,
         device: &mut D,
@@ -156,7 +156,8 @@ impl Log {
         Ok(at)
     }
 
-    /// Entries from `at` on that lie together and fit: the index after them, and their bytes.
+    /// Finds the run of entries from `at` that share a segment and fit in `budget`. Returns the
+    /// index after the run, and its size in bytes.
     fn run(&self, at: u64, upto: u64, budget: usize) -> (u64, usize) {
         let start = self.entry(at);
         let (mut end, mut span) = (at + 1, size_of(start));
@@ -191,7 +192,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a record behind the last one, in a new segment if need be.
+    /// Appends a record, starting a new segment if necessary.
     fn write<D: Device>(
         &mut self,
         device: &mut D,
@@ -255,7 +256,7 @@ impl Log {
     }
 
     fn entry(&self, index: u64) -> Entry {
-        let at = usize::try_from(index - self.state.first).expect("an index of the log");
+        let at = usize::try_from(index - self.state.first).expect("the index is within the log");
         self.entries[at]
     }
 

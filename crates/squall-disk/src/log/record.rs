@@ -1,21 +1,22 @@
 //! One record: `len u32 · crc32c u32 · epoch u32 · group u32 · kind u8 · flags u8 · index u64 ·
 //! term u64 · durable-up-to u64 · header-crc u32 · payload · pad to 8`, little endian.
 //!
-//! The header has its own checksum, so that a damaged payload still tells what is lost.
+//! The header has its own checksum, so that a record with a damaged payload can still be
+//! identified.
 
-/// Bytes before the payload.
+/// Size of the record header.
 pub(super) const HEADER_BYTES: usize = 46;
-/// Records begin at multiples of this.
+/// Alignment of records in a segment.
 pub(super) const ALIGN: usize = 8;
 
-/// What a record says to the log.
+/// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum What {
-    /// A record of the node.
+    /// An entry appended by the node.
     Entry,
-    /// All records from `index` on are removed.
+    /// Removes the entry at `index` and all later ones.
     TruncateFrom,
-    /// All records up to `index` are forgotten.
+    /// Discards all entries up to `index`.
     CompactTo,
 }
 
@@ -28,7 +29,8 @@ pub(super) struct Header {
     pub(super) what: What,
     pub(super) index: u64,
     pub(super) term: u64,
-    /// The last record of this log that was known to be durable, by its sequence number.
+    /// The sequence number of the last record that was known to be durable when this one was
+    /// written.
     pub(super) durable: u64,
 }
 
@@ -36,13 +38,13 @@ pub(super) struct Header {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Parsed<'b> {
     pub(super) header: Header,
-    /// `None`: damaged.
+    /// The payload, or `None` if it is damaged.
     pub(super) payload: Option<&'b [u8]>,
-    /// Bytes of the whole record.
+    /// Total size of the record.
     pub(super) size: usize,
 }
 
-/// Bytes of a record with a payload of this length.
+/// Returns the size of a record with a payload of this length.
 pub(super) const fn size_of(payload: usize) -> usize {
     (HEADER_BYTES + payload).next_multiple_of(ALIGN)
 }
@@ -72,8 +74,8 @@ pub(super) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
     out.resize(out.len() + size_of(payload.len()) - HEADER_BYTES - payload.len(), 0);
 }
 
-/// The record at the beginning of `bytes`, if its header is whole and of this epoch and group. Who
-/// trusts takes anything for whole that has these two numbers.
+/// Parses the record at the start of `bytes`, if its header is intact and matches `epoch` and
+/// `group`. Checksums are ignored if `trusts` is set.
 pub(super) fn parse(bytes: &[u8], epoch: u32, group: u32, trusts: bool) -> Option<Parsed<'_>> {
     let head = bytes.first_chunk::<HEADER_BYTES>()?;
     let word = |at: usize| head[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
@@ -97,7 +99,7 @@ pub(super) fn parse(bytes: &[u8], epoch: u32, group: u32, trusts: bool) -> Optio
     Some(Parsed { header, payload, size: size_of(length) })
 }
 
-/// Covers everything in the header but the two checksums.
+/// Returns the checksum of the header, excluding its two checksum fields.
 fn header_checksum(header: &[u8; HEADER_BYTES]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&header[0..4]), &header[8..42])
 }

@@ -1,4 +1,4 @@
-//! How a log is found again: follow the chain, replay it, cut what was never durable.
+//! Log recovery: follows the chain of segments, replays it, and discards any torn tail.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,7 +20,7 @@ struct Piece {
 }
 
 impl Log {
-    /// Reads a log. Records that may be missing on the disk are written again.
+    /// Loads a log, and rewrites the records that may not have reached the disk.
     pub(crate) fn load<D: Device>(
         device: &mut D,
         name: &str,
@@ -40,7 +40,7 @@ impl Log {
         let epoch_max = found.last_key_value().map_or(0, |(&epoch, _)| epoch);
         let empty = Self { trusts, ..Self::empty(name, group, epoch_max) };
         let mut log = empty.clone();
-        // A segment that continues one that was lost with it is no part of the log.
+        // A segment is not part of the log if the segment that it continues was lost.
         for last in found.values().rev().filter_map(|piece| piece.header) {
             let mut candidate = empty.clone();
             candidate.replay(&found, &chain(&found, last));
@@ -55,7 +55,7 @@ impl Log {
         }
         let is_kept = |epoch: u32| log.chain.iter().any(|segment| segment.epoch == epoch);
         log.orphans = found.keys().copied().filter(|&epoch| !is_kept(epoch)).collect();
-        // What is written next must outrank them.
+        // The next write must go to a segment with a higher epoch than any orphan.
         log.is_sealed |= !log.orphans.is_empty();
         log.state.durable = if trust.is_settled { log.state.sequence - 1 } else { 0 };
         Ok(log)
@@ -103,7 +103,7 @@ impl Log {
         }
     }
 
-    /// The state at the beginning of the oldest segment; what came before it was compacted.
+    /// Initializes the state from the oldest segment's header. Earlier segments were compacted.
     fn begin(&mut self, header: Header) {
         self.state = header.state;
         let missing = Entry { epoch: 0, size: 0, offset: 0 };
@@ -111,7 +111,7 @@ impl Log {
         self.entries.extend(std::iter::repeat_n(missing, usize::try_from(count).unwrap_or(0)));
     }
 
-    /// Takes in whole records that continue the log; says where they end.
+    /// Replays the intact records that continue the log, and returns the offset where they end.
     fn replay_segment(&mut self, epoch: u32, bytes: &[u8]) -> usize {
         let mut at = segment::HEADER_BYTES;
         let (group, trusts) = (self.group, self.trusts);
@@ -130,7 +130,7 @@ impl Log {
             }
             match header.what {
                 What::Entry => {
-                    let size = u32::try_from(parsed.size).expect("its length is a u32");
+                    let size = u32::try_from(parsed.size).expect("a record's length fits in a u32");
                     self.entries.push_back(Entry { epoch, size, offset: at as u64 });
                     self.state.next += 1;
                 }
@@ -143,9 +143,9 @@ impl Log {
         at
     }
 
-    /// Tells a torn tail, which nobody has ever been told of, from damage: any mark that is left
-    /// and claims durability of a record that is not, is the difference. Gives the sequence number
-    /// of the last record that was durable for certain.
+    /// Distinguishes an unacknowledged torn tail from corruption: the log is corrupt if any
+    /// surviving header claims that a missing record was durable. Returns the sequence number of
+    /// the last record known to be durable.
     fn judge(&self, found: &Found) -> Result<u64, DiskError> {
         let claimed = found.iter().map(|(&epoch, piece)| claims(piece, epoch, self.group)).max();
         let claimed = claimed.unwrap_or(0);
@@ -155,8 +155,9 @@ impl Log {
         Ok(claimed)
     }
 
-    /// Writes the records behind sequence number `durable` again, in their places: the same bytes
-    /// can tear nothing. A segment that has no older ones may have lost its name, too.
+    /// Rewrites the records after sequence number `durable` in place. The bytes are identical, so a
+    /// torn write is harmless. A segment with no older records also has its directory entry
+    /// rewritten.
     fn rewrite<D: Device>(
         &self,
         device: &mut D,
@@ -184,11 +185,11 @@ impl Log {
         Ok(())
     }
 
-    /// Where the record of this sequence number ends, in the segment with this header.
+    /// Returns the offset at which the record `sequence` ends in the given segment.
     fn end_of(&self, bytes: &[u8], header: &Header, sequence: u64) -> usize {
         let mut at = segment::HEADER_BYTES;
         for _ in header.state.sequence..=sequence {
-            // These records were read a moment ago: they are whole.
+            // These records were just verified, so their checksums can be skipped.
             let record = bytes.get(at..);
             let record = record.and_then(|it| record::parse(it, header.epoch, self.group, true));
             let Some(record) = record else { break };
@@ -198,7 +199,7 @@ impl Log {
     }
 }
 
-/// A segment and those that it continues, oldest first.
+/// Returns a segment and its predecessors, oldest first.
 fn chain(found: &Found, last: Header) -> Vec<(u32, Header)> {
     let header = |epoch: u32| found.get(&epoch).and_then(|piece| piece.header);
     let mut chain: Vec<_> = std::iter::successors(Some(last), |it| {
@@ -210,8 +211,8 @@ fn chain(found: &Found, last: Header) -> Vec<(u32, Header)> {
     chain
 }
 
-/// The highest sequence number that anything in a segment claims to be durable. A claim is true
-/// for ever, even in a tail that was cut: what is durable is never cut.
+/// Returns the highest sequence number that any header in a segment claims to be durable. Claims in
+/// a discarded tail count too, since durable records are never discarded.
 fn claims(piece: &Piece, epoch: u32, group: u32) -> u64 {
     let mut claimed = piece.header.map_or(0, |header| header.state.durable);
     let mut at = segment::HEADER_BYTES;

@@ -4,7 +4,7 @@ use squall_node::DiskError;
 
 use crate::device::{Device, FileId, read_full};
 
-/// Bytes before the first record.
+/// Size of the segment header.
 pub(super) const HEADER_BYTES: usize = 72;
 const MAGIC: [u8; 8] = *b"squallog";
 const VERSION: u32 = 1;
@@ -13,26 +13,26 @@ const VERSION: u32 = 1;
 /// first u64 · next u64 · sequence u64 · durable-up-to u64 · crc32c u32`, padded to 72 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
-    /// Number of this segment; those of later segments are higher.
+    /// The segment's number. Later segments have higher numbers.
     pub(super) epoch: u32,
-    /// Checksum of the name of the log, so that a segment of another one is not ours.
+    /// The checksum of the log's name, which identifies segments of other logs.
     pub(super) group: u32,
-    /// The segment that this one continues, and how much of it is part of the log; 0 for none.
+    /// The epoch of the previous segment (0 for none), and its valid length.
     pub(super) previous: u32,
     pub(super) previous_end: u64,
     /// The state of the log at the beginning of this segment.
     pub(super) state: State,
 }
 
-/// Where a log is.
+/// The counters of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct State {
     /// Index of the first entry.
     pub(super) first: u64,
     /// Index of the next entry.
     pub(super) next: u64,
-    /// Sequence number of the next record, entry or not. They are never given twice, except for
-    /// those of records that were lost before they were durable.
+    /// Sequence number of the next record of any type. A number is reused only if its record was
+    /// lost before it became durable.
     pub(super) sequence: u64,
     /// Sequence number of the last record that is known to be durable.
     pub(super) durable: u64,
@@ -54,8 +54,8 @@ impl Header {
         out.resize(start + HEADER_BYTES, 0);
     }
 
-    /// The header of a file; `None` if it was never written. It fits into what a loss of power
-    /// keeps or loses whole, so anything else is damage, or somebody else's file.
+    /// Decodes a segment header, or returns `None` if it was never written. A header cannot be
+    /// torn, so an invalid one means corruption or a foreign file.
     pub(super) fn decode(bytes: &[u8], epoch: u32, group: u32) -> Result<Option<Self>, String> {
         let Some(bytes) = bytes.first_chunk::<HEADER_BYTES>() else { return Ok(None) };
         if bytes.iter().all(|&byte| byte == 0) {
@@ -64,14 +64,16 @@ impl Header {
         let word = |at: usize| bytes[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
         let long = |at: usize| bytes[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
         if bytes[..8] != MAGIC {
-            return Err("is no log of squall's, or its header is damaged".to_owned());
+            return Err("is not a squall log, or its header is damaged".to_owned());
         }
         if word(64) != crc32c::crc32c(&bytes[..64]) {
             return Err("has a damaged header".to_owned());
         }
         if word(8) != VERSION {
             let version = word(8);
-            return Err(format!("has format {version}; this program knows {VERSION}"));
+            return Err(format!(
+                "has format version {version}, but this program supports only version {VERSION}"
+            ));
         }
         if (word(12), word(16)) != (epoch, group) {
             return Err("belongs to another log, or was renamed".to_owned());
@@ -82,18 +84,18 @@ impl Header {
     }
 }
 
-/// The file of a segment.
+/// Returns the file name of a segment.
 pub(super) fn file_name(log: &str, epoch: u32) -> String {
     format!("{log}.{epoch:08x}{}", super::Log::SUFFIX)
 }
 
-/// The epoch of a file, if it is a segment of this log.
+/// Returns the epoch of a file, if it is a segment of `log`.
 pub(super) fn epoch_of(file_name: &str, log: &str) -> Option<u32> {
     let epoch = file_name.strip_prefix(log)?.strip_prefix('.')?.strip_suffix(super::Log::SUFFIX)?;
     u32::from_str_radix(epoch, 16).ok().filter(|&epoch| epoch > 0)
 }
 
-/// The whole content of a file.
+/// Reads an entire file.
 pub(super) fn read_whole<D: Device>(device: &mut D, file: FileId) -> Result<Vec<u8>, DiskError> {
     let length = device.len(file)?;
     let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];

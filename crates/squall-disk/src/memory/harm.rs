@@ -1,4 +1,4 @@
-//! What can be wrong with a disk while power stays on.
+//! Simulated disk faults other than power loss.
 
 use std::collections::BTreeMap;
 
@@ -7,36 +7,37 @@ use squall_node::{DiskError, draw_key, word};
 use super::MemoryDevice;
 use crate::device::{FileId, SECTOR_BYTES};
 
-/// Something that is wrong with a disk until [`MemoryDevice::heal`].
+/// A disk fault that lasts until [`MemoryDevice::heal`].
 ///
-/// The last four are damage to bytes that were durable. It lies over the good bytes: healing shows
-/// them again, and so does writing the sector anew.
+/// The last four variants corrupt durable data. The corruption only overlays the original bytes, so
+/// healing or rewriting the sector removes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Harm {
     /// Every read fails.
     FailingReads,
-    /// Every write fails, and has done nothing.
+    /// Every write fails without any effect.
     FailingWrites,
-    /// Every sync fails. What it covered can be read until the process ends, and then is gone.
+    /// Every sync fails. The data that it covered stays readable until the process exits, and is
+    /// then lost.
     FailingSyncs,
-    /// Files can grow by this many bytes together.
+    /// Files can grow by at most this many bytes in total.
     Full(u64),
-    /// A read gives a part of what was asked for.
+    /// Reads return fewer bytes than requested.
     ShortReads,
-    /// A sync says that it has succeeded, and has done nothing.
+    /// Syncs report success but have no effect.
     LyingSyncs,
     /// A sector cannot be read.
     Unreadable,
-    /// A bit of a sector has flipped.
+    /// One bit in a sector is flipped.
     Rotten,
-    /// A write has gone to another sector of its file; the right one has its former content.
+    /// A write went to the wrong sector of its file, and the intended sector was left unwritten.
     Misdirected,
-    /// The first sector of a file is as it was before it was first written.
+    /// The first sector of a file reads as if it had never been written.
     Headless,
 }
 
 impl Harm {
-    /// Whether it is damage to bytes that were durable.
+    /// Returns whether this fault corrupts durable data.
     #[must_use]
     pub const fn is_damage(self) -> bool {
         matches!(self, Self::Unreadable | Self::Rotten | Self::Misdirected | Self::Headless)
@@ -44,10 +45,10 @@ impl Harm {
 }
 
 const DOMAIN_HARM: u64 = 0x6861_726d_0000_0001;
-/// A short read gives at most so many bytes.
+/// Maximum length of a short read.
 const SHORT_BYTES_MAX: usize = 100;
 
-/// What is wrong with a device.
+/// The active faults of a device.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ills {
     reads_fail: bool,
@@ -55,11 +56,12 @@ pub(super) struct Ills {
     syncs_fail: bool,
     syncs_lie: bool,
     reads_are_short: bool,
-    /// Files can grow no further than to this sum.
+    /// The limit on the total size of all files.
     pub(super) capacity: Option<u64>,
-    /// A sync has failed in this life. The next one may succeed, and proves nothing.
+    /// Whether a sync has failed in this incarnation. A later successful sync does not restore the
+    /// lost data.
     pub(super) has_failed: bool,
-    /// What lies over the good bytes of a sector.
+    /// The corruption that overlays each damaged sector.
     damage: BTreeMap<(FileId, u64), Damage>,
 }
 
@@ -69,12 +71,12 @@ enum Damage {
     Shows(Box<[u8]>),
 }
 
-/// What a sync that did not fail has done.
+/// The effect of a sync that reported success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Synced {
-    /// What it should.
+    /// The changes are durable.
     All,
-    /// Nothing.
+    /// The sync had no effect.
     Not,
 }
 
@@ -83,7 +85,7 @@ fn failed(what: &str) -> DiskError {
 }
 
 impl Ills {
-    /// The part of a buffer that a read fills at most.
+    /// Returns the part of a buffer that a read may fill.
     #[inline]
     pub(super) fn shorten<'b>(&self, into: &'b mut [u8]) -> Result<&'b mut [u8], DiskError> {
         if self.reads_fail {
@@ -94,7 +96,7 @@ impl Ills {
         Ok(&mut into[..most])
     }
 
-    /// Lays damage over bytes that were read.
+    /// Applies any corruption to bytes that were read.
     #[inline]
     pub(super) fn spoil(
         &self,
@@ -117,14 +119,16 @@ impl Ills {
             let start = sector * SECTOR_BYTES;
             for (at, byte) in (start..).zip(shown.iter()) {
                 if (offset..end).contains(&at) {
-                    bytes[usize::try_from(at - offset).expect("within the buffer")] = *byte;
+                    bytes[usize::try_from(at - offset).expect("the offset is within the buffer")] =
+                        *byte;
                 }
             }
         }
         Ok(())
     }
 
-    /// A write comes: what it covers is whole again.
+    /// Fails a write if writes are failing, and otherwise clears the corruption in the sectors it
+    /// covers.
     #[inline]
     pub(super) fn write(
         &mut self,
@@ -155,8 +159,8 @@ impl Ills {
 }
 
 impl MemoryDevice {
-    /// Something goes wrong with the disk, and stays so until [`MemoryDevice::heal`]. The key
-    /// decides where damage strikes. Says whether there was anything to strike.
+    /// Injects a fault that lasts until [`MemoryDevice::heal`]. `key` selects the location of any
+    /// corruption. Returns `false` if there was no data to corrupt.
     pub fn harm(&mut self, harm: Harm, key: u64) -> bool {
         let ills = &mut self.ills;
         match harm {
@@ -173,12 +177,13 @@ impl MemoryDevice {
         true
     }
 
-    /// The disk is well again. What a failed sync has lost stays lost.
+    /// Ends all faults. Data lost by a failed sync stays lost.
     pub fn heal(&mut self) {
         self.ills = Ills { has_failed: self.ills.has_failed, ..Ills::default() };
     }
 
-    /// Damages a sector that holds durable bytes. Where depends on the key and on the disk.
+    /// Corrupts a sector that holds durable data. The choice of sector depends on `key` and the
+    /// disk's contents.
     fn damage_sector(&mut self, harm: Harm, key: u64) -> bool {
         let mut sectors = Vec::new();
         for &file in self.durable_names.values() {
@@ -189,13 +194,13 @@ impl MemoryDevice {
         }
         let draw = |lane: u64| word(draw_key(key, DOMAIN_HARM, 0, 0), 0, lane);
         let Some(at) = draw(0).checked_rem(sectors.len() as u64) else { return false };
-        let (file, sector) = sectors[usize::try_from(at).expect("an index")];
+        let (file, sector) = sectors[usize::try_from(at).expect("the index fits in a usize")];
         let mut shown = self.sector(file, sector);
         let damage = match harm {
             Harm::Unreadable => Damage::Unreadable,
             Harm::Headless => Damage::Shows(vec![0; shown.len()].into()),
             Harm::Misdirected => {
-                // What should have come here is elsewhere, if there is an elsewhere.
+                // Move the sector's data to the next sector, if the file has more than one.
                 let length = self.files[file.index()].durable.len() as u64;
                 let other = (sector + 1) % length.div_ceil(SECTOR_BYTES);
                 if other != sector {
@@ -207,7 +212,8 @@ impl MemoryDevice {
             }
             _ => {
                 let bit = draw(1) % (shown.len() as u64 * 8);
-                shown[usize::try_from(bit / 8).expect("an index")] ^= 1 << (bit % 8);
+                shown[usize::try_from(bit / 8).expect("the index fits in a usize")] ^=
+                    1 << (bit % 8);
                 Damage::Shows(shown.into())
             }
         };
@@ -215,15 +221,15 @@ impl MemoryDevice {
         true
     }
 
-    /// The durable bytes of a sector.
+    /// Returns the durable contents of a sector.
     fn sector(&self, file: FileId, sector: u64) -> Vec<u8> {
-        let start = usize::try_from(sector * SECTOR_BYTES).expect("a file that fits into memory");
+        let start = usize::try_from(sector * SECTOR_BYTES).expect("the file fits in memory");
         let durable = &self.files[file.index()].durable;
         let size = usize::try_from(SECTOR_BYTES).expect("4096");
         durable[start..durable.len().min(start + size)].to_vec()
     }
 
-    /// A copy of the disk as a loss of power would leave it at worst: nothing that is not durable.
+    /// Returns a copy of the disk with only its durable data, as after a worst-case power loss.
     #[must_use]
     pub(crate) fn durable_only(&self) -> Self {
         let mut copy = self.clone();

@@ -1,19 +1,19 @@
-//! What a loss of power leaves of changes that no sync has covered.
+//! Selects the unsynced changes that survive a power loss.
 
 use squall_node::{draw_key, hash_text, word};
 
 use super::{Change, Image, Kind, MemoryDevice};
 
-/// Sectors are written whole or up to a multiple of this.
+/// A torn write ends at a multiple of this size.
 const TEAR_BYTES: u64 = 512;
 const DOMAIN_CRASH: u64 = 0x6372_6173_685f_6469;
-/// Lanes of the draws of one file; the first three belong to each of its changes.
+/// Lanes of a file's random draws. The first three are drawn once per change.
 const LANE_KEPT: u64 = 0;
 const LANE_TORN: u64 = 1;
 const LANE_TEAR: u64 = 2;
 const LANE_RATE: u64 = 3;
 
-/// Which pending changes a loss of power keeps.
+/// The pending changes that survive a power loss.
 pub(super) struct Kept {
     files: Vec<FileDraws>,
     ordinals: Vec<(bool, u64)>,
@@ -23,7 +23,7 @@ pub(super) struct Kept {
 struct FileDraws {
     key: u64,
     count: u64,
-    /// Of 4: how many changes to this file are kept, on average.
+    /// The probability, in quarters, that a change to this file survives.
     rate: u64,
     last_kept: Option<usize>,
 }
@@ -48,7 +48,7 @@ impl Kept {
         self.next += 1;
     }
 
-    /// The part of a change that is kept.
+    /// Returns the part of a change that survives, if any.
     pub(super) fn outcome(&self, at: usize, change: &Change) -> Option<Change> {
         let (is_kept, ordinal) = self.ordinals[at];
         if !is_kept {
@@ -63,7 +63,7 @@ impl Kept {
             return Some(*change);
         }
         let tear = (first + word(file.key, ordinal, LANE_TEAR) % bounds) * TEAR_BYTES;
-        let length = usize::try_from(tear - offset).expect("less than the write");
+        let length = usize::try_from(tear - offset).expect("the tear is within the write");
         Some(Change { kind: Kind::Write { offset, start, length }, ..*change })
     }
 }

@@ -1,4 +1,4 @@
-//! A disk in memory that knows what a loss of power would leave of it.
+//! An in-memory disk that can simulate power loss.
 
 mod harm;
 mod loss;
@@ -12,29 +12,29 @@ use self::harm::Ills;
 use self::loss::Kept;
 use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 
-/// A disk in memory: a durable image, and the ordered list of what was written since.
+/// An in-memory disk: a durable image, and the ordered list of changes made since.
 ///
-/// - `pending` holds the changes that no finished sync has covered, in the order of issue;
-///   `issued` counts all changes ever, so `issued - pending.len()` of them are applied.
+/// - `pending` holds the changes that no finished sync has covered, in order. `issued` counts all
+///   changes ever made, so `issued - pending.len()` of them are applied.
 /// - `used` is the sum of the visible lengths of the files that have a name.
-/// - What a failed sync has covered is visible and no longer pending. It goes with the next life,
-///   or, if `caches_lost`, with the next loss of power.
+/// - Changes covered by a failed sync are visible but no longer pending. They are lost at the next
+///   restart or, if `caches_lost` is set, at the next power loss.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDevice {
     files: Vec<Image>,
     names: BTreeMap<String, FileId>,
     durable_names: BTreeMap<String, FileId>,
     pending: Vec<Change>,
-    /// The bytes of pending writes, one behind the other.
+    /// The concatenated bytes of the pending writes.
     bytes: Vec<u8>,
     issued: u64,
     used: u64,
     capacity: Option<u64>,
-    /// What is wrong with it at the moment.
+    /// The active faults.
     ills: Ills,
     /// See [`MemoryDevice::cache_lost`].
     caches_lost: bool,
-    /// A life has begun on it and no sync has succeeded since.
+    /// Whether the process has restarted and no sync has succeeded since.
     is_inherited: bool,
 }
 
@@ -55,7 +55,7 @@ struct Change {
 enum Kind {
     Create,
     Remove,
-    /// `length` bytes of the arena from `start` on. Never crosses a sector bound.
+    /// A write of `length` bytes from `start` in the arena. It never crosses a sector boundary.
     Write {
         offset: u64,
         start: usize,
@@ -64,25 +64,25 @@ enum Kind {
 }
 
 impl MemoryDevice {
-    /// An empty disk without a limit.
+    /// Creates an empty disk of unlimited size.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// An empty disk of this many bytes.
+    /// Creates an empty disk with a capacity of `bytes`.
     #[must_use]
     pub fn with_capacity(bytes: u64) -> Self {
         Self { capacity: Some(bytes), ..Self::default() }
     }
 
-    /// From now on later lives still read what a failed sync has lost, until the machine loses
-    /// power: this is what the page cache of Linux does.
+    /// Keeps data lost by a failed sync readable across restarts until the next power loss, as the
+    /// Linux page cache does.
     pub fn cache_lost(&mut self) {
         self.caches_lost = true;
     }
 
-    /// Forgets what a failed sync has covered: the machine's cache took it for written.
+    /// Drops the changes that a failed sync covered, which the cache had treated as written.
     fn forget_unsynced(&mut self) {
         if self.caches_lost || !std::mem::take(&mut self.ills.has_failed) {
             return;
@@ -104,9 +104,9 @@ impl MemoryDevice {
         self.count_used();
     }
 
-    /// The machine loses power: of the changes to each file that no finished sync has covered, a
-    /// random subset is kept, and the last kept write may stop at a multiple of 512 bytes. The
-    /// draws are keyed, so the same key on the same disk leaves the same bytes.
+    /// Simulates a power loss. A random subset of each file's unsynced changes survives, and the
+    /// last surviving write may be torn at a multiple of 512 bytes. The result depends only on
+    /// `key` and the disk's contents.
     pub fn power_loss(&mut self, key: u64) {
         let pending = std::mem::take(&mut self.pending);
         let arena = std::mem::take(&mut self.bytes);
@@ -139,20 +139,20 @@ impl MemoryDevice {
         self.files[file.index()].visible.len() as u64
     }
 
-    /// Bytes of all files.
+    /// Returns the total size of all files.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
         self.used
     }
 
-    /// Bytes that wait for a sync.
+    /// Returns the number of unsynced bytes.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Overwrites durable bytes behind the back of whoever owns the file, as rot does. Nothing
-    /// happens to a file that does not exist.
+    /// Silently overwrites durable bytes, to simulate bit rot. Does nothing if the file does not
+    /// exist.
     pub fn damage(&mut self, name: &str, offset: usize, bytes: &[u8]) {
         let Some(&file) = self.names.get(name) else { return };
         let image = &mut self.files[file.index()];
@@ -271,7 +271,7 @@ impl Device for MemoryDevice {
         let mut at = offset;
         while at < end {
             let stop = end.min((at / SECTOR_BYTES + 1) * SECTOR_BYTES);
-            let length = usize::try_from(stop - at).expect("at most a sector");
+            let length = usize::try_from(stop - at).expect("the length is at most one sector");
             self.issue(file, Kind::Write { offset: at, start, length });
             (at, start) = (stop, start + length);
         }
@@ -294,7 +294,7 @@ impl Device for MemoryDevice {
         let arena = std::mem::take(&mut self.bytes);
         let mut pending = std::mem::take(&mut self.pending);
         for change in pending.drain(..covered) {
-            // After a failed sync they count as written, and are not.
+            // After a failed sync, the changes are no longer pending but are not durable either.
             if outcome.is_ok() {
                 self.apply(change, &arena);
             }
@@ -320,9 +320,9 @@ impl Device for MemoryDevice {
     }
 }
 
-/// Writes into an image that grows with zeros.
+/// Writes `bytes` into an image, extending it with zeros if necessary.
 fn put(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
-    let offset = usize::try_from(offset).expect("a file that fits into memory");
+    let offset = usize::try_from(offset).expect("the file fits in memory");
     if offset == image.len() {
         image.extend_from_slice(bytes);
         return;

@@ -1,4 +1,4 @@
-//! Requests about everything: several groups answer them.
+//! Scatter-gather for requests that concern all keys.
 
 use alloc::vec::Vec;
 
@@ -8,12 +8,12 @@ use super::{Groups, Message, Spread, read};
 use crate::message::Message as Word;
 use crate::service::Ask;
 
-/// A request that several groups answer.
+/// A request that was sent to several groups, with their responses so far.
 pub(super) struct Gathering<M> {
     from: Sender,
     request: M,
     changes: bool,
-    /// How many have not answered.
+    /// Number of responses still outstanding.
     missing: usize,
     answers: Vec<M>,
     refusal: Option<Refusal>,
@@ -28,7 +28,7 @@ impl<M: Clone> Clone for Gathering<M> {
 }
 
 impl<S: Spread> Groups<S> {
-    /// A client wants to change all groups, or to read those that this member leads.
+    /// Sends a write to all groups, or a read to the groups that this member leads.
     pub(super) fn ask_all(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message) {
         let me = ctx.me();
         let changes = !matches!(S::ask(&request), Ok(Ask::Read(_)));
@@ -42,7 +42,7 @@ impl<S: Spread> Groups<S> {
             match kept.node().leader() {
                 Some((_, leader)) if leader == me => groups.push(*group),
                 Some(_) => {}
-                // Nobody would answer for it.
+                // No member would include this group's keys in its response.
                 None => {
                     let text = "some keys have no leader: try again";
                     return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, text);
@@ -68,7 +68,7 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Hears what groups have answered to this member itself.
+    /// Collects the responses of local groups to this member's own requests.
     pub(super) fn gather(&mut self, ctx: &mut Ctx<'_, Self>) {
         let answers = self.kept.values_mut().flat_map(Nested::take_answers);
         for Outgoing { in_reply_to, name, form, body, .. } in answers.collect::<Vec<_>>() {
@@ -77,7 +77,7 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Answers a client, or this member itself if it gathers answers.
+    /// Responds to a client, or records the response if this member sent the request itself.
     pub(super) fn answer(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -105,9 +105,9 @@ impl<S: Spread> Groups<S> {
         }
         let Some(done) = self.gathering.remove(&number) else { return };
         match done.refusal {
-            // Other groups have changed.
+            // Other groups have applied the write, so the failure is not definite.
             Some(refusal) if done.changes && !done.answers.is_empty() => {
-                let text = alloc::format!("only some of the keys have changed: {}", refusal.text);
+                let text = alloc::format!("only some of the keys were changed: {}", refusal.text);
                 ctx.refuse(done.from, code::TIMEOUT, text);
             }
             Some(refusal) => ctx.refuse(done.from, refusal.code, refusal.text),

@@ -24,7 +24,7 @@ pub(super) struct Lanes<M> {
 /// The requests that were relayed since the lane was last empty.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lane {
-    /// Where the last one was sent.
+    /// The member that the last request was sent to.
     to: Option<ActorId>,
     open: usize,
     is_pipelined: bool,
@@ -57,7 +57,7 @@ impl<M> Lanes<M> {
         }
     }
 
-    /// Whether sending one of the lane's requests again could reorder a read and a write.
+    /// Returns whether retrying one of the lane's requests could reorder a read and a write.
     pub(super) fn forbids_retry(&self, key: Key) -> bool {
         self.relayed.get(&key).is_some_and(|lane| lane.is_pipelined && lane.has_write)
     }
@@ -91,7 +91,7 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Whether an unanswered request took another route than a new one would.
+    /// Returns whether an unanswered request took a different route than a new one would.
     fn has_other_route(&self, key @ (client, group): Key, now: Instant) -> bool {
         let relayed = self.lanes.relayed.get(&key);
         let kept = self.kept.get(&group);

@@ -1,48 +1,49 @@
-//! Which slot belongs to which group, and which group is where.
+//! The mapping of slots to groups, and of groups to members.
 
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
 use squall_node::ActorId;
 
-/// Into so many slots keys are divided, as in a Redis cluster.
+/// Number of hash slots, as in Redis Cluster.
 pub const SLOTS: u16 = 16_384;
 
-/// How slots are spread. All members have the same.
+/// The distribution of slots over groups. It must be the same on all members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Layout {
-    /// How many groups there are. It cannot change as long as there are data.
+    /// Number of groups. It cannot change once the cluster holds data.
     pub groups: u16,
-    /// How many members keep each group.
+    /// Number of replicas of each group.
     pub copies: usize,
 }
 
 impl Layout {
-    /// Twelve groups are shared out evenly among two, three, four and six members. Each is kept
-    /// three times.
+    /// Returns the default layout: twelve groups with three replicas each. Twelve groups divide
+    /// evenly among two, three, four or six members.
     #[must_use]
     pub const fn usual() -> Self {
         Self { groups: 12, copies: 3 }
     }
 
-    /// The group of a slot.
+    /// Returns the group that owns `slot`.
     #[must_use]
     pub fn group(self, slot: u16) -> u16 {
         let place = u32::from(slot % SLOTS) * u32::from(self.groups) / u32::from(SLOTS);
         u16::try_from(place).expect("there are fewer groups than slots")
     }
 
-    /// The slots of a group.
+    /// Returns the slots that `group` owns.
     #[must_use]
     pub fn slots(self, group: u16) -> RangeInclusive<u16> {
         let first = |group: u16| {
             let slot = (u32::from(group) * u32::from(SLOTS)).div_ceil(u32::from(self.groups));
-            u16::try_from(slot).expect("there are fewer slots")
+            u16::try_from(slot).expect("slot numbers fit in a u16")
         };
         first(group)..=first(group + 1) - 1
     }
 
-    /// The members that keep a group. The first one should lead it: so all have as much to do.
+    /// Returns the members that initially host `group`. The first is the preferred leader, which
+    /// balances the load.
     #[must_use]
     pub fn places(self, group: u16, members: &[ActorId]) -> Vec<ActorId> {
         let from = usize::from(group) % members.len().max(1);

@@ -1,4 +1,4 @@
-//! What a request is willing to lose, for speed or for an answer during a partition.
+//! Consistency levels, which trade guarantees for speed or for availability during a partition.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,26 +6,26 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-/// How a request is served.
+/// The consistency level of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Level {
-    /// By the leader and a majority: linearizable.
+    /// Served by the leader and a majority. Linearizable.
     #[default]
     Leader,
-    /// The same, but the member that is asked answers reads from its own copy.
+    /// Like `Leader`, but reads are served from the local replica and may be stale.
     Stale,
-    /// The leader acknowledges a write once it is on its own disk. The next leader may lack it.
+    /// The leader acknowledges a write once it is on its own disk, so a leader change may lose it.
     Async,
-    /// Without a leader. Linearizable if both numbers together exceed the number of copies.
+    /// Served by leaderless quorums. Linearizable if `read + write` exceeds the number of replicas.
     Quorums {
-        /// Copies that are asked for their versions.
+        /// Number of replicas that must report their version.
         read: u8,
-        /// Copies that must have a write.
+        /// Number of replicas that must store a write.
         write: u8,
     },
 }
 
-/// Maximum copies of a key that a level can name.
+/// Maximum quorum size in a level.
 const COPIES_MAX: u8 = 3;
 
 impl FromStr for Level {
@@ -46,7 +46,8 @@ impl FromStr for Level {
         level.ok_or_else(|| {
             let name: String = name.chars().take(40).collect();
             format!(
-                "unknown level {name:?}: say leader, stale, async, or quorums from r1w1 to r3w3"
+                "unknown level {name:?}: expected leader, stale, async, or a quorum level from \
+                 r1w1 to r3w3"
             )
         })
     }
@@ -63,31 +64,31 @@ impl fmt::Display for Level {
     }
 }
 
-/// The levels of requests that name none, by the beginning of their keys.
+/// Default consistency levels by key prefix, for requests that do not specify one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Levels(Vec<(Vec<u8>, Level)>);
 
 impl Levels {
-    /// All keys are served by their leaders.
+    /// Returns a table in which every key has the level [`Level::Leader`].
     #[must_use]
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// The same with another level for keys that begin so.
+    /// Sets the level of keys that start with `prefix`.
     #[must_use]
     pub fn with(mut self, prefix: &[u8], level: Level) -> Self {
         self.0.push((prefix.to_vec(), level));
         self
     }
 
-    /// Whether no prefix has a level of its own.
+    /// Returns whether no prefix has been configured.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The longest prefix decides, and among equal ones the last.
+    /// Returns the level of `key`. The longest matching prefix wins; on a tie, the one added last.
     #[must_use]
     pub fn of(&self, key: &[u8]) -> Level {
         let fitting = self.0.iter().filter(|(prefix, _)| key.starts_with(prefix));

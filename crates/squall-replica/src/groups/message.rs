@@ -1,4 +1,4 @@
-//! What members say to each other whose state is spread over groups.
+//! The messages of a cluster whose state is sharded over groups.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
@@ -13,67 +13,67 @@ use super::{Level, Places};
 use crate::message::ANYWAY;
 use crate::record::{put_word, word};
 
-/// A message of clients, or between members.
+/// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message<M> {
-    /// A word of clients.
+    /// A client request or response.
     Client(M),
-    /// A question of a client that takes an old answer rather than none.
+    /// A read from a client that accepts a stale result.
     Anyway(M),
-    /// A word of a client that chooses how it is served.
+    /// A client request with an explicit consistency level.
     At(Level, M),
-    /// A step of a request without a leader.
+    /// A step of a leaderless request.
     Exchange {
-        /// The number of that request at the member that serves it.
+        /// The request's ID at the coordinating member.
         number: u64,
         /// The step.
         step: Exchange,
     },
-    /// A word within one group.
+    /// A message within one group.
     Within {
-        /// Which group.
+        /// The group's number.
         group: u16,
-        /// The word.
+        /// The wrapped message.
         word: Carried,
     },
-    /// What a member knows.
+    /// Gossip about the cluster.
     News(News),
-    /// Somebody wants a member to join the cluster, or to leave it.
+    /// A request to add a member to the cluster or remove one.
     Seat {
-        /// Which one: its name, its address, or what clients call it.
+        /// The member's name, address or client-facing ID.
         whom: String,
-        /// Whether it joins.
+        /// `true` to add the member, `false` to remove it.
         joins: bool,
     },
 }
 
-/// A message of one group, as it is.
+/// A group's message in encoded form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Carried {
-    /// Its own number, if it is a request.
+    /// The message ID, if this is a request.
     pub msg_id: Option<u64>,
-    /// What it answers.
+    /// The ID of the request that this message responds to.
     pub in_reply_to: Option<u64>,
-    /// Its name.
+    /// The message type.
     pub name: Cow<'static, str>,
-    /// The form of its body.
+    /// The encoding of the body.
     pub form: Form,
-    /// Its body.
+    /// The encoded body.
     pub body: Vec<u8>,
 }
 
-/// What a member tells the others again and again.
+/// The gossip that each member periodically sends to the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct News {
-    /// Where it serves clients.
+    /// The address on which the member serves clients.
     pub address: String,
-    /// Who leads which group, in which term.
+    /// The latest known term and leader of each group.
     pub leaders: Vec<(u16, Term, ActorId)>,
-    /// Who keeps which.
+    /// The placement of groups on members.
     pub places: Places,
 }
 
-/// Names that clients' own binary words cannot have.
+/// Reserved message names, which binary client messages must not use.
 const WITHIN: &str = "within";
 const NEWS: &str = "news";
 const SEAT: &str = "seat";
@@ -86,7 +86,7 @@ impl From<&Outgoing> for Carried {
     }
 }
 
-/// A number that may be missing. None is as high.
+/// Appends an optional ID. `None` is encoded as `u64::MAX`, which no ID reaches.
 fn put_id(out: &mut Vec<u8>, id: Option<u64>) {
     put_u64(out, id.unwrap_or(u64::MAX));
 }
@@ -97,7 +97,7 @@ fn id(from: &mut Reader<'_>) -> Result<Option<u64>, WireError> {
 
 pub(super) fn group(from: &mut Reader<'_>) -> Result<u16, WireError> {
     let number = from.u32()?;
-    u16::try_from(number).map_err(|_| WireError::Malformed("no group".into()))
+    u16::try_from(number).map_err(|_| WireError::Malformed("group number out of range".into()))
 }
 
 impl<M: Wire> Wire for Message<M> {
@@ -146,7 +146,10 @@ impl<M: Wire> Wire for Message<M> {
             }
             Self::News(News { address, leaders, places }) => {
                 put_bytes(out, address.as_bytes());
-                put_u32(out, u32::try_from(leaders.len()).expect("few groups"));
+                put_u32(
+                    out,
+                    u32::try_from(leaders.len()).expect("the number of groups fits in a u32"),
+                );
                 for (group, term, leader) in leaders {
                     put_u32(out, (*group).into());
                     put_u64(out, term.0);

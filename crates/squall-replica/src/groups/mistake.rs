@@ -1,30 +1,30 @@
-//! Rules of reads and writes without a leader that can be switched off, to see what they are for.
+//! Deliberate bugs in leaderless reads and writes, which show why each rule is needed.
 
-/// What a member does wrong on purpose. Only simulated members are given one.
+/// A deliberate bug. Only simulated members are configured with one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mistake {
-    /// A read returns the first answer of its quorum, not the newest.
+    /// A read returns the first response in its quorum instead of the newest.
     FirstAnswer,
-    /// A read asks one copy.
+    /// A read queries only one replica.
     OneRead,
-    /// A write is acknowledged when one copy has it.
+    /// A write is acknowledged as soon as one replica has it.
     OneWrite,
-    /// A read returns a value that too few copies have.
+    /// A read returns a value without first writing it back to a quorum.
     NoWriteBack,
     /// A write takes its version from the clock alone.
     ClockOnly,
-    /// A write that too few copies have acknowledged is reported as not done.
+    /// A write that missed its quorum is reported as a definite failure.
     FalseRefusal,
-    /// A copy tells no version of a key that is removed.
+    /// A replica reports no version for a deleted key.
     NoTombstones,
-    /// A copy keeps what comes last, whatever its version.
+    /// A replica stores the write that arrives last, regardless of its version.
     LastArrival,
-    /// A copy keeps writes in memory until its group has them.
+    /// A replica keeps writes only in memory until they are in the group's log.
     NoDisk,
-    /// A copy never hands its writes to its group.
+    /// A replica never submits pending writes to its group.
     NoHandOver,
-    /// It hands over values, but no removals.
+    /// A replica submits pending values to its group, but not deletions.
     NoRemovals,
-    /// It gives writes a new version when it hands them over.
+    /// A replica assigns a new version to a write when submitting it to its group.
     NewVersion,
 }

@@ -1,9 +1,9 @@
-//! A state that is spread over many groups, each with some of the members: so it grows with their
-//! number.
+//! A state that is sharded over many Raft groups. Each group runs on a subset of the members, so
+//! capacity grows with the cluster.
 //!
-//! Every request is about a slot, and every slot belongs to a [group](Layout). A client can ask any
-//! member, which hands on what it does not keep. The [`Level`] of a request says whether the leader
-//! of its group serves it, or the copies without one.
+//! Every request maps to a slot, and every slot belongs to a [group](Layout). A client can contact
+//! any member, which relays requests for groups that it does not host. The request's [`Level`]
+//! determines whether it is served by the group's leader or by leaderless quorums.
 
 mod gather;
 mod lanes;
@@ -48,23 +48,23 @@ use crate::node::{Contact, Limit, Options, Replicated};
 use crate::record::Forward;
 use crate::service::{Ask, Service};
 
-/// Members tell each other so often what they know.
+/// Gossip interval.
 const NEWS_EVERY: Duration = Duration::from_millis(250);
-/// Whoever has said nothing for so long is not there.
+/// A member that has been silent for this long is considered unreachable.
 const SILENCE_MAX: Duration = NEWS_EVERY.times(4);
-/// Whoever was heard for so long takes over the groups that it should lead.
+/// How long a member must have been reachable before leadership is transferred to it.
 const SETTLED: Duration = Duration::from_secs(3);
-/// Numbers of requests that are handed on begin here: groups of this member have lower ones, and
-/// may get a late answer after they have left it.
+/// The first ID of relayed requests. Local groups use lower IDs, and may still receive a late
+/// response after they have moved away.
 const FIRST_ASKED: u64 = 1 << 63;
-const UNKNOWN_PLACE: &str = "no member that keeps this key can be reached: try again";
+const UNKNOWN_PLACE: &str = "no replica of this key is reachable: try again";
 
-/// Another member, as far as it was heard in this life.
+/// A peer that this member has heard from since it started.
 #[derive(Clone, Debug)]
 struct Other {
-    /// Where it serves clients.
+    /// The address on which the member serves clients.
     address: String,
-    /// Since when it is heard, and when it was heard last.
+    /// When the peer became reachable, and when its last message arrived.
     since: Instant,
     heard: Instant,
 }
@@ -79,93 +79,93 @@ impl Other {
     }
 }
 
-/// A service whose state is spread over groups.
+/// A service whose state is sharded over groups.
 pub trait Spread: Service {
-    /// Which slot a request is about. `None`: all that there are. Such a change is made in all
-    /// groups, and each member answers such a question for those that it leads.
+    /// Returns the slot of a request, or `None` if it concerns all slots. In that case a write is
+    /// applied in every group, and a read covers the groups that the receiving member leads.
     ///
     /// # Errors
-    /// For the client, if it is about several slots.
+    /// Returns a refusal for the client if the request spans several slots.
     fn slot(request: &Self::Message) -> Result<Option<u16>, Refusal>;
 
-    /// The answers of several groups as one.
+    /// Merges the responses of several groups into one.
     fn together(request: &Self::Message, answers: Vec<Self::Message>) -> Self::Message;
 
-    /// The answer that something was done.
+    /// Returns a plain success response.
     fn done() -> Self::Message;
 
-    /// The keys that a request names.
+    /// Returns the keys that a request accesses.
     fn keys(request: &Self::Message) -> Vec<&[u8]>;
 
-    /// How many keys a state has.
+    /// Returns the number of keys in `state`.
     fn keys_count(state: &Self::State) -> usize;
 
-    /// What a request does, if it can be done without a leader.
+    /// Returns the request as a single-key access, if it can be served without a leader.
     fn access(request: &Self::Message) -> Option<Access<'_>>;
 
-    /// The answer to such a request, whose key had this value.
+    /// Returns the response to a leaderless request that found the value `found`.
     fn accessed(request: &Self::Message, found: Option<Vec<u8>>) -> Self::Message;
 
-    /// What a key has in a state.
+    /// Returns the value and version of `key`.
     fn versioned(state: &Self::State, key: &[u8]) -> Versioned;
 
-    /// Its version alone, without a copy of the value.
+    /// Returns the version of `key` without copying its value.
     fn version(state: &Self::State, key: &[u8]) -> Version;
 
-    /// The request that gives a key this, unless it has the same version or a newer one.
+    /// Returns a request that sets `key` to `new`, unless the stored version is the same or newer.
     fn merge(key: &[u8], new: Versioned) -> Self::Message;
 
-    /// For one page of a scan over all keys, the groups that its cursor covers, one bit each (none
-    /// on the first page). `None` for any other request.
+    /// If `request` is a page of a scan over all keys, returns the groups that its cursor covers as
+    /// a bit set (empty on the first page).
     fn scanned_groups(_request: &Self::Message) -> Option<u64> {
         None
     }
 
-    /// The first page of the same scan, over these groups.
+    /// Rewrites a scan request to start again from its first page, covering the given groups.
     fn restart_scan(request: Self::Message, _groups: u64) -> Self::Message {
         request
     }
 
-    /// The request that each group gets for a request about all keys.
+    /// Returns the request to send to each group for a request that concerns all keys.
     fn for_one_group(request: &Self::Message) -> Self::Message {
         request.clone()
     }
 
-    /// Whether clients may call the member of this name so.
+    /// Returns whether clients may refer to the member `name` as `so`.
     fn is_called(name: &str, so: &str) -> bool {
         name == so
     }
 }
 
-/// What a member waits for.
+/// The timers of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Alarm {
-    /// Something of this group.
+    /// A timer of the given group.
     Group(u16, Token),
-    /// The time to tell others what it knows.
+    /// The gossip timer.
     News,
 }
 
-/// A member that keeps its part of the state of `S`.
+/// A member that hosts some of the groups of the service `S`.
 pub struct Groups<S: Spread> {
     options: Options,
     layout: Layout,
-    /// Where it serves clients.
+    /// The address on which the member serves clients.
     address: String,
-    /// With how many members the cluster has begun, the first ones.
+    /// Number of founding members. They come first in the member list.
     founders: usize,
-    /// Who keeps which groups.
+    /// The placement of groups on members.
     places: Places,
-    /// Those that are here, and since when some of them have been leaving. How often each was
-    /// opened in this life.
+    /// The local groups, when each departing one began to leave, and how often each has been opened
+    /// in this incarnation.
     kept: BTreeMap<u16, Nested<Replicated<S>>>,
     leaving: BTreeMap<u16, Instant>,
     opened: BTreeMap<u16, u32>,
-    /// When each of them was last handed over.
+    /// When this member last tried to transfer the leadership of each group.
     handed: BTreeMap<u16, Instant>,
-    /// Who leads each group, as far as it is known.
+    /// The latest known term and leader of each group.
     leaders: BTreeMap<u16, (Term, ActorId)>,
-    /// This member, and what all are called.
+    /// This member's ID, and the names of all members.
     me: ActorId,
     names: BTreeMap<ActorId, String>,
     others: BTreeMap<ActorId, Other>,
@@ -182,15 +182,16 @@ pub struct Groups<S: Spread> {
     quorums: Quorums<S::Message>,
     pending: Pending,
     mistake: Option<Mistake>,
-    /// Numbers of the requests that this member makes or serves itself.
+    /// The last ID assigned to a request that this member sends or coordinates.
     asked: u64,
-    /// See [`Options::shuffle`]: so often members leave and come back, and when this one did.
+    /// The interval at which members leave and rejoin (see [`Options::shuffle`]), and when this
+    /// member last considered doing so.
     stir: Option<Duration>,
     stirred: Instant,
 }
 
 impl<S: Spread> Groups<S> {
-    /// The node. `address`: where clients reach it.
+    /// Creates a member that serves clients on `address`.
     #[must_use]
     pub const fn new(options: Options, layout: Layout, address: String) -> Self {
         Self {
@@ -224,21 +225,21 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// The same in a cluster that the first members have begun. All have the same number, and keep
-    /// it. The others join it when they start.
+    /// Makes the `first` members the founders of the cluster; the others join when they start. The
+    /// number must be the same on all members and must never change.
     #[must_use]
     pub const fn founded_by(mut self, first: usize) -> Self {
         self.founders = first;
         self
     }
 
-    /// The same with these levels for requests that name none.
+    /// Sets the default levels for requests that do not specify one.
     #[must_use]
     pub fn with_levels(self, levels: Levels) -> Self {
         Self { levels, ..self }
     }
 
-    /// The same with a mistake, to see what clients make of it.
+    /// Enables a deliberate bug, to show its effect on clients.
     #[must_use]
     pub fn making(self, mistake: Option<Mistake>) -> Self {
         Self { mistake, ..self }
@@ -262,8 +263,8 @@ impl<S: Spread> Groups<S> {
         self.tell(ctx);
     }
 
-    /// The level of a request that names none. Keys without a leader decide if there are any: no
-    /// leader knows their last writes.
+    /// Returns the default level of a request. Leaderless keys take precedence, because the leader
+    /// may not have their latest writes.
     fn level_of(&self, request: &S::Message) -> Level {
         if self.levels.is_empty() {
             return Level::Leader;
@@ -274,7 +275,7 @@ impl<S: Spread> Groups<S> {
         leaderless.or(common).copied().unwrap_or_default()
     }
 
-    /// A client asks.
+    /// Routes a client request according to its slot and level.
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message, level: Level) {
         let slot = match S::slot(&request) {
             Ok(Some(slot)) => slot,
@@ -310,7 +311,8 @@ impl<S: Spread> Groups<S> {
         let Word::Client(request) = word else {
             return self.relay_word(ctx, from, group, (&word, level == Level::Async));
         };
-        // Nobody would tell another member that a client who waits has left.
+        // Blocking requests are not relayed: the other member would not notice if the client
+        // disconnected.
         if matches!(S::ask(&request), Ok(Ask::Wait { .. } | Ask::Follow { .. })) {
             return self.redirect(ctx, from, &request);
         }
@@ -318,7 +320,7 @@ impl<S: Spread> Groups<S> {
         self.relay(ctx, from, group, request);
     }
 
-    /// Tells a client to send its blocking request to the leader of its key.
+    /// Redirects a blocking request to the leader of its key.
     fn redirect(&self, ctx: &mut Ctx<'_, Self>, from: Sender, request: &S::Message) {
         let moved = S::slot(request).ok().flatten().and_then(|slot| self.elsewhere(slot));
         let text = moved.unwrap_or_else(|| UNKNOWN_PLACE.to_owned());
@@ -338,12 +340,12 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Whether this member has recently heard from a member, or is that member.
+    /// Returns whether `member` is this member or was heard from recently.
     fn reaches(&self, member: ActorId, now: Instant) -> bool {
         member == self.me || self.others.get(&member).is_some_and(|other| other.is_heard(now))
     }
 
-    /// Whether this member reaches at most half of a group's voters.
+    /// Returns whether this member can reach at most half of a group's voters.
     fn is_cut_off(&self, group: u16, now: Instant) -> bool {
         self.places.members(group).is_none_or(|members| {
             let reached = members.voters.iter().filter(|voter| self.reaches(**voter, now));
@@ -351,15 +353,15 @@ impl<S: Spread> Groups<S> {
         })
     }
 
-    /// Whether a read that accepts an old answer gets one. A replica that has not replayed its log
-    /// would report existing keys as missing.
+    /// Returns whether a stale read may be served. A replica must have replayed its log first, or
+    /// it would report existing keys as missing.
     fn may_be_stale(&self, group: u16, now: Instant) -> bool {
         let members = self.places.members(group);
         members.is_some_and(|members| self.contact.is_cut_off(self.me, &members.voters, now))
             && self.kept.get(&group).is_none_or(|kept| kept.node().has_replayed())
     }
 
-    /// Tells the others what this member knows.
+    /// Sends gossip to all peers.
     fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.arm(NEWS_EVERY, Alarm::News);
         let leaders = self.leaders.iter().map(|(group, (term, leader))| (*group, *term, *leader));
@@ -384,12 +386,13 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Whether this member has a say in a group, and not only learns or is about to leave.
+    /// Returns whether this member is a voter in `group`, as opposed to a learner or a former
+    /// member.
     fn votes_in(&self, group: u16) -> bool {
         self.places.members(group).is_some_and(|members| members.is_voter(self.me))
     }
 
-    /// The group, if it serves clients of this member itself.
+    /// Returns the local replica of `group`, if it may serve this member's clients.
     fn own(&mut self, group: u16) -> Option<&mut Nested<Replicated<S>>> {
         if self.votes_in(group) { self.kept.get_mut(&group) } else { None }
     }
@@ -401,8 +404,8 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// What this member has of each group, a letter each: `L` if it leads it, `c` for a copy, `-`
-    /// for nothing.
+    /// Returns this member's role in each group as one letter: `L` for leader, `c` for another
+    /// replica, `-` for none.
     fn shown_places(&self) -> String {
         let letter = |group: u16| match self.kept.get(&group) {
             Some(kept) if is_led_by(kept, self.me) => 'L',
@@ -412,10 +415,9 @@ impl<S: Spread> Groups<S> {
         (0..self.layout.groups).map(letter).collect()
     }
 
-    /// All members that are known, in a line each: its name, where it serves clients, and the slots
-    /// that it leads.
+    /// Returns one line per known member: its name, its client address and the slots that it leads.
     fn cluster(&self) -> String {
-        // Who has left, and has nothing to keep any more, may end.
+        // A member that has left and hosts no more groups is omitted, and may shut down.
         let belongs = |(member, _): &(&ActorId, &String)| {
             self.places.is_present(**member) || !self.places.kept_by(**member).is_empty()
         };
@@ -435,14 +437,14 @@ impl<S: Spread> Groups<S> {
         self.names.iter().filter(belongs).map(line).collect()
     }
 
-    /// Who leads a group, as far as this member knows.
+    /// Returns the latest known leader of `group`.
     fn leader(&self, group: u16) -> Option<ActorId> {
         let own = self.kept.get(&group).and_then(|kept| kept.node().leader());
         let (_, leader) = own.max(self.leaders.get(&group).copied())?;
         Some(leader)
     }
 
-    /// Learns from the groups that are here who leads and keeps them.
+    /// Updates the known leaders and placement from the local groups.
     fn look(&mut self, ctx: &mut Ctx<'_, Self>) {
         let led =
             self.kept.iter().filter_map(|(group, kept)| Some((*group, kept.node().leader()?)));
@@ -461,12 +463,12 @@ impl<S: Spread> Groups<S> {
     }
 }
 
-/// Whether this member leads a group, as far as the one that keeps it here knows.
+/// Returns whether the local replica `kept` considers `member` its leader.
 fn is_led_by<S: Spread>(kept: &Nested<Replicated<S>>, member: ActorId) -> bool {
     kept.node().leader().is_some_and(|(_, leader)| leader == member)
 }
 
-/// Reads what a group has answered.
+/// Decodes a group's response.
 fn read<M: Wire>(name: &str, form: Form, body: &[u8]) -> Result<M, Refusal> {
     if name == "error" {
         return Err(scan_error(body));
@@ -500,8 +502,8 @@ impl<S: Spread> Node for Groups<S> {
                 self.exchange(ctx, from.actor, number, step);
             }
             Input::Message { from, body: Message::Within { group, word } } => {
-                // The answer to a request that was handed on. Its group may still be here, or be
-                // here again.
+                // This is the response to a relayed request, even if its group is still (or again)
+                // hosted here.
                 if word.in_reply_to.is_some_and(|number| number >= FIRST_ASKED) {
                     return self.answered(ctx, &word);
                 }

@@ -1,4 +1,4 @@
-//! Groups that come to this member, and go.
+//! Moves groups to and from this member.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -14,52 +14,53 @@ use super::{Groups, Message, Move, Places, Spread, is_led_by};
 use crate::message::{Message as Word, Wish};
 use crate::node::{Replicated, SHUFFLES};
 
-/// The cell that has the table of places.
+/// The cell that stores the placement table.
 const CELL: &str = "places";
-/// A group that has left this member still answers what it was asked before.
+/// Grace period in which a group that has left this member still responds to earlier requests.
 const FAREWELL: Duration = Duration::from_secs(2);
-/// If a member was told to lead and does not, it is asked again after so long: a group that is
-/// handed over takes no commands.
+/// Retry interval for a failed leadership transfer. It is long because a group rejects commands
+/// during a transfer.
 const HAND_OVER_EVERY: Duration = Duration::from_secs(30);
-/// A group that comes back in the same life begins another one, so that no old answer is taken for
-/// one of the new. So many lives lie between.
+/// Added to a group's incarnation each time it returns to this member without a restart, so that
+/// old responses are not mistaken for new ones.
 const COMES_BACK: u32 = 1 << 20;
 
 impl<S: Spread> Groups<S> {
-    /// Reads who keeps what, or begins with the founders.
+    /// Loads the placement table from disk, or initializes it with the founders.
     pub(super) fn open_places(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), String> {
         let cell = ctx.disk().get(CELL).map_err(|error| error.to_string())?;
         self.places = match cell {
             Some(cell) => {
                 let mut from = Reader::new(&cell);
                 let places = Places::decode(&mut from).and_then(|it| from.end().map(|()| it));
-                places.map_err(|error| format!("the cell of the places: {error}"))?
+                places.map_err(|error| format!("cannot decode the placement table: {error}"))?
             }
-            // Only the others know what a member had that has lost its disk.
+            // A member that has lost its disk must learn its groups from the others.
             None if self.options.recovers => Places::new_empty(),
             None => Places::new(self.layout, self.founders(ctx)),
         };
-        // Whoever was never there comes to stay.
+        // A member that has never been in the cluster joins it automatically.
         if self.places.is_new(ctx.me()) {
             self.places.seat(ctx.me(), true);
         }
         Ok(())
     }
 
-    /// The members with which the cluster has begun.
+    /// Returns the founding members of the cluster.
     fn founders<'c>(&self, ctx: &'c Ctx<'_, Self>) -> &'c [ActorId] {
         let all = ctx.members();
         &all[..self.founders.min(all.len())]
     }
 
-    /// The table has changed: groups come, and others go.
+    /// Saves the placement table after a change, opens new groups and marks others as leaving.
     pub(super) fn settle(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut cell = Vec::new();
         self.places.encode(&mut cell);
         match ctx.disk().put(CELL, &cell) {
-            // It is written again with the next change. Until then others know it.
+            // If the disk is full, the next change saves the table. Other members have it in the
+            // meantime.
             Ok(_) | Err(DiskError::Full) => {}
-            Err(error) => return ctx.halt(format!("it cannot be kept who keeps what: {error}")),
+            Err(error) => return ctx.halt(format!("cannot save the placement table: {error}")),
         }
         let kept = self.places.kept_by(ctx.me());
         for group in self.kept.keys().filter(|group| !kept.contains(group)) {
@@ -72,10 +73,10 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Takes part in a group, with what the disk has of it.
+    /// Starts the local replica of a group from its state on disk.
     fn open_group(&mut self, ctx: &mut Ctx<'_, Self>, group: u16) {
         let founders = match self.places.members(group) {
-            // A member that has lost its disk asks those who take part now.
+            // A member that has lost its disk recovers from the group's current members.
             Some(members) if self.options.recovers => Members::voting(&members.everybody()),
             _ => Members::voting(&self.layout.places(group, self.founders(ctx))),
         };
@@ -85,7 +86,7 @@ impl<S: Spread> Groups<S> {
         *opened += 1;
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).founded_by(founders);
-        // Clients of a cluster listen at all members, and must hear everything once.
+        // Cluster clients subscribe on all members, and must receive each announcement only once.
         let mut node = node.announcing_as_leader();
         if let Some(limit) = &self.memory_limit {
             node.share_memory_limit(limit.clone());
@@ -95,7 +96,7 @@ impl<S: Spread> Groups<S> {
         self.kept.insert(group, node);
     }
 
-    /// Lets go of groups that have left this member, and have nobody waiting.
+    /// Stops the groups that have left this member, once their grace period has passed.
     pub(super) fn let_go(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (now, most) = (ctx.now(), self.options.patience + FAREWELL);
         let is_over = |(_, since): &(&u16, &squall_node::Instant)| now.since(**since) >= most;
@@ -112,8 +113,8 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Changes who keeps and who leads the groups that this member leads, one after the other, so
-    /// that all members have as much to do.
+    /// Rebalances the replicas and leadership of the groups that this member leads, one change at a
+    /// time.
     pub(super) fn even_out(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (me, now) = (ctx.me(), ctx.now());
         let is_heard = |member: ActorId| {
@@ -127,14 +128,14 @@ impl<S: Spread> Groups<S> {
             && let Some((_, members)) = kept.node().members()
         {
             let own = Sender { actor: me, msg_id: None };
-            // Whoever leads hands over before it leaves: so clients wait for a moment only.
+            // A leader transfers leadership before it leaves, which keeps the outage short.
             let heir = members.voters.iter().find(|&&it| it != me && is_heard(it));
             if let Some(&heir) = heir.filter(|_| from == Some(me)) {
                 return ctx.ask_inner(kept, own, Word::Wish(Wish::HandOver(heir)));
             }
             let mut next = members.clone();
             match to {
-                // It has learnt, and gets a vote if it has all entries.
+                // Promote the learner. This succeeds only once it has caught up.
                 Some(to) if next.learners.contains(&to) => {
                     next.voters.retain(|member| Some(*member) != from);
                     next.voters.push(to);
@@ -152,7 +153,7 @@ impl<S: Spread> Groups<S> {
         self.hand_over(ctx);
     }
 
-    /// Lets somebody else lead who leads less.
+    /// Transfers the leadership of one group to a member that leads fewer groups.
     fn hand_over(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (me, now) = (ctx.me(), ctx.now());
         let led: Vec<_> = (0..self.layout.groups).filter_map(|group| self.leader(group)).collect();
@@ -177,7 +178,7 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Somebody wants a member to join, or to leave.
+    /// Handles a request to add or remove a member.
     pub(super) fn seat(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, whom: &str, joins: bool) {
         let is_meant = |(member, name): &(&ActorId, &String)| {
             let other = self.others.get(member);
@@ -198,12 +199,12 @@ impl<S: Spread> Groups<S> {
         ctx.reply(from, &Message::Client(S::done()));
     }
 
-    /// Whether each key has enough members without one of them.
+    /// Returns whether every key would still have enough replicas with one member fewer.
     fn may_leave(&self) -> bool {
         self.places.present().len() > self.layout.copies
     }
 
-    /// For tests: this member leaves now and then, and comes back.
+    /// Makes this member leave and rejoin the cluster at random. Used only in tests.
     pub(super) fn stir(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(every) = self.stir else { return };
         let (now, me) = (ctx.now(), ctx.me());
@@ -213,7 +214,7 @@ impl<S: Spread> Groups<S> {
         }
         self.stirred = now;
         let is_present = self.places.is_present(me);
-        // In the end all are there.
+        // Every member rejoins when the shuffling ends.
         let changes = if is_over { !is_present } else { ctx.random().below(2) == 0 };
         if changes && (!is_present || self.may_leave()) && self.places.seat(me, !is_present) {
             ctx.reached("groups: a member leaves or comes back");

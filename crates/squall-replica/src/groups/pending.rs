@@ -1,9 +1,10 @@
-//! Writes without a leader, at a member that has a copy of their key.
+//! Leaderless writes, as stored by a replica of their key.
 //!
-//! Such a write is *pending* here: on this member's disk, and laid over the state of its group.
-//! Once the group has a leader, it goes through the log as a command that takes effect if its
-//! version is the newest. So the log brings it to all copies, and snapshots, moves and backups need
-//! not know of it. When the state here has it, it is pending no more.
+//! Such a write is first *pending*: it is stored on this member's disk and overlays the state of
+//! its group. Once the group has a leader, the write goes through the log as a command that takes
+//! effect only if its version is the newest. The log thus delivers it to all replicas, and
+//! snapshots, rebalancing and backups need no special handling. The write stops being pending when
+//! the local state contains it.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -19,44 +20,46 @@ use crate::message::Message as Word;
 use crate::record::{Forward, RequestId};
 use crate::state::Owner;
 
-/// The log of pending writes: a record is a [`Place`] and a [`Versioned`].
+/// The log of pending writes. Each record is a [`Place`] followed by a [`Versioned`].
 const LOG: &str = "pending";
-/// Maximum bytes of that log; beyond it, this copy acknowledges no more writes.
+/// Maximum size of the log of pending writes. At the limit, this replica stops acknowledging
+/// writes.
 const BYTES_MAX: u64 = 256 << 20;
-/// What a write costs beside its record, about.
+/// Approximate memory overhead of a write, in addition to its record.
 const OVERHEAD_BYTES: u64 = 200;
-/// The copy that leads hands a write over at once. The others wait so long for that, and then try
-/// it themselves, again and again.
+/// Interval at which a replica retries submitting a pending write to its group. The leader makes
+/// its first attempt immediately; the others wait one interval.
 const HAND_OVER_EVERY: Duration = Duration::from_millis(750);
-/// Maximum writes that are handed over at a time; the others follow with the next news.
+/// Maximum number of writes submitted at once. The rest wait for the next gossip round.
 const HANDED_MAX: usize = 5_000;
-/// While values of so many bytes are under way to their groups, no more are handed over.
+/// Maximum bytes of submitted values in flight. Further writes wait.
 const HANDED_BYTES_MAX: u64 = 4 << 20;
 
-/// The writes that are pending here.
+/// This member's pending writes.
 ///
-/// - Each of them is a record of the log; records before the oldest one may go.
+/// - Each write has a record in the log. Records before the oldest write can be compacted.
 #[derive(Clone, Debug)]
 pub(super) struct Pending {
     writes: BTreeMap<Place, Write>,
-    /// The index of the last record, and bytes of all records up to it and up to the oldest write.
+    /// The index of the last record, the total size of all records, and the size of those before
+    /// the oldest write.
     last: u64,
     bytes: u64,
     dropped_bytes: u64,
-    /// Records up to this index may go once this position is durable: then the logs of the groups
-    /// have what they said.
+    /// Records up to this index can be compacted once this position is durable, because the groups'
+    /// logs then contain their writes.
     outdated: Option<(u64, Position)>,
-    /// What was handed to groups that have left this member, by the number of the request.
+    /// Writes submitted to groups that have left this member, by request ID.
     handed: BTreeMap<u64, (Place, Version)>,
 }
 
 #[derive(Clone, Debug)]
 struct Write {
     new: Versioned,
-    /// Its record, and the bytes of all before.
+    /// The index of the write's record, and the total size of all earlier records.
     index: u64,
     offset: u64,
-    /// When it came, or was last handed to its group.
+    /// When the write arrived or was last submitted to its group.
     handed: Instant,
     is_handed: bool,
 }
@@ -66,7 +69,8 @@ impl Write {
         self.new.value.as_ref().map_or(0, Vec::len) as u64
     }
 
-    /// A long write that is under way gets a microsecond more for each byte.
+    /// Returns whether the write should be submitted now. A write in flight gets an extra
+    /// microsecond per byte.
     fn is_due(&self, now: Instant) -> bool {
         let more = Duration(if self.is_handed { self.bytes() * 1_000 } else { 0 });
         now.since(self.handed + more) >= HAND_OVER_EVERY
@@ -90,7 +94,7 @@ impl Pending {
         self.writes.len()
     }
 
-    /// Whether it takes no more writes.
+    /// Returns whether the log has reached its size limit.
     pub(super) const fn is_full(&self) -> bool {
         self.bytes - self.dropped_bytes >= BYTES_MAX
     }
@@ -102,7 +106,7 @@ impl Pending {
         self.bytes += size as u64 + OVERHEAD_BYTES;
     }
 
-    /// A group has done the request of this number, which may have handed it a write.
+    /// Removes the pending write, if any, that the successful request `number` submitted.
     pub(super) fn was_handed_over(&mut self, number: u64) {
         if let Some((place, version)) = self.handed.remove(&number)
             && self.writes.get(&place).is_some_and(|write| write.new.version == version)
@@ -113,7 +117,7 @@ impl Pending {
 }
 
 impl<S: Spread> Groups<S> {
-    /// Reads what former lives have left pending.
+    /// Loads the pending writes of earlier incarnations.
     pub(super) fn open_pending(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), String> {
         let (now, pending, mut wrong) = (ctx.now(), &mut self.pending, None);
         let read = ctx.disk().read_all(LOG, |record| {
@@ -124,17 +128,17 @@ impl<S: Spread> Groups<S> {
             }
         });
         let wrong = read.err().map(|error| error.to_string()).or(wrong);
-        wrong.map_or(Ok(()), |why| Err(format!("the log of pending writes: {why}")))
+        wrong.map_or(Ok(()), |why| Err(format!("cannot read the log of pending writes: {why}")))
     }
 
-    /// The state of a group of which this member is a copy. After a restart it is an older one for
-    /// a while, which only those may see who are not strict.
+    /// Returns the local state of a group in which this member votes. After a restart the state is
+    /// stale until the log is replayed, and is returned only if `is_strict` is false.
     pub(super) fn state_of(&self, group: u16, is_strict: bool) -> Option<&S::State> {
         let node = self.kept.get(&group).filter(|_| self.votes_in(group))?.node();
         node.state().filter(|_| !is_strict || node.has_replayed())
     }
 
-    /// The newest write of a key that this member knows. `None`: it cannot answer as a copy.
+    /// Returns the newest known write of a key, or `None` if this member cannot act as its replica.
     pub(super) fn find(&self, place: &Place, is_strict: bool) -> Option<Versioned> {
         let stored = S::versioned(self.state_of(place.group, is_strict)?, &place.key);
         let is_newer =
@@ -145,7 +149,8 @@ impl<S: Spread> Groups<S> {
         Some(if is_forgotten { Versioned::default() } else { found })
     }
 
-    /// Takes a write. Says whether it, or a newer one, is durable with the writes of this step.
+    /// Stores a write. Returns whether it, or a newer write, will be durable once this step's
+    /// writes are.
     pub(super) fn keep(&mut self, ctx: &mut Ctx<'_, Self>, place: Place, new: Versioned) -> bool {
         let Some(known) = self.find(&place, false) else { return false };
         if known.version >= new.version && !self.makes(Mistake::LastArrival) {
@@ -169,7 +174,7 @@ impl<S: Spread> Groups<S> {
         true
     }
 
-    /// Forgets the writes that the state has by now, and hands others to their groups.
+    /// Drops the writes that have reached the state, and submits due ones to their groups.
     pub(super) fn tend_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.pending.bytes == self.pending.dropped_bytes && self.pending.outdated.is_none() {
             return;
@@ -193,13 +198,13 @@ impl<S: Spread> Groups<S> {
         self.compact_pending(ctx);
     }
 
-    /// Whether somebody may take a command of this group.
+    /// Returns whether the group may currently have a leader to accept a command.
     fn may_merge(&self, group: u16) -> bool {
         let own = self.kept.get(&group).filter(|_| self.votes_in(group));
         own.is_none_or(|kept| kept.node().leader().is_some())
     }
 
-    /// Hands a pending write to its group.
+    /// Submits a pending write to its group.
     fn merge(&mut self, ctx: &mut Ctx<'_, Self>, place: &Place) {
         let Some(write) = self.pending.writes.get_mut(place) else { return };
         (write.handed, write.is_handed) = (ctx.now(), true);
@@ -213,7 +218,7 @@ impl<S: Spread> Groups<S> {
         }
         self.asked += 1;
         let version = new.version;
-        // To do it twice does no harm, so it needs no session.
+        // A merge is idempotent, so it needs no session.
         let id = RequestId { owner: Owner::default(), number: None };
         let request =
             Forward { id, seat: None, is_async: false, request: S::merge(&place.key, new) };
@@ -223,22 +228,24 @@ impl<S: Spread> Groups<S> {
         }
         ctx.reached("groups: a pending write follows its group to other members");
         self.pending.handed.insert(self.asked, (place.clone(), version));
-        // Requests that were never answered are sent again under another number.
+        // Unanswered requests are retried under a new ID, so old entries can be dropped.
         if self.pending.handed.len() > 4 * HANDED_MAX {
             self.pending.handed.pop_first();
         }
         self.relay(ctx, own, place.group, request);
     }
 
-    /// Lets go of the records before the oldest pending write.
+    /// Compacts the records before the oldest pending write.
     fn compact_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
         let durable = ctx.durable();
         if let Some((index, _)) = self.pending.outdated.take_if(|(_, written)| *written <= durable)
         {
             match ctx.disk().compact(LOG, index) {
-                // Those records go with the next ones.
+                // If the disk is full, the next compaction removes these records.
                 Ok(_) | Err(DiskError::Full) => {}
-                Err(error) => return ctx.halt(format!("the log of pending writes: {error}")),
+                Err(error) => {
+                    return ctx.halt(format!("cannot compact the log of pending writes: {error}"));
+                }
             }
         }
         let Pending { writes, last, bytes, dropped_bytes, outdated, .. } = &mut self.pending;

@@ -1,8 +1,8 @@
-//! Which members there are, and which groups each of them keeps.
+//! Cluster membership, and the placement of groups on members.
 //!
-//! Members come and go while clients ask. Every member tells the others what it knows of that, and
-//! the latest is true: so all have the same table within a moment. The leader of a group changes
-//! who keeps it, by the log of that group: nothing is lost if the table is late.
+//! Members join and leave while the cluster serves requests. The table spreads by gossip, and the
+//! newest entry wins, so all members converge quickly. A group's membership is changed by its
+//! leader through its own log, so a stale table cannot lose data.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,24 +13,26 @@ use squall_raft::{Index, Members};
 
 use super::Layout;
 
-/// The table.
+/// The placement table.
 ///
-/// - A group has an entry as soon as somebody knows one. The one of the highest index counts.
-/// - A seat is taken if its number is odd. Each change adds one, and the highest counts.
+/// - A group has an entry as soon as its membership is known. The entry with the highest log index
+///   wins.
+/// - A member belongs to the cluster if its counter in `seats` is odd. Each change increments the
+///   counter, and the highest value wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Places {
     seats: BTreeMap<ActorId, u64>,
     groups: BTreeMap<u16, (Index, Members)>,
 }
 
-/// A change of who keeps a group.
+/// A change to a group's membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// Which group.
+    /// The group's number.
     pub group: u16,
-    /// Who keeps it no more. `None`: nobody leaves.
+    /// The member to remove, if any.
     pub from: Option<ActorId>,
-    /// Who comes: to learn, or to vote if it has learnt. `None`: nobody.
+    /// The member to add as a learner, or to promote if it already is one.
     pub to: Option<ActorId>,
 }
 
@@ -39,7 +41,7 @@ impl Places {
         Self { seats: BTreeMap::new(), groups: BTreeMap::new() }
     }
 
-    /// Those of the beginning.
+    /// Returns the initial placement.
     #[must_use]
     pub fn new(layout: Layout, founders: &[ActorId]) -> Self {
         let places = |group| Members::voting(&layout.places(group, founders));
@@ -49,23 +51,23 @@ impl Places {
         }
     }
 
-    /// Whether this member belongs to the cluster.
+    /// Returns whether `member` belongs to the cluster.
     #[must_use]
     pub fn is_present(&self, member: ActorId) -> bool {
         self.seats.get(&member).is_some_and(|number| number % 2 == 1)
     }
 
-    /// Whether it never has.
+    /// Returns whether `member` has never belonged to the cluster.
     pub(super) fn is_new(&self, member: ActorId) -> bool {
         !self.seats.contains_key(&member)
     }
 
-    /// All members that belong to the cluster, by ascending id.
+    /// Returns the members of the cluster in ascending order of ID.
     pub(super) fn present(&self) -> Vec<ActorId> {
         self.seats.keys().copied().filter(|&member| self.is_present(member)).collect()
     }
 
-    /// A member joins, or leaves. `false`: it has already.
+    /// Adds or removes a member. Returns `false` if this changes nothing.
     pub fn seat(&mut self, member: ActorId, joins: bool) -> bool {
         let changes = self.is_present(member) != joins;
         if changes {
@@ -74,13 +76,13 @@ impl Places {
         changes
     }
 
-    /// Who keeps a group, as far as it is known.
+    /// Returns the latest known members of `group`.
     #[must_use]
     pub fn members(&self, group: u16) -> Option<&Members> {
         self.groups.get(&group).map(|(_, members)| members)
     }
 
-    /// The groups that this member keeps, or begins to keep.
+    /// Returns the groups in which `member` is a voter or learner.
     #[must_use]
     pub fn kept_by(&self, member: ActorId) -> Vec<u16> {
         let keeps = |members: &Members| members.everybody().contains(&member);
@@ -88,7 +90,7 @@ impl Places {
         kept.map(|(group, _)| *group).collect()
     }
 
-    /// Who keeps a group was named, or still true, at this entry. Says whether that is news.
+    /// Records a group's membership as of log index `at`. Returns whether the membership changed.
     pub fn hear(&mut self, group: u16, at: Index, members: &Members) -> bool {
         let known = self.groups.get(&group);
         let is_later = known.is_none_or(|(known, _)| *known < at);
@@ -99,7 +101,7 @@ impl Places {
         is_news
     }
 
-    /// Takes over what another member knows better. Says whether that is news.
+    /// Merges the newer entries of another member's table. Returns whether anything changed.
     pub(super) fn learn(&mut self, other: &Self) -> bool {
         let mut is_news = false;
         for (&member, &number) in &other.seats {
@@ -113,8 +115,9 @@ impl Places {
         is_news
     }
 
-    /// The next change of the members of a group that has a leader, so that all members have about
-    /// as much to keep. Only one group changes at a time. `can_learn`: who is there to begin.
+    /// Returns the next membership change that evens out the number of groups per member. Only one
+    /// group changes at a time, and only if it has a leader. `can_learn` selects the members that
+    /// are available as learners.
     #[must_use]
     pub fn next_move(
         &self,
@@ -127,7 +130,8 @@ impl Places {
             self.seats.keys().map(|&it| (it, self.kept_by(it).len())).collect();
         let load = |member: ActorId| load.get(&member).copied().unwrap_or(0);
         let led = || self.groups.iter().filter(|(group, _)| is_led(**group));
-        // Who learns takes the place of somebody, or is missed.
+        // Finish a move in progress: the learner replaces a voter, or is dropped if it is
+        // unavailable.
         let learning = led().find(|(_, (_, members))| !members.learners.is_empty());
         if let Some((&group, (_, Members { voters, learners, .. }))) = learning {
             let to = learners.iter().copied().find(|&it| self.is_present(it) && can_learn(it));
@@ -139,7 +143,7 @@ impl Places {
             let others = present.iter().copied().filter(|it| !voters.contains(it));
             others.filter(|&it| can_learn(it)).min_by_key(|&it| (load(it), it))
         };
-        // The most uneven pair of members comes first: so nothing moves twice.
+        // Balance the most uneven pair of members first, so that no group moves twice.
         let mut even: Option<(usize, Move)> = None;
         for (&group, (_, Members { voters, .. })) in led() {
             let Some(from) = self.outgoing(voters, load) else { continue };
@@ -160,19 +164,19 @@ impl Places {
         even.map(|(_, next)| next)
     }
 
-    /// Who should keep a group no more: a member that has left, or else the one with most to keep.
+    /// Returns the voter to remove: one that has left the cluster, or else the most loaded one.
     fn outgoing(&self, voters: &[ActorId], load: impl Fn(ActorId) -> usize) -> Option<ActorId> {
         let most = |&&it: &&ActorId| (!self.is_present(it), load(it), core::cmp::Reverse(it));
         voters.iter().max_by_key(most).copied()
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
-        put_u32(out, u32::try_from(self.seats.len()).expect("few members"));
+        put_u32(out, u32::try_from(self.seats.len()).expect("the number of members fits in a u32"));
         for (member, number) in &self.seats {
             put_u32(out, member.0);
             put_u64(out, *number);
         }
-        put_u32(out, u32::try_from(self.groups.len()).expect("few groups"));
+        put_u32(out, u32::try_from(self.groups.len()).expect("the number of groups fits in a u32"));
         for (group, (at, members)) in &self.groups {
             put_u32(out, (*group).into());
             put_u64(out, at.0);
@@ -192,8 +196,8 @@ impl Places {
     }
 }
 
-/// Who should lead a group in place of `leader`, so that all lead about as many. `led`: who leads
-/// each group.
+/// Returns the member that should replace `leader` to even out leadership, if any. `led` lists the
+/// leader of each group.
 pub(super) fn next_heir(
     leader: ActorId,
     voters: &[ActorId],

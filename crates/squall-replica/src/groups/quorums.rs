@@ -1,9 +1,10 @@
-//! Reads and writes without a leader, at the member that the client asks (Attiya, Bar-Noy, Dolev
-//! 1995, with quorums of any size).
+//! The coordinator of leaderless reads and writes (Attiya, Bar-Noy and Dolev 1995, with quorums of
+//! any size).
 //!
-//! Both begin with a query of R copies. A write then sends a version above all that it has seen,
-//! and waits for W copies. A read returns the newest answer. If R and W overlap, it first makes
-//! sure that W copies have that: otherwise a later read could find an older one.
+//! Both start by querying R replicas. A write then picks a version higher than any it has seen, and
+//! waits for W replicas to store it. A read returns the newest value. If the quorums overlap, it
+//! first ensures that W replicas have that value, since a later read could otherwise return an
+//! older one.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -14,24 +15,25 @@ use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, co
 use super::versions::{Access, Exchange, Place, Version, Versioned};
 use super::{Groups, Message, Mistake, Spread};
 
-/// Maximum time of a request, from its arrival.
+/// Request timeout.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Copies that have not answered for so long are asked again.
+/// Retry interval for replicas that have not responded.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
-/// Maximum requests at one member; beyond it, new ones are refused.
+/// Maximum number of open requests per member. Further requests are refused.
 const OPEN_MAX: usize = 100_000;
-/// The number of what is sent without waiting for an answer.
+/// The request ID of messages that expect no response.
 const NOBODY_WAITS: u64 = 0;
 
-/// The requests without a leader that this member serves.
+/// The leaderless requests that this member coordinates.
 ///
-/// - Each request is in one row: that of its client and key. Only the first of a row is under way,
-///   so that they take effect in the client's order.
+/// - `rows` has one queue per client and key. Only the first request in each queue is active, so
+///   requests take effect in the order the client sent them.
 #[derive(Clone, Debug)]
 pub(super) struct Quorums<M> {
     open: BTreeMap<u64, Operation<M>>,
     rows: BTreeMap<(ActorId, Place), VecDeque<u64>>,
-    /// Answers of this member's own copies, each with the write that must be durable before.
+    /// Responses from this member's own replicas, each with the position that must be durable
+    /// before it counts.
     own: VecDeque<(Position, u64, Exchange)>,
 }
 
@@ -40,22 +42,22 @@ struct Operation<M> {
     from: Sender,
     request: M,
     place: Place,
-    /// R and W, and whether they overlap.
+    /// The quorum sizes R and W, and whether the quorums overlap.
     read: usize,
     write: usize,
     is_strict: bool,
     since: Instant,
     sent: Instant,
     phase: Phase,
-    /// The newest answer to the query.
+    /// The newest value that the query has found.
     newest: Versioned,
-    /// Who has answered in this phase, and with which version.
+    /// The replicas that have responded in this phase, with their versions.
     answered: BTreeMap<ActorId, Version>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Phase {
-    /// An earlier request of its row is under way.
+    /// Queued behind an earlier request from the same client for the same key.
     Waits,
     Queries,
     Stores(Versioned),
@@ -68,7 +70,7 @@ impl<M> Quorums<M> {
 }
 
 impl<S: Spread> Groups<S> {
-    /// A client wants R and W copies of a key in this group to be asked.
+    /// Starts a leaderless request with the given read and write quorum sizes.
     pub(super) fn ask_quorums(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -78,8 +80,8 @@ impl<S: Spread> Groups<S> {
     ) {
         let Some(Access::Read(key) | Access::Write(key, _)) = S::access(&request) else {
             let text = format!(
-                "at the level r{read}w{write}, one key at a time can be read, written or removed, \
-                 without conditions or a time to live"
+                "level r{read}w{write} can only read, write or delete a single key, without \
+                 conditions or a time to live"
             );
             return ctx.refuse(from, code::PRECONDITION_FAILED, text);
         };
@@ -91,7 +93,11 @@ impl<S: Spread> Groups<S> {
         }
         let copies = self.copies_of(group).len();
         if copies == 0 || self.quorums.open.len() >= OPEN_MAX {
-            return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "too much waits: try again");
+            return ctx.refuse(
+                from,
+                code::TEMPORARILY_UNAVAILABLE,
+                "too many requests are pending: try again",
+            );
         }
         let [read, write] = [read, write].map(|count| usize::from(count).min(copies));
         let place = Place { group, key: key.to_vec() };
@@ -116,12 +122,12 @@ impl<S: Spread> Groups<S> {
         self.ask_copies(ctx, self.asked);
     }
 
-    /// The members that have a copy of the keys of a group.
+    /// Returns the replicas of `group`.
     fn copies_of(&self, group: u16) -> Vec<ActorId> {
         self.places.members(group).map(|members| members.voters.clone()).unwrap_or_default()
     }
 
-    /// Sends the step of a request's phase to the copies that have not answered it.
+    /// Sends the message for a request's current phase to the replicas that have not responded.
     fn ask_copies(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
         let Some(operation) = self.quorums.open.get_mut(&number) else { return };
         operation.sent = ctx.now();
@@ -153,8 +159,8 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// A member asks this one as a copy, or a copy answers. No answer leaves before what it tells
-    /// is durable.
+    /// Handles a coordinator's request or a replica's response. A response is sent only once the
+    /// data that it reports is durable.
     pub(super) fn exchange(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -179,7 +185,7 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Counts the answers of this member's own copies, as far as they are durable.
+    /// Counts the responses of this member's own replicas that have become durable.
     pub(super) fn count_own(&mut self, ctx: &mut Ctx<'_, Self>) {
         while self.quorums.own.front().is_some_and(|(written, ..)| *written <= ctx.durable())
             && let Some((_, number, answer)) = self.quorums.own.pop_front()
@@ -214,12 +220,12 @@ impl<S: Spread> Groups<S> {
                     self.end_operation(ctx, number, None);
                 }
             }
-            // It is late.
+            // A late response to an earlier phase.
             _ => {}
         }
     }
 
-    /// Enough copies have told their versions.
+    /// Ends the query phase once a read quorum has responded.
     fn end_query(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
         let (is_by_clock, writes_back) =
             (self.makes(Mistake::ClockOnly), !self.makes(Mistake::NoWriteBack));
@@ -250,7 +256,7 @@ impl<S: Spread> Groups<S> {
         self.end_operation(ctx, number, None);
     }
 
-    /// Answers a client, and begins the next request of its row.
+    /// Responds to the client, and starts its next request for the same key.
     fn end_operation(&mut self, ctx: &mut Ctx<'_, Self>, number: u64, refusal: Option<Refusal>) {
         let Some(ended) = self.quorums.open.remove(&number) else { return };
         match refusal {
@@ -262,7 +268,7 @@ impl<S: Spread> Groups<S> {
         }
         let name = (ended.from.actor, ended.place);
         let Some(row) = self.quorums.rows.get_mut(&name) else { return };
-        // The oldest request ends first, also if its time is over.
+        // Requests end in queue order, even when they time out.
         row.pop_front();
         let Some(&next) = row.front() else { return drop(self.quorums.rows.remove(&name)) };
         if let Some(operation) = self.quorums.open.get_mut(&next) {
@@ -271,7 +277,7 @@ impl<S: Spread> Groups<S> {
         self.ask_copies(ctx, next);
     }
 
-    /// Asks silent copies again, and gives up requests whose time is over.
+    /// Retries replicas that have not responded, and fails requests that have timed out.
     pub(super) fn hurry_quorums(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         let is_due = |(_, it): &(&u64, &Operation<S::Message>)| {
@@ -286,7 +292,8 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Why a request has failed. Copies that have a write may pass it on, however few they are.
+    /// Returns the error for a request that missed its quorum. A write's outcome is unknown,
+    /// because even a single replica may still propagate it.
     fn missed(&self, operation: &Operation<S::Message>) -> Refusal {
         let is_storing = matches!(operation.phase, Phase::Stores(_));
         let is_write = matches!(S::access(&operation.request), Some(Access::Write(..)));
@@ -295,7 +302,7 @@ impl<S: Spread> Groups<S> {
             if is_storing { ("write", operation.write) } else { ("read", operation.read) };
         let count = operation.answered.len();
         let full = match is_storing && self.pending.is_full() {
-            true => "; this member holds too many writes that no leader has taken",
+            true => "; this member has too many writes waiting for a leader",
             false => "",
         };
         Refusal {

@@ -1,8 +1,8 @@
-//! Requests about groups that this member does not keep.
+//! Relays requests for groups that this member does not host.
 //!
-//! They are handed to members that do, to one after the other until there is an answer: the state
-//! knows a request again, so it takes effect once. Pipelined requests are not retried, since that
-//! could reorder them (`lanes.rs`).
+//! A request is sent to each of the group's replicas in turn until one responds. Sessions detect
+//! duplicates, so it takes effect only once. Pipelined requests are not retried, since that could
+//! reorder them (`lanes.rs`).
 
 use alloc::format;
 use alloc::string::String;
@@ -17,11 +17,11 @@ use crate::record::{Forward, RequestId};
 use crate::service::Ask;
 use crate::state::Owner;
 
-/// Whoever has not answered for so long is not waited for alone. If nobody is there who could, the
-/// client waits no longer.
+/// How long to wait for a response before trying the next replica. If no replica is reachable by
+/// then, the request fails.
 const AGAIN_EVERY: Duration = Duration::from_secs(1);
 
-/// A request that other members are to answer.
+/// A relayed request that is waiting for a response.
 #[derive(Clone, Debug)]
 pub(super) struct Relayed {
     from: Sender,
@@ -29,21 +29,21 @@ pub(super) struct Relayed {
     word: Carried,
     changes: bool,
     since: Instant,
-    /// Whom it was said to last, when, and how often it was said.
+    /// The target and time of the last attempt, and the number of attempts.
     to: Option<ActorId>,
     said: Instant,
     times: usize,
 }
 
 impl<S: Spread> Groups<S> {
-    /// Where a client should ask about a slot; `None`: nobody knows.
+    /// Returns a `MOVED` redirection for `slot`, or `None` if its leader's address is unknown.
     pub(super) fn elsewhere(&self, slot: u16) -> Option<String> {
         let leader = self.leader(self.layout.group(slot))?;
         let address = &self.others.get(&leader)?.address;
         (!address.is_empty()).then(|| format!("MOVED {slot} {address}"))
     }
 
-    /// A request with the client who has made it here.
+    /// Wraps a request with the identity of the client that sent it.
     pub(super) fn signed(
         ctx: &Ctx<'_, Self>,
         from: Sender,
@@ -54,7 +54,7 @@ impl<S: Spread> Groups<S> {
         Forward { id, seat: None, is_async: false, request }
     }
 
-    /// Hands a request to the members that keep its group.
+    /// Relays a request to the replicas of its group.
     pub(super) fn relay(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -66,7 +66,7 @@ impl<S: Spread> Groups<S> {
         self.relay_word(ctx, from, group, (&Word::Proxy(request), changes));
     }
 
-    /// Does the same with any word.
+    /// Relays an arbitrary message to the replicas of a group.
     pub(super) fn relay_word(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
@@ -89,7 +89,7 @@ impl<S: Spread> Groups<S> {
         self.relayed.insert(self.asked, new);
     }
 
-    /// The reachable members that have a replica of a group, the leader first.
+    /// Returns the reachable replicas of a group on other members, leader first.
     pub(super) fn relay_targets(&self, group: u16, now: Instant) -> Vec<ActorId> {
         let is_heard = |member: &ActorId| *member != self.me && self.reaches(*member, now);
         let leader = self.leader(group);
@@ -111,8 +111,8 @@ impl<S: Spread> Groups<S> {
         }
     }
 
-    /// Says requests again that have no answer, and gives up the oldest. `gone`: this member has
-    /// just been lost.
+    /// Retries unanswered requests, and fails those that have timed out. `gone` is a member whose
+    /// connection was just lost.
     pub(super) fn say_again(&mut self, ctx: &mut Ctx<'_, Self>, gone: Option<ActorId>) {
         if self.relayed.is_empty() {
             return;
@@ -136,8 +136,8 @@ impl<S: Spread> Groups<S> {
         }
         for it in over.into_iter().filter_map(|number| relayed.remove(&number)) {
             self.lanes.close((it.from.actor, it.group));
-            let text = "the members that keep this key have not answered";
-            // Nobody knows what has become of a change, unless nobody has heard of it.
+            let text = "the replicas of this key did not respond";
+            // A write's outcome is unknown, unless it was never sent.
             let is_lost = it.changes && it.times > 0;
             let code = if is_lost { code::TIMEOUT } else { code::TEMPORARILY_UNAVAILABLE };
             self.answer(ctx, it.from, Err(Refusal { code, text: text.into() }));
@@ -145,14 +145,14 @@ impl<S: Spread> Groups<S> {
         self.relayed = relayed;
     }
 
-    /// Another member has answered a request that was handed to it.
+    /// Handles another member's response to a relayed request.
     pub(super) fn answered(&mut self, ctx: &mut Ctx<'_, Self>, word: &Carried) {
         let relayed = word.in_reply_to.and_then(|number| self.relayed.remove(&number));
         let Some(it) = relayed else { return };
         self.lanes.close((it.from.actor, it.group));
         let answer = read::<S::Message>(&word.name, word.form, &word.body);
-        // Who has refused it may not know of another copy: one that was said to another member, or
-        // that the network has made.
+        // A refusal is not definite if a duplicate may have been applied, whether from a retry or
+        // from the network.
         let is_only_copy = it.times < 2 && self.options.is_once;
         let is_sure = |refusal: &Refusal| {
             !it.changes || is_only_copy || refusal.is_of_the_state() || !refusal.is_definite()

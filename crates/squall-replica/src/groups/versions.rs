@@ -1,4 +1,4 @@
-//! Values with versions, and what members say about them when no leader is asked.
+//! Versioned values, and the messages of leaderless requests.
 
 use alloc::vec::Vec;
 
@@ -7,26 +7,28 @@ use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 
 use super::message::group;
 
-/// Orders the writes of a key: the greater one wins. Zero: it was never written without a leader.
+/// The version of a write; the highest wins. Zero means that the key has had no leaderless write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version {
-    /// The writer's clock in microseconds since 1970, or more than any version that it has seen.
+    /// The writer's clock in microseconds since 1970, raised if necessary to exceed every version
+    /// that it has seen.
     pub time_us: u64,
-    /// A random number, for writes of the same microsecond.
+    /// A random number that breaks ties between writes in the same microsecond.
     pub tie: u64,
 }
 
-/// What a key holds, and since which write.
+/// A key's value and version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versioned {
-    /// The write.
+    /// The version of the write that set the value.
     pub version: Version,
-    /// `None`: nothing. With a version that is a tombstone, which keeps older values out.
+    /// The value. `None` with a nonzero version is a tombstone, which keeps older values from
+    /// reappearing.
     pub value: Option<Vec<u8>>,
 }
 
 impl Versioned {
-    /// Appends its bytes.
+    /// Appends the binary encoding to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.version.time_us);
         put_u64(out, self.version.tie);
@@ -34,10 +36,10 @@ impl Versioned {
         self.value.iter().for_each(|value| put_bytes(out, value));
     }
 
-    /// Reads these.
+    /// Decodes the output of [`Versioned::encode`].
     ///
     /// # Errors
-    /// If they end too early.
+    /// Fails if the input is truncated.
     pub fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
         let version = Version { time_us: from.u64()?, tie: from.u64()? };
         let value = if from.u8()? == 1 { Some(from.bytes()?.to_vec()) } else { None };
@@ -45,16 +47,16 @@ impl Versioned {
     }
 }
 
-/// A request that needs no leader: it depends on nothing but the last write of one key.
+/// A request that needs no leader, because it depends only on the last write to one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'r> {
-    /// Reads this key.
+    /// Reads a key.
     Read(&'r [u8]),
-    /// Gives this key a value, or removes it.
+    /// Sets a key, or deletes it if the value is `None`.
     Write(&'r [u8], Option<&'r [u8]>),
 }
 
-/// A key, and the group that has it.
+/// A key and the group that owns it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub(super) group: u16,
@@ -72,21 +74,22 @@ impl Place {
     }
 }
 
-/// A step of a request without a leader, between the member that was asked and a copy of the key.
+/// A message between the coordinator of a leaderless request and a replica of the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Exchange {
-    /// What do you have?
+    /// Asks a replica for a key's value and version.
     Query {
-        /// Of which key.
+        /// The key to look up.
         place: Place,
-        /// Only a copy may answer that has everything that it ever told or acknowledged.
+        /// If set, a replica responds only if it has every write that it ever reported or
+        /// acknowledged.
         is_strict: bool,
     },
-    /// This.
+    /// The response to `Query`.
     Found(Versioned),
-    /// Keep this, unless you have something newer.
+    /// Asks a replica to store a value, unless it has a newer one.
     Keep(Place, Versioned),
-    /// It is on disk, or something newer is.
+    /// The response to `Keep`: the value, or a newer one, is durable.
     Kept,
 }
 
@@ -94,7 +97,7 @@ const QUERY: &str = "query";
 const FOUND: &str = "found";
 const KEEP: &str = "keep";
 const KEPT: &str = "kept";
-/// Names that clients' own binary words cannot have.
+/// Reserved message names, which binary client messages must not use.
 pub(super) const NAMES: [&str; 4] = [QUERY, FOUND, KEEP, KEPT];
 
 impl Exchange {

@@ -1,4 +1,4 @@
-//! Clients of this member, if the state wants to know who they are, and when they leave.
+//! Tracks this member's clients, for states that need to know their identities and disconnects.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -13,24 +13,25 @@ use crate::record::{Departure, Event, Record, Seat, Turn};
 use crate::service::Service;
 use crate::state::{Owner, State};
 
-/// So often the leader is told again who has left, until that is in the log.
+/// Interval at which a departure is resent to the leader until it appears in the log.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
-/// A leader that has heard nothing of a member for so long lets its clients go.
+/// After this long without a message from a member, the leader treats its clients as disconnected.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// Who is there. Everything is empty if the state does not want to know.
+/// The connected clients. Empty unless the state tracks owners.
 #[derive(Clone, Debug)]
 pub(super) struct Clients {
     /// See [`Presence`](crate::presence::Presence).
     era: u64,
     there: BTreeMap<ActorId, Client>,
-    /// Who has left, with the last request, and when the leader was told.
+    /// Disconnected clients, each with its last request ID and the time when the leader was
+    /// notified.
     leaving: BTreeMap<Owner, (u64, Option<Instant>)>,
-    /// When the leader was told that a new era has begun.
+    /// When the leader was last notified of a new era.
     told_era: Option<Instant>,
-    /// When this member, as leader, has heard the others last.
+    /// When this member last heard from each of the others. Used only while it leads.
     heard: BTreeMap<ActorId, Instant>,
-    /// When it has looked who is silent.
+    /// The time of the last check for silent members.
     looked: Instant,
 }
 
@@ -38,11 +39,11 @@ pub(super) struct Clients {
 struct Client {
     first: u64,
     last: u64,
-    /// It has asked for a change.
+    /// Whether the client has sent a command.
     has_changed: bool,
 }
 
-/// The name under which a client is known to all members.
+/// Returns the name that identifies a client on all members.
 pub(crate) fn name<N: Node>(ctx: &Ctx<'_, N>, actor: ActorId) -> String {
     ctx.name(actor).map_or_else(|| format!("{actor:?}"), String::from)
 }
@@ -59,12 +60,12 @@ impl Clients {
         }
     }
 
-    /// Whose requests these are.
+    /// Returns the origin to attach to a request from one of this member's clients.
     pub(super) const fn seat(&self, member: ActorId, turn: Turn) -> Seat {
         Seat { member, era: self.era, turn }
     }
 
-    /// A client speaks. Gives the number of its first request.
+    /// Records a request from a client. Returns the ID of the client's first request.
     pub(super) fn meet(&mut self, from: Sender) -> u64 {
         let number = from.msg_id.unwrap_or(0);
         let new = Client { first: number, last: number, has_changed: false };
@@ -73,7 +74,7 @@ impl Clients {
         client.first
     }
 
-    /// A client wants to change the state: it will want to know when that client leaves.
+    /// Records that a client has sent a command, so that the state is notified when it disconnects.
     pub(super) fn changes(&mut self, actor: ActorId) {
         if let Some(client) = self.there.get_mut(&actor) {
             client.has_changed = true;
@@ -82,7 +83,8 @@ impl Clients {
 }
 
 impl<S: Service> Group<S> {
-    /// A client has left. What it waits for is given up. If it was connected, the state is told.
+    /// Cancels a departed client's blocking requests. If it had a connection, the state is
+    /// notified.
     pub(super) fn client_gone(
         &mut self,
         ctx: &Ctx<'_, Replicated<S>>,
@@ -97,18 +99,18 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Another member is there.
+    /// Records that a message has arrived from `member`.
     pub(super) fn hear(&mut self, member: ActorId, now: Instant) {
         self.clients.heard.insert(member, now);
     }
 
-    /// Tells the leader who has left, until it is in the log.
+    /// Reports departures to the leader, repeating each until it appears in the log.
     pub(super) fn tell_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         let first = self.state.presence.era_of(me);
         if first > self.clients.era {
             ctx.reached("replica: a member was silent, and its clients were let go");
-            // Whoever is still there is somebody else to the state.
+            // The state treats clients that are still connected as new ones.
             (self.clients.era, self.clients.there) = (first, BTreeMap::new());
         }
         let Some(leader) = self.leader(me) else { return };
@@ -140,22 +142,22 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Writes down who has left. If that fails, it is told again.
+    /// Proposes a departure. If that fails, the reporting member sends it again.
     pub(super) fn write_down(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, departure: Departure) {
         let (time_ms, event) = (self.time_ms(ctx.now()), Event::Departure(departure));
         let record: Record<<S::State as State>::Command> = Record { time_ms, event };
         self.raft.propose(ctx, &record.encode()).ok();
     }
 
-    /// It is in the log who has left.
+    /// Stops reporting a departure once it is in the log.
     pub(super) fn has_left(&mut self, owner: &Owner) {
         self.clients.leaving.remove(owner);
     }
 
-    /// Lets the clients of members go that have been silent for too long.
+    /// Proposes the departure of all clients of members that have been silent for too long.
     fn let_silent_go(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
-        // Whoever has just begun to lead has heard nobody yet.
+        // A new leader restarts the silence timers, since it has not yet heard from anyone.
         let is_fresh = now.since(self.clients.looked) >= REPEAT_AFTER.times(3);
         self.clients.looked = now;
         if is_fresh {

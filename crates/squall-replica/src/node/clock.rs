@@ -1,4 +1,5 @@
-//! Time: the clock of the group, the deadlines of the state, and one alarm for all that waits.
+//! The group clock, the state's deadlines, and the single timer that they share with blocking
+//! requests.
 
 use core::fmt;
 
@@ -14,11 +15,11 @@ use crate::state::State;
 /// The timers of the node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Alarm {
-    /// Those of its member of the group.
+    /// A Raft timer.
     Raft(Timer),
-    /// A deadline of the state has come, or somebody has waited for long enough.
+    /// A deadline of the state has passed, or a blocking request is due.
     Due,
-    /// The next piece of a state is read, or of many entries applied, after others had their turn.
+    /// Resumes restoring a snapshot or applying a backlog, after yielding to other inputs.
     Piece,
 }
 
@@ -38,29 +39,32 @@ impl fmt::Debug for Alarm {
     }
 }
 
-/// - `shown` is what the clock of the group has shown, in ms, and when. That of a leader runs. A
-///   follower only keeps what the leader's last entry says. Without deadlines nothing can come too
-///   early, and all clocks run.
+/// The group clock.
+///
+/// `shown` is its last reading in milliseconds, and when that was taken. Only the leader's clock
+/// runs; a follower keeps the time of the last applied entry. If the state has no deadlines,
+/// nothing can expire early, so all clocks run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Clock {
     shown: (u64, Instant),
     is_running: bool,
     /// The leader has stopped the clock because disks are full.
     is_paused: bool,
-    /// The last tick: its entry, the deadline that it was for, and when it was proposed.
+    /// The last tick: its index, its deadline, and when it was proposed.
     ticked: Option<(Index, u64, Instant)>,
-    /// The last tick that reads have waited for: its entry, and its time.
+    /// The index and time of the last tick that was proposed for a read.
     read_at: Option<(Index, u64)>,
-    /// When the alarm rings.
+    /// When the timer fires.
     alarm: Option<Instant>,
-    /// What a leader has said last of the time, and its term; and when this one has said so.
+    /// The term and time that a leader last announced, and when this member last announced the
+    /// time.
     heard: (Term, u64),
     told: Instant,
     /// The term of the last entry that this member had as a follower.
     last_term: Term,
 }
 
-/// So often a leader tells the others the time while there is a deadline.
+/// Interval at which the leader announces the time while a deadline is pending.
 const TELL_EVERY: Duration = Duration::from_millis(500);
 
 impl Clock {
@@ -81,20 +85,20 @@ impl Clock {
         }
     }
 
-    /// A leader tells the time.
+    /// Records the time that a leader has announced.
     pub(super) fn hear(&mut self, term: Term, time_ms: u64) {
         self.heard = self.heard.max((term, time_ms));
     }
 
-    /// The state has changed. If its deadline has stayed where it was, a tick has not passed all
-    /// that is due, and the next one may follow at once.
+    /// Records that the state has changed. If the deadline is still the same, the last tick left
+    /// work to do, and the next one may follow immediately.
     pub(super) const fn has_moved(&mut self) {
         if let Some((_, due, _)) = &mut self.ticked {
             *due = u64::MAX;
         }
     }
 
-    /// The alarm has rung.
+    /// Records that the timer has fired.
     pub(super) const fn has_rung(&mut self) {
         self.alarm = None;
     }
@@ -104,7 +108,7 @@ impl Clock {
         if self.is_paused { time_ms } else { time_ms + now.since(then).as_millis() }
     }
 
-    /// When it will show this, if it runs on. `None`: never.
+    /// Returns when the clock will reach `time_ms` if it keeps running, or `None` on overflow.
     fn when(&self, time_ms: u64) -> Option<Instant> {
         let (shown, then) = self.shown;
         then.checked_add(Duration::from_millis(time_ms.saturating_sub(shown)))
@@ -112,21 +116,21 @@ impl Clock {
 }
 
 impl<S: Service> Group<S> {
-    /// The group's clock.
+    /// Returns the time on the group clock.
     pub(super) fn time_ms(&self, now: Instant) -> u64 {
         self.clock.time_ms(now)
     }
 
-    /// The state has taken entries, and knows the time of whoever led then. A leader may know of a
-    /// later one.
+    /// Sets the clock to the time of the last applied entry. A running clock never moves back.
     pub(super) fn set_clock(&mut self, now: Instant) {
         if !self.clock.is_running || self.state.time_ms > self.time_ms(now) {
             self.clock.shown = (self.state.time_ms, now);
         }
     }
 
-    /// The clock runs while this member leads. It begins where that of the last leader was, as far
-    /// as this member knows, and never later: without a leader, no client can renew what it holds.
+    /// Runs the clock while this member leads. It resumes from the previous leader's last known
+    /// time and never skips ahead, because clients cannot renew their leases while there is no
+    /// leader.
     pub(super) fn run_clock(&mut self, now: Instant) {
         let leads = self.raft.is_leader();
         if !S::State::HAS_DEADLINES {
@@ -142,16 +146,17 @@ impl<S: Service> Group<S> {
         if leads == self.clock.is_running {
             return;
         }
-        // The clock of an earlier leader may have been ahead of the last one's. Whoever has led has
-        // written an entry, and if it has led for long, this member has that.
+        // Trust only the last leader's announcement, since an earlier leader's clock may have been
+        // ahead. Every leader writes an entry, which this member has unless the term was very
+        // short.
         let (term, heard_ms) = self.clock.heard;
         let known_ms = if leads && term == self.clock.last_term { heard_ms } else { 0 };
         self.clock.shown = (self.state.time_ms.max(known_ms), now);
         (self.clock.is_running, self.clock.ticked, self.clock.read_at) = (leads, None, None);
     }
 
-    /// Lets the state know that its deadline has passed. Only a leader does, by an entry: so it
-    /// passes at the same moment everywhere.
+    /// Proposes a tick if the state's deadline has passed. Going through the log makes the deadline
+    /// expire at the same index on every member.
     pub(super) fn maybe_tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, pause: Duration) {
         if !self.clock.is_running || !S::State::HAS_DEADLINES {
             return;
@@ -175,17 +180,17 @@ impl<S: Service> Group<S> {
         if let Some((index, same, at)) = self.clock.ticked
             && (self.applied < index || same == due && now.since(at) < pause)
         {
-            // It is under way; or the state has left its deadline where it was.
+            // A tick is in flight, or a recent one left the deadline unchanged.
             return;
         }
-        // What cannot be written now is tried again with the next beat.
+        // If the proposal fails, it is retried at the next heartbeat.
         if let Some(index) = self.tick(ctx, time_ms) {
             self.clock.ticked = Some((index, due, now));
         }
     }
 
-    /// The entry that a read must see which begins now: if a deadline has passed, that of a tick.
-    /// No read waits for one that cannot be written, as on a full disk.
+    /// Proposes a tick if a deadline has passed, and returns the index that a new read must wait
+    /// for. Returns zero if no tick is needed or it cannot be written, as on a full disk.
     pub(super) fn tick_for_read(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Index {
         let time_ms = self.time_ms(ctx.now());
         let has_passed = |due: u64| due <= time_ms;
@@ -210,12 +215,12 @@ impl<S: Service> Group<S> {
         self.raft.propose(ctx, &tick.encode()).ok().map(|placed| placed.index)
     }
 
-    /// Sets the alarm for whatever is due next.
+    /// Arms the timer for the next deadline or blocking request.
     pub(super) fn set_alarm(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let now = ctx.now();
         let ticks = self.clock.is_running && S::State::HAS_DEADLINES;
         let deadline = if ticks { self.state.state.deadline() } else { None };
-        // One that has passed is looked at with each beat.
+        // A deadline that has already passed is checked at every heartbeat instead.
         let deadline = deadline.and_then(|due| self.clock.when(due)).filter(|&at| at > now);
         let Some(next) = deadline.into_iter().chain(self.waits.next_due()).min() else { return };
         if self.clock.alarm.is_none_or(|set| next < set) {

@@ -1,11 +1,11 @@
-//! Whether a member is cut off from its group, and may therefore serve stale reads.
+//! Detects when a member is cut off from its group, and may therefore serve stale reads.
 
 use alloc::collections::BTreeMap;
 
 use squall_node::{ActorId, Duration, Instant};
 
-/// A member is cut off after this long without contact with a majority. That is longer than an
-/// election takes, and than a member that has just started needs to connect.
+/// A member is cut off after this long without contact with a majority. This exceeds both the
+/// duration of an election and the time that a restarted member needs to connect.
 pub(crate) const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 
 /// When this member started, and when it last heard from each of the others.
@@ -24,7 +24,7 @@ impl Contact {
         self.heard.insert(member, now);
     }
 
-    /// Whether `me` reaches at most half of the voters.
+    /// Returns whether `me` can reach at most half of the voters.
     pub(crate) fn is_cut_off<'v>(
         &self,
         me: ActorId,

@@ -1,4 +1,4 @@
-//! Requests that another member must answer, as it leads: handed on, waited for, given back.
+//! Forwards requests to the leader and relays its responses.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,34 +18,34 @@ use crate::service::Service;
 use crate::sessions::unknown;
 
 pub(super) const NO_LEADER: &str = "there is no leader: try again";
-pub(super) const NO_ANSWER: &str = "the leader has not answered: try again";
+pub(super) const NO_ANSWER: &str = "the leader did not respond: try again";
 
-/// A client, what it has asked, and when. That time stays the same however often the request is
-/// handed on: so every request has an end.
+/// A client request and its arrival time. Forwarding never resets that time, so every request
+/// eventually times out.
 pub(super) struct Waiting<S: Service> {
     pub(super) from: Sender,
     pub(super) forward: Forward<S::Message>,
     pub(super) since: Instant,
-    /// What this member had written when it handed the request on, which leaves once that is
-    /// durable.
+    /// This member's write position when it forwarded the request. The message is sent once that
+    /// position is durable.
     pub(super) written: Position,
 }
 
-/// Nothing has happened, and nothing will.
+/// Returns a definite refusal: the request had no effect and can be retried.
 pub(super) fn try_again(text: &str) -> Refusal {
     Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.into() }
 }
 
 impl<S: Service> Waiting<S> {
-    /// A request that has not been handed on.
+    /// Creates a request that has not been forwarded yet.
     pub(super) const fn new(from: Sender, forward: Forward<S::Message>, since: Instant) -> Self {
         Self { from, forward, since, written: Position(0) }
     }
 }
 
 impl<S: Service> Group<S> {
-    /// Hands a request to the leader, whose answer is waited for until then. Says its number, and
-    /// gives it back.
+    /// Forwards a request to the leader, with a timeout at `until`. Returns the call's number and
+    /// the request.
     pub(super) fn ask(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -58,12 +58,14 @@ impl<S: Service> Group<S> {
         let message = Message::Forward(forward);
         let patience = until.since(ctx.now());
         ctx.call(leader, &message, Policy::once(patience), Pending(self.count));
-        let Message::Forward(forward) = message else { unreachable!("it was just made") };
+        let Message::Forward(forward) = message else {
+            unreachable!("the message was constructed above")
+        };
         (self.count, forward)
     }
 
-    /// The leader has answered a request that was handed to it. What a client wants to read it says
-    /// itself, or how far this member must see to say it.
+    /// Handles the leader's response to a forwarded request. For a read, that is either the result
+    /// or a read index.
     pub(super) fn answered(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -72,7 +74,7 @@ impl<S: Service> Group<S> {
         is_once: bool,
     ) {
         if !self.handed.contains_key(&number) && !self.reads.contains_key(&number) {
-            // Given up, or answered before a command that came after it.
+            // The request has timed out, or was a read that was served ahead of a later command.
         } else if let Ok((_, Message::Elsewhere)) = outcome {
             self.go_elsewhere(ctx, number, is_once);
         } else if let Some(Waiting { from, .. }) = self.handed.remove(&number) {
@@ -92,9 +94,9 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Passes the leader's answer on. Who has taken no command because it does not lead may have
-    /// taken another copy of it when it did: networks repeat messages, and only the state knows.
-    /// `is_sure`: this one does not, or it does not matter.
+    /// Relays the leader's response to the client. A refusal becomes indefinite unless `is_sure` is
+    /// set or it comes from the state: the network may duplicate messages, and a former leader may
+    /// have accepted another copy of the command.
     fn relay(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -102,7 +104,7 @@ impl<S: Service> Group<S> {
         outcome: Answered<Message<S::Message>>,
     ) {
         let is_final = |refusal: &Refusal| {
-            // A request that waits asks again, until it is sure.
+            // A blocking request retries until its outcome is certain.
             let is_early = refusal.code == code::NOT_YET && self.waits.has(client);
             is_sure || is_early || refusal.is_of_the_state()
         };
@@ -110,14 +112,14 @@ impl<S: Service> Group<S> {
             Ok((_, answer)) => Ok(answer),
             Err(CallError::Refused(refusal)) if is_final(&refusal) => Err(refusal),
             Err(CallError::Refused(refusal)) => Err(unknown(&refusal.text)),
-            Err(CallError::Timeout) => Err(unknown("the leader has not answered")),
+            Err(CallError::Timeout) => Err(unknown("the leader did not respond")),
             Err(CallError::Malformed(what)) => Err(unknown(&what)),
         };
         self.answer(ctx, client, answer);
     }
 
-    /// Who was asked does not lead any more. The next leader is asked, unless another copy of a
-    /// command may have come when it did.
+    /// Handles a response from a member that no longer leads. The request is queued for the next
+    /// leader, unless a duplicate of the command may have been accepted earlier.
     fn go_elsewhere(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, number: u64, is_once: bool) {
         if self.asked == self.raft.leader() {
             self.cut = Some(ctx.now());
@@ -134,17 +136,18 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// There is no connection to the leader that was asked: it has heard nothing of what was handed
-    /// to it. It is asked again when it is heard. Who has waited for so long is told, as another
-    /// member may reach it.
+    /// Requeues forwarded requests after the connection to the leader was refused, so it cannot
+    /// have received them. Requests older than `wait` fail instead, since another member may be
+    /// able to reach the leader.
     pub(super) fn take_back(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait: Duration) {
         let leader = self.asked.take();
         let name = leader.and_then(|leader| ctx.name(leader)).unwrap_or_default();
-        let text = format!("{name} leads, and this member cannot connect to it: ask another one");
+        let text = format!("this member cannot connect to the leader, {name}: try another member");
         let own: Vec<u64> =
             self.reads.iter().filter(|(_, it)| !it.is_handed).map(|(&number, _)| number).collect();
         own.into_iter().for_each(|number| self.read_later(number));
-        // What still waits for the own disk is sent later, and may find a connection then.
+        // Requests that are still waiting for the local disk are sent later, and may find a
+        // connection then.
         let is_held = |it: &Waiting<S>| it.written > ctx.durable();
         let (held, mut unsent): (BTreeMap<_, _>, BTreeMap<_, _>) =
             core::mem::take(&mut self.handed).into_iter().partition(|(_, it)| is_held(it));
@@ -161,12 +164,12 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// The leader that was asked will not answer: a command that was handed to it has an outcome
-    /// that nobody knows. Reads ask the next one; those of other members are theirs.
+    /// Gives up on the leader. Forwarded commands end with an unknown outcome. Local reads wait for
+    /// the next leader, and reads from other members are sent back.
     pub(super) fn lose_leader(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         self.asked = None;
         for Waiting { from, .. } in core::mem::take(&mut self.handed).into_values() {
-            self.answer(ctx, from, Err(unknown("the leader was lost")));
+            self.answer(ctx, from, Err(unknown("contact with the leader was lost")));
         }
         self.ripe.clear();
         let numbers: Vec<u64> = self.reads.keys().copied().collect();
@@ -179,18 +182,18 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Who leads, as far as this member knows and can tell it something.
+    /// Returns the current leader, if it is known and reachable.
     pub(super) fn leader(&self, me: ActorId) -> Option<ActorId> {
         let is_there = || self.cut.is_none_or(|since| self.raft.heard() > since);
         self.raft.leader().filter(|&leader| leader == me || is_there())
     }
 
-    /// Whether this member knows no leader, but may soon.
+    /// Returns whether this member has no leader but is still waiting for one.
     pub(super) fn may_hear_soon(&self, now: Instant) -> bool {
         self.leaderless.is_some_and(|until| now < until)
     }
 
-    /// Learns the name of the leader, to show it.
+    /// Caches the leader's name for display.
     pub(super) fn name_leader(&mut self, ctx: &Ctx<'_, Replicated<S>>) {
         let leader = self.raft.leader();
         if self.shown.0 != leader {

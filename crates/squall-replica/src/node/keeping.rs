@@ -1,5 +1,5 @@
-//! Snapshots: the state is kept, so that entries may go, and read again. Both are done in pieces
-//! between other work: a member with a large state must not be silent for long.
+//! Writes snapshots so that the log can be compacted, and restores them. Both happen in pieces, so
+//! that a member with a large state stays responsive.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,44 +14,44 @@ use crate::service::Service;
 use crate::sessions::Sessions;
 use crate::state::{Source, State};
 
-/// So much time is left to other work between two pieces of a state that is read.
+/// Pause for other work between two pieces of a restore.
 const BETWEEN_PIECES: Duration = Duration::from_micros(100);
-/// For each so many bytes of the last snapshot, the next one waits for `snapshot_entries` more. So
-/// the share of snapshots in the cost of a write does not grow with the state.
+/// For every multiple of this size in the last snapshot, the next one waits for another
+/// `snapshot_entries` entries. This keeps the amortized cost per write from growing with the state.
 const BYTES_PER_INTERVAL: u64 = 8 << 20;
 
-/// What a member knows of its snapshots. A piece has about as many bytes as a message with entries.
+/// A member's snapshot progress. A piece is about the size of an append message.
 pub(super) struct Keeping<S: Service> {
-    /// Bytes of entries since the last snapshot.
+    /// Total size of the entries applied since the last snapshot.
     pub(super) fresh_bytes: u64,
-    /// Bytes of the last snapshot.
+    /// Size of the last snapshot.
     kept_bytes: u64,
-    /// When it was last tried to make space on a full disk.
+    /// The time of the last attempt to free disk space with a snapshot.
     relieved: Instant,
     /// The snapshot that is being written.
     writing: Option<Writing<S>>,
-    /// The state that is being read from one.
+    /// The snapshot that is being restored.
     reading: Option<Reading<S>>,
-    /// It could not be read, and the node stops.
+    /// Whether a restore has failed, which stops the node.
     is_lost: bool,
 }
 
-/// A snapshot of which some was written.
+/// A partly written snapshot.
 struct Writing<S: Service> {
     view: <S::State as State>::View,
-    /// Where the view goes on.
+    /// The position in the view at which writing resumes.
     cursor: u64,
     bytes: u64,
-    /// [`Keeping::fresh_bytes`] when it began.
+    /// The value of [`Keeping::fresh_bytes`] when the snapshot began.
     covers: u64,
 }
 
-/// A state of which some was read.
+/// A partly restored state.
 struct Reading<S: Service> {
     sessions: Sessions<S::State>,
-    /// The last entry whose effect is in it.
+    /// The last entry that the snapshot covers.
     last: Index,
-    /// Where the state goes on.
+    /// The position in the state at which restoring resumes.
     cursor: u64,
     parts: Parts,
 }
@@ -62,14 +62,14 @@ impl<S: Service> Keeping<S> {
         Self { fresh_bytes: 0, kept_bytes: 0, relieved: now, writing, reading, is_lost: false }
     }
 
-    /// Whether the state is behind the snapshot, and being read from it: nothing can be applied.
+    /// Returns whether a snapshot is being restored. No entries can be applied in the meantime.
     pub(super) const fn is_reading(&self) -> bool {
         self.reading.is_some() || self.is_lost
     }
 }
 
 impl<S: Service> Group<S> {
-    /// Keeps the state, so that entries may go: when there are many, or no space for more.
+    /// Starts or continues a snapshot if the log has grown long or the disk is full.
     pub(super) fn maybe_keep(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         let piece_bytes = options.raft.append_bytes;
         if self.keeping.is_reading() {
@@ -82,7 +82,7 @@ impl<S: Service> Group<S> {
         let is_due = if self.raft.is_full() {
             since > 0 && ctx.now().since(self.keeping.relieved) >= RELIEF_EVERY
         } else {
-            // Not all at once: members share machines, and a disk that writes much is slow.
+            // Stagger the members' snapshots, since they may share a disk.
             let members = ctx.members();
             let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
             let later = |most: u64| most + most / 2 * place / members.len().max(1) as u64;
@@ -108,8 +108,8 @@ impl<S: Service> Group<S> {
         self.write_more(ctx, piece_bytes);
     }
 
-    /// Writes the next piece, if the disk has taken the one before. So commands do not wait for
-    /// more than a piece, and no more waits in memory.
+    /// Writes the next piece once the previous one is durable. Commands thus wait for at most one
+    /// piece, and only one is buffered in memory.
     fn write_more(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
         let Self { raft, keeping, .. } = self;
         let Some(writing) = &mut keeping.writing else { return };
@@ -124,7 +124,8 @@ impl<S: Service> Group<S> {
             Draft::Waits | Draft::Ready => {}
         }
         let mut written = 0;
-        // What fills no part yet is not written, and nobody would tell that it is durable.
+        // Keep going until a part is full: an incomplete part is not written, so no sync would
+        // resume the snapshot.
         while written < piece_bytes || raft.draft(ctx) == Draft::Ready {
             let mut sink = |bytes: &[u8]| {
                 written += bytes.len();
@@ -148,7 +149,8 @@ impl<S: Service> Group<S> {
         ctx.tell_when_durable();
     }
 
-    /// The state is to be that of the snapshot. The one before answers what it may until then.
+    /// Starts restoring the state from the snapshot. The old state remains in use until that
+    /// finishes.
     pub(super) fn restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
         let (mut parts, without) = (Parts::default(), self.state.without);
         let read = |from: &mut Source<'_>| Sessions::restore(from, S::initial(), without);
@@ -166,7 +168,7 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Reads the next piece of the state.
+    /// Restores the next piece of the state.
     pub(super) fn read_more(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
         let Some(mut reading) = self.keeping.reading.take() else { return };
         let Reading { sessions, cursor, parts, .. } = &mut reading;
@@ -195,19 +197,19 @@ impl<S: Service> Group<S> {
     }
 }
 
-/// The parts of a snapshot, and how far they were read.
+/// A cursor over the parts of a snapshot.
 #[derive(Clone, Debug, Default)]
 struct Parts {
-    /// The next one.
+    /// The number of the next part.
     next: u32,
-    /// What is left of the last one.
+    /// The unread remainder of the current part.
     rest: Bytes,
-    /// Bytes of all that were read.
+    /// Total size of the parts fetched so far.
     bytes: u64,
 }
 
 impl Parts {
-    /// Reads on. An error says why the member cannot go on.
+    /// Calls `read` on the remaining bytes. An error is fatal to the member.
     fn read<S: Service, T>(
         &mut self,
         raft: &Raft,
@@ -231,8 +233,10 @@ impl Parts {
         let outcome = read(&mut source);
         self.rest = source.into_rest();
         match (outcome, failure) {
-            (_, Some(error)) => Err(format!("the snapshot: {error}")),
-            (outcome, None) => outcome.map_err(|error| format!("the snapshot: {error}")),
+            (_, Some(error)) => Err(format!("cannot read the snapshot: {error}")),
+            (outcome, None) => {
+                outcome.map_err(|error| format!("cannot read the snapshot: {error}"))
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ use core::sync::atomic::{AtomicUsize, Ordering};
 
 use squall_raft::Index;
 
-/// The text of the refusal of a write that would exceed the memory limit.
+/// The error text for a write that would exceed the memory limit.
 pub const OUT_OF_MEMORY: &str = "out of memory: delete data, or raise --max-memory";
 
 /// One member's limit, shared by all its groups.

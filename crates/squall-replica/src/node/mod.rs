@@ -1,4 +1,4 @@
-//! The node: requests in, answers out, and a member of the group in between.
+//! The node that hosts a Raft member and serves client requests.
 
 mod clients;
 mod clock;
@@ -45,44 +45,42 @@ use crate::service::{Ask, Service};
 use crate::sessions::{Outcome, Sessions, unknown};
 use crate::state::{Owner, State};
 
-/// So many bytes of entries are read at once to be applied.
+/// Maximum bytes of entries applied in one step.
 const APPLY_BYTES: usize = 1 << 20;
 
-/// See [`Options::shuffle`].
+/// Number of intervals after which shuffling stops; see [`Options::shuffle`].
 pub const SHUFFLES: u64 = 10;
 
-/// How the node behaves. All members have the same.
+/// The node's configuration. It must be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Times and sizes of the group.
+    /// Raft's timeouts and size limits.
     pub raft: Config,
-    /// After so many entries the state is kept, and the entries may go. A large state waits for as
-    /// many again for each 8 MiB that it has. Usual: 100,000.
+    /// Number of entries between snapshots. The interval grows by the same amount for every 8 MiB
+    /// of state. Default: 100,000.
     pub snapshot_entries: u64,
-    /// Or after entries of so many bytes, or as many as the state had the last time, whichever is
-    /// more. Usual: 64 MiB.
+    /// Bytes of entries that also trigger a snapshot. The size of the last snapshot is used instead
+    /// if it is larger. Default: 64 MiB.
     pub snapshot_bytes: u64,
-    /// Whether this member takes the place of one whose disk was lost; see [`Raft::recover`].
-    /// Usual: `false`.
+    /// Whether this member replaces one whose disk was lost; see [`Raft::recover`]. Default:
+    /// `false`.
     pub recovers: bool,
-    /// So often the leader draws anew who votes, and who only learns, until the group is
-    /// [`SHUFFLES`] times as old: for tests of what happens then. Usual: `None`.
+    /// Interval at which the leader randomly reassigns voters and learners, to test membership
+    /// changes. Shuffling stops after [`SHUFFLES`] intervals. Default: `None`.
     pub shuffle: Option<Duration>,
-    /// How long a request waits: a leader's own for the other members, and one that was handed to
-    /// the leader for its answer, as long as it leads. After this nobody knows what has become of
-    /// it. Usual: 10 s.
+    /// Request timeout. It limits how long the leader waits for a majority, and how long a follower
+    /// waits for the leader. The outcome is then unknown. Default: 10 s.
     pub patience: Duration,
-    /// And how long a request waits for a leader when the group has just lost its own, or this
-    /// member was too busy to hear it. Usual: not at all. It is refused, and the client may ask
-    /// elsewhere.
+    /// How long a request waits for a leader after this member has lost contact with one. Default:
+    /// zero, so the request is refused and the client can try another member.
     pub wait: Duration,
-    /// Whether the network never repeats a message, as TCP. Then a leader that has refused a
-    /// command has not taken another copy of it. Usual: `false`.
+    /// Whether the network never duplicates messages, as with TCP. A leader that refuses a command
+    /// then cannot have accepted another copy of it. Default: `false`.
     pub is_once: bool,
 }
 
 impl Options {
-    /// The usual values.
+    /// Returns the default options.
     #[must_use]
     pub const fn usual() -> Self {
         Self {
@@ -97,35 +95,35 @@ impl Options {
         }
     }
 
-    /// The values for members that answer each other within a few ms, and whose network repeats
-    /// nothing. `recovers`: the disk that this one had is lost.
+    /// Returns options for a network with a latency of a few milliseconds and no duplicates. Set
+    /// `recovers` if this member has lost its disk.
     #[must_use]
     pub const fn local(recovers: bool) -> Self {
         let raft = Config {
             beat: Duration::from_millis(50),
             election: Duration::from_millis(400),
-            // As long as its followers wait before they elect another leader.
+            // A leader without a majority steps down after one election timeout.
             lonely: Duration::from_millis(400),
             ..Config::usual()
         };
-        // An election takes less, but for bad luck.
+        // An election rarely takes longer than this.
         let wait = Duration::from_millis(900);
         Self { raft, recovers, wait, is_once: true, ..Self::usual() }
     }
 }
 
-/// The number of a request that the leader was asked about.
+/// The number of a request that was forwarded to the leader.
 #[derive(Clone, Copy, Debug)]
 pub struct Pending(u64);
 
-/// A member of a group that keeps the state of `S`.
+/// A member of a group that replicates the state of `S`.
 pub struct Replicated<S: Service> {
     options: Options,
-    /// The state at the beginning of everything.
+    /// Creates the initial state.
     initial: fn() -> S::State,
-    /// Who takes part at the beginning. `None`: all members.
+    /// The group's initial membership, or `None` for all members.
     founders: Option<Members>,
-    /// Whether it announces also while it does not lead.
+    /// Whether followers also send announcements.
     announces_always: bool,
     /// Whether it serves stale reads only while it is cut off.
     guards_stale_reads: bool,
@@ -134,61 +132,63 @@ pub struct Replicated<S: Service> {
     group: Option<Group<S>>,
 }
 
-/// What a member knows once it takes part.
+/// The state of a running member.
 ///
-/// - `applied` ≤ what is committed; `state` is that after `applied`.
-/// - `writes` has commands that this member answers as leader.
-/// - `handed` has clients whose commands `asked` is to answer, and `reads` wait for its word, too:
-///   a leader, this member or another one. `None`: it was lost, and reads wait for the next one.
+/// - `applied` never exceeds the commit index, and `state` reflects all entries up to it.
+/// - `writes` holds the commands that this member proposed as leader and has not yet responded to.
+/// - The commands in `handed` and the `reads` wait for `asked`, which is the leader and may be this
+///   member. If `asked` is `None`, the leader was lost and reads wait for the next one.
 struct Group<S: Service> {
     raft: Raft,
     state: Sessions<S::State>,
     applied: Index,
-    /// Up to here a former life may have applied entries.
+    /// The last entry that an earlier incarnation may have applied.
     replay_end: Index,
     writes: BTreeMap<Index, Writing>,
-    /// The last command of each client that has one under way, by a number for its name: what it
-    /// asks next must see that.
+    /// The last uncommitted command of each client, by hash of its name. The client's next read
+    /// must see that command.
     latest: BTreeMap<u64, Index>,
-    /// Reads by their number, and by who asks. Once it is known which entry they must see they are
-    /// ripe, and wait until it is applied.
+    /// Reads by number and by client. Once its read index is known, a read is added to `ripe` and
+    /// waits for that entry to be applied.
     reads: BTreeMap<u64, Reading<S>>,
     reads_of: BTreeSet<(u64, u64, u64)>,
     ripe: BTreeSet<(Index, u64)>,
     handed: BTreeMap<u64, Waiting<S>>,
     asked: Option<ActorId>,
-    /// When the connection to the leader has broken. It counts again once it has been heard.
+    /// When the connection to the leader broke. The leader counts as reachable again after its next
+    /// message.
     cut: Option<Instant>,
-    /// Numbers of reads, and of what was handed on.
+    /// The last number assigned to a read or a forwarded request.
     count: u64,
-    /// Until when it waits for a leader, if it knows none, and what clients have asked since then.
+    /// If there is no leader, the deadline for finding one. `waiting` holds the requests queued in
+    /// the meantime.
     leaderless: Option<Instant>,
     waiting: BTreeMap<u64, Waiting<S>>,
-    /// Whether clients wait, too, while this leader hands over.
+    /// Whether requests are also queued during a leadership transfer.
     waits_for_heirs: bool,
-    /// What this member is called.
+    /// This member's name.
     name: String,
-    /// Who leads, with its name, as this member shows it.
+    /// The leader and its name, for display.
     shown: (Option<ActorId>, String),
     keeping: Keeping<S>,
-    /// Since when the leader has had no space on its disk.
+    /// When the leader's disk became full.
     full_since: Option<Instant>,
-    /// When a command was last tried although the disk was full.
+    /// When a command was last attempted despite a full disk.
     tried: Instant,
-    /// When a tick was last written to look for space.
+    /// When a tick was last written to probe for free space.
     probed: Instant,
     clock: Clock,
     clients: Clients,
     waits: Waits<S>,
-    /// When the leader has shuffled the members last.
+    /// When the leader last shuffled the membership.
     shuffled: Instant,
     memory: Option<Memory>,
-    /// Kept only if stale reads depend on it.
+    /// Present only if stale reads depend on it.
     contact: Option<Contact>,
 }
 
 impl<S: Service> Replicated<S> {
-    /// The node.
+    /// Creates a member.
     #[must_use]
     pub const fn new(options: Options) -> Self {
         Self {
@@ -202,23 +202,23 @@ impl<S: Service> Replicated<S> {
         }
     }
 
-    /// The same with another state at the beginning: to see what becomes of one that leaves out a
-    /// rule. All members of a group have the same.
+    /// Overrides the initial state, for example with one that disables a rule. It must be the same
+    /// on all members of a group.
     #[must_use]
     pub const fn beginning_with(mut self, initial: fn() -> S::State) -> Self {
         self.initial = initial;
         self
     }
 
-    /// The same, begun by these members only. All members of a group have the same, and keep it:
-    /// who takes part later is in the log.
+    /// Sets the group's initial membership. It must be the same on all members and must never
+    /// change; later membership changes are recorded in the log.
     #[must_use]
     pub fn founded_by(mut self, founders: Members) -> Self {
         self.founders = Some(founders);
         self
     }
 
-    /// The same, where only the leader makes the [announcements](State::announcement) of the state.
+    /// Makes only the leader send the state's [announcements](State::announcement).
     #[must_use]
     pub const fn announcing_as_leader(mut self) -> Self {
         self.announces_always = false;
@@ -233,32 +233,35 @@ impl<S: Service> Replicated<S> {
         self
     }
 
-    /// The state as this member has it, which may be old. `None` while it has none to show.
+    /// Returns the local state, which may be stale, or `None` while it is being loaded or
+    /// recovered.
     #[must_use]
     pub fn state(&self) -> Option<&S::State> {
         let group = self.group.as_ref()?;
         (!group.raft.is_recovering() && !group.keeping.is_reading()).then_some(&group.state.state)
     }
 
-    /// Whether its state is at least as new as it was in any former life.
+    /// Returns whether the state is at least as new as in any earlier incarnation.
     #[must_use]
     pub fn has_replayed(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.applied >= group.replay_end)
     }
 
-    /// Who takes part, and which entry has said so; `None` while that changes, or is not known.
+    /// Returns the membership and the index of the entry that set it, or `None` while it is
+    /// changing or unknown.
     #[must_use]
     pub fn members(&self) -> Option<(Index, &Members)> {
         self.group.as_ref()?.raft.settled_members()
     }
 
-    /// Whether it has lost its disk, and does not count yet.
+    /// Returns whether this member is recovering from a lost disk, and does not yet count toward
+    /// quorums.
     #[must_use]
     pub fn is_recovering(&self) -> bool {
         self.group.as_ref().map_or(self.options.recovers, |group| group.raft.is_recovering())
     }
 
-    /// Who leads, as far as this member knows, and in which term.
+    /// Returns the current term and leader, if the leader is known.
     #[must_use]
     pub fn leader(&self) -> Option<(Term, ActorId)> {
         let raft = &self.group.as_ref()?.raft;
@@ -273,7 +276,7 @@ impl<S: Service> Replicated<S> {
         self.memory_limit = Some(limit);
     }
 
-    /// Does what an input has made possible, and announces what that has changed.
+    /// Does the work that the last input has unblocked, and announces the resulting changes.
     fn end_step(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(group) = &mut self.group else { return };
         if let Some(every) = self.options.shuffle {
@@ -293,7 +296,7 @@ impl<S: Service> Replicated<S> {
         }
     }
 
-    /// Takes part from now on: everything on the disk is durable.
+    /// Starts participating in the group. Everything on the disk must be durable by now.
     fn open(&mut self, ctx: &mut Ctx<'_, Self>) {
         let all = || Members::voting(ctx.members());
         let members = self.founders.clone().unwrap_or_else(all);
@@ -301,7 +304,7 @@ impl<S: Service> Replicated<S> {
         let raft = Raft::open(ctx, me, self.options.raft.clone(), &members);
         let mut raft = match raft {
             Ok(raft) => raft,
-            Err(error) => return ctx.halt(format!("the disk cannot be used: {error}")),
+            Err(error) => return ctx.halt(format!("cannot use the disk: {error}")),
         };
         if self.options.recovers {
             raft.recover(ctx);
@@ -351,7 +354,8 @@ impl<S: Service> Node for Replicated<S> {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Some(group) = &mut self.group else {
             match input {
-                // What a former life has not synced must not be built upon yet.
+                // Wait until the writes of the previous incarnation are durable before relying on
+                // them.
                 Input::Start if ctx.durable() < ctx.position() => ctx.tell_when_durable(),
                 Input::Start | Input::Synced(_) => self.open(ctx),
                 Input::Message { from, .. } if from.msg_id.is_some() => {
@@ -362,7 +366,7 @@ impl<S: Service> Node for Replicated<S> {
             return;
         };
         match input {
-            // A client asks, here or at another member.
+            // Client requests, received directly or through another member.
             Input::Message { from, body: Message::Client(request) } => {
                 let forward = group.hear_client(ctx, from, request);
                 let asked = Waiting::new(from, forward, ctx.now());
@@ -378,13 +382,13 @@ impl<S: Service> Node for Replicated<S> {
                 let asked = Waiting::new(from, forward, ctx.now());
                 group.request(ctx, asked, Some(self.options.patience));
             }
-            // The leader has answered.
+            // The leader's response to a forwarded request.
             Input::Reply { pending: Pending(number), outcome } => {
                 group.answered(ctx, number, outcome, self.options.is_once);
             }
-            // It is said as an answer only.
+            // These messages are valid only as responses.
             Input::Message { body: Message::ReadIndex { .. } | Message::Elsewhere, .. } => {}
-            // The group's own business.
+            // Raft messages.
             Input::Message { from, body: Message::Member(message) } => {
                 if S::State::KNOWS_OWNERS {
                     group.hear(from.actor, ctx.now());
@@ -397,7 +401,7 @@ impl<S: Service> Node for Replicated<S> {
             Input::Timer(Alarm::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
             }
-            // What is due is found below.
+            // `end_step` handles whatever is due.
             Input::Timer(Alarm::Due) => group.clock.has_rung(),
             Input::Synced(upto) => {
                 group.raft.step(ctx, squall_raft::Input::Synced(upto));
@@ -408,7 +412,7 @@ impl<S: Service> Node for Replicated<S> {
             Input::PeerGone { peer, hint: PeerHint::Refused } if !ctx.members().contains(&peer) => {
                 group.waits.expire(peer, ctx.now());
             }
-            // Clients have left, here or at another member.
+            // Client departures, from this member or another.
             Input::PeerGone { peer, hint } if !ctx.members().contains(&peer) => {
                 group.client_gone(ctx, peer, hint);
             }
@@ -444,7 +448,7 @@ impl<S: Service> Node for Replicated<S> {
 }
 
 impl<S: Service> Group<S> {
-    /// Notes who has asked, and when.
+    /// Records a client's request and tags it with the client's identity.
     fn hear_client(
         &mut self,
         ctx: &Ctx<'_, Replicated<S>>,
@@ -458,7 +462,7 @@ impl<S: Service> Group<S> {
         Forward { id, seat, is_async: false, request }
     }
 
-    /// The connection to another member has broken.
+    /// Handles a broken connection to another member.
     fn member_gone(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -477,8 +481,8 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Serves a request as leader, or asks the leader: once, and then waits for so long. Without
-    /// `patience` it comes from another member, which has asked here already.
+    /// Serves a request as leader, or forwards it with the timeout `patience`. If `patience` is
+    /// `None`, the request comes from another member and is not forwarded again.
     fn request(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -513,7 +517,7 @@ impl<S: Service> Group<S> {
         self.write(ctx, asked, command, patience);
     }
 
-    /// Does what is good for all groups, if it can be done now. Else it is wished for again.
+    /// Attempts a rebalancing action. If it fails, it is requested again later.
     fn grant(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wish: &Wish) {
         let is_done = match wish {
             Wish::HandOver(heir) => self.raft.transfer(ctx, Some(*heir)).is_ok(),
@@ -529,7 +533,7 @@ impl<S: Service> Group<S> {
         self.waiting.insert(self.count, asked);
     }
 
-    /// Draws who votes from now on, and who only learns: one member changes, or all may.
+    /// Randomly reassigns voters and learners, changing either one member or any number of them.
     fn shuffle(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, every: Duration) {
         let is_over = self.time_ms(ctx.now()) >= every.times(SHUFFLES).as_millis();
         if is_over || !self.raft.is_leader() || ctx.now().since(self.shuffled) < every {
@@ -543,12 +547,13 @@ impl<S: Service> Group<S> {
             Some(one) => self.raft.members().is_voter(node) != (node == one),
             None => random.below(2) == 0,
         });
-        // Who lacks entries, or is too early, tries again later.
+        // The change fails if a member lags or another change is in progress. The next shuffle
+        // tries again.
         let target = Members { learners, ..Members::voting(&voters) };
         self.raft.change_members(ctx, &target).ok();
     }
 
-    /// Does what has become possible.
+    /// Applies committed entries, and advances all waiting requests and background work.
     fn go_on(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         if self.raft.take_replaced() {
             self.restore(ctx, options.raft.append_bytes);
@@ -590,7 +595,7 @@ impl<S: Service> Group<S> {
                 let numbers: Vec<u64> = self.reads.keys().copied().collect();
                 numbers.into_iter().for_each(|number| self.read_later(number));
             }
-            // In the order in which they have come.
+            // Retry queued requests in order of arrival.
             for asked in core::mem::take(&mut self.waiting).into_values() {
                 self.request(ctx, asked, Some(options.patience));
             }
@@ -606,10 +611,9 @@ impl<S: Service> Group<S> {
         self.raft.flush(ctx);
     }
 
-    /// Nobody waits for ever: what has had its time is answered, if only that it had. A command may
-    /// take effect all the same.
+    /// Fails the requests that have timed out. A command that timed out may still take effect.
     fn give_up(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, patience: Duration) {
-        let reason = "too few members have stored it in time";
+        let reason = "too few members stored the request in time";
         if self.give_up_writes(ctx, patience, reason).is_some() {
             ctx.reached("replica: a leader gives up on a command");
         }
@@ -623,18 +627,19 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Applies what is committed, in order, and tells those who wait for it. After many entries, as
-    /// a restart leaves them, others have their turn first.
+    /// Applies committed entries in order and responds to their clients. It yields to other inputs
+    /// during a long backlog, such as after a restart.
     fn apply(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let next = self.applied.next();
         let entries = match self.raft.entries(ctx, next, APPLY_BYTES) {
             Ok(entries) => entries,
-            Err(error) => return ctx.halt(format!("entry {}: {error}", next.0)),
+            Err(error) => return ctx.halt(format!("cannot read entry {}: {error}", next.0)),
         };
         for entry in entries {
             entry.claim_applied(ctx);
             if let Err(error) = self.apply_one(ctx, &entry) {
-                return ctx.halt(format!("entry {} is no command: {error}", entry.id.index.0));
+                return ctx
+                    .halt(format!("entry {} is not a valid command: {error}", entry.id.index.0));
             }
             self.applied = entry.id.index;
             self.keeping.fresh_bytes += entry.data.len() as u64;
@@ -670,7 +675,7 @@ impl<S: Service> Group<S> {
             Kind::Noop | Kind::Members => Outcome::Old,
         };
         let Some(Writing { placed, from, .. }) = writing else { return Ok(()) };
-        // Another entry stands where the request was put: it never will take effect.
+        // Another entry was committed at this index, so the request will never take effect.
         if placed != entry.id {
             self.has_lost_its_place(ctx, from);
             return Ok(());
@@ -681,13 +686,14 @@ impl<S: Service> Group<S> {
                 ctx.reached("replica: a request comes again and gets its first answer");
                 answer
             }
-            Outcome::Old => Err(unknown("the client has asked for something else since")),
+            Outcome::Old => Err(unknown("the client has since sent a newer request")),
         };
         self.reply(ctx, from, answer);
         Ok(())
     }
 
-    /// The state answers. What it says is committed: it need not wait for this node's disk.
+    /// Sends the state's response. It reflects committed data, so it need not wait for the local
+    /// disk.
     fn reply(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -698,8 +704,8 @@ impl<S: Service> Group<S> {
         self.answer(ctx, to, answer);
     }
 
-    /// This member does not lead. What was asked of it as leader may still be committed by the next
-    /// one, which is waited for as for a leader. After that nobody knows the outcome.
+    /// Cleans up after losing leadership. The next leader may still commit this member's proposals,
+    /// so they get `wait` to complete before their outcome is reported as unknown.
     fn resign(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait: Duration) {
         self.latest.clear();
         let reason = "this leader was replaced before the outcome was known";

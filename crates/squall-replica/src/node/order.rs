@@ -14,7 +14,7 @@ use crate::record::RequestId;
 use crate::service::Service;
 
 impl<S: Service> Replicated<S> {
-    /// Whether this client has an unanswered request here, other than a blocking one.
+    /// Returns whether `client` has an unanswered request here, other than a blocking one.
     pub(crate) fn is_serving(&self, client: ActorId) -> bool {
         self.group.as_ref().is_some_and(|group| {
             let queued = group.waiting.values().chain(group.handed.values()).map(|it| it.from);
@@ -26,7 +26,7 @@ impl<S: Service> Replicated<S> {
 }
 
 impl<S: Service> Group<S> {
-    /// Whether an earlier request of the same client is waiting for a leader.
+    /// Returns whether an earlier request from the same client is waiting for a leader.
     pub(super) fn must_queue(&self, asked: &Waiting<S>) -> bool {
         let id = &asked.forward.id;
         let is_earlier =
@@ -34,7 +34,7 @@ impl<S: Service> Group<S> {
         self.waiting.values().rev().any(|queued| is_earlier(&queued.forward.id))
     }
 
-    /// Queues the reads that were sent after this write again, so that they still follow it.
+    /// Requeues the reads that were sent after `write`, so that they still follow it.
     pub(super) fn requeue_reads_after(&mut self, write: &RequestId) {
         let (client, number) = (hash_text(&write.owner.client), write.number.unwrap_or(0));
         let later = self.reads_of.range((client, number, 0)..=(client, u64::MAX, u64::MAX));

@@ -1,4 +1,5 @@
-//! Reads: the leader says how far they must see, and whoever has so much answers.
+//! Linearizable reads. The leader provides a read index, and any member that has applied that entry
+//! can respond.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -19,24 +20,24 @@ const ANSWERS_BYTES_MAX: usize = 128 << 20;
 const TOO_MUCH: &str = "too many large replies are pending: try again";
 const OVERTAKEN: &str = "a later write on this connection was applied first: try again";
 
-/// A read.
+/// A read in progress.
 pub(super) struct Reading<S: Service> {
-    /// A client, or the member that it has asked.
+    /// The client, or the member that forwarded the read.
     pub(super) from: Sender,
     pub(super) is_handed: bool,
-    /// A number for the client, and its own for the request.
+    /// The hash of the client's name, and the client's ID for the request.
     pub(super) client: u64,
     pub(super) number: u64,
     pub(super) forward: Forward<S::Message>,
-    /// `None`: it is only asked how far the member must see, whose client this is.
+    /// The query, or `None` if only a read index is requested.
     pub(super) query: Option<<S::State as State>::Query>,
-    /// The last command of the same client: it must see that, too.
+    /// The same client's last command, which the read must also see.
     pub(super) after: Index,
     pub(super) since: Instant,
 }
 
 impl<S: Service> Group<S> {
-    /// Takes a read, which must see the last command of the same client.
+    /// Accepts a read, which must see the same client's last command.
     pub(super) fn begin_read(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -52,8 +53,8 @@ impl<S: Service> Group<S> {
         self.read(ctx, reading, patience);
     }
 
-    /// Answers by the state as this member has it, whatever the others have. That may be old, but
-    /// never was anything that is not committed.
+    /// Serves a read from the local state without contacting other members. The result may be
+    /// stale, but contains only committed data.
     pub(super) fn answer_anyway(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -66,7 +67,7 @@ impl<S: Service> Group<S> {
         };
         let refusal = match S::ask(question) {
             Ok(_) if self.raft.is_recovering() => {
-                try_again("this member has lost its files, and is learning everything again")
+                try_again("this member has lost its files and is still recovering")
             }
             Ok(Ask::Read(_)) if !self.contact.as_ref().is_none_or(may_be_stale) => {
                 try_again(NO_LEADER)
@@ -77,14 +78,14 @@ impl<S: Service> Group<S> {
             }
             Ok(_) => Refusal {
                 code: code::PRECONDITION_FAILED,
-                text: "only a question can have an old answer".into(),
+                text: "only reads can accept a stale result".into(),
             },
             Err(refusal) => refusal,
         };
         self.answer(ctx, from, Err(refusal));
     }
 
-    /// Begins a read: as leader, or by asking the leader how far it must see.
+    /// Starts a read, either as leader or by asking the leader for a read index.
     pub(super) fn read(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -96,7 +97,7 @@ impl<S: Service> Group<S> {
                 reading.after = reading.after.max(self.tick_for_read(ctx));
                 self.count += 1;
                 self.asked = Some(leader);
-                // It leads: it takes every read.
+                // This cannot fail on the leader.
                 self.raft.read(ctx, self.count).ok();
                 self.count
             }
@@ -121,7 +122,7 @@ impl<S: Service> Group<S> {
         self.reads.insert(number, reading);
     }
 
-    /// Lets a read wait for the next leader.
+    /// Queues a read until there is a new leader.
     pub(super) fn read_later(&mut self, number: u64) {
         if let Some(Reading { from, forward, since, .. }) = self.take_reading(number) {
             self.waiting.insert(number, Waiting::new(from, forward, since));
@@ -134,16 +135,16 @@ impl<S: Service> Group<S> {
         Some(reading)
     }
 
-    /// A client sees what it has asked for in its order: its reads do not see the command that came
-    /// after them. They need no other confirmation. That command was asked for later than they, and
-    /// only a leader that knew of all that had been answered by then can have placed it.
+    /// Serves a client's earlier reads just before its command `id` is applied, so that they do not
+    /// see it. They need no further confirmation: the command was sent after them, and only a
+    /// leader that had every previously acknowledged entry can have committed it.
     pub(super) fn answer_before(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, client: u64, id: u64) {
         let earlier = self.reads_of.range((client, 0, 0)..(client, id, 0));
         let earlier: Vec<u64> = earlier.map(|&(.., number)| number).collect();
         self.answer_now(ctx, earlier);
     }
 
-    /// Answers reads by the state as it is: all at once, as a view may cost something.
+    /// Serves reads from the current state. They share one view, which may be costly to create.
     fn answer_now(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, numbers: Vec<u64>) {
         if numbers.is_empty() {
             return;
@@ -174,9 +175,11 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Answers the reads whose entry is applied. A member that has it, too, is left to read by
-    /// itself: what it wants may be long. And so is every one whose client has had a later command
-    /// take effect, which the read must not see: that member can read before it.
+    /// Serves the reads whose read index has been applied.
+    ///
+    /// A forwarded read is sent back with its index if the follower has the entry, since the result
+    /// may be large. It is also sent back if a later command from the same client has been applied
+    /// here, since the follower can still read the state before that command.
     pub(super) fn answer_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let later = self.ripe.split_off(&(self.applied.next(), 0));
         let mut own = Vec::new();

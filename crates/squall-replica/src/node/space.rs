@@ -1,4 +1,4 @@
-//! What a leader does when disks are full: its own, or those of too many others.
+//! The leader's handling of full disks, both its own and those of its followers.
 
 use alloc::vec::Vec;
 
@@ -8,30 +8,32 @@ use squall_raft::{Index, Room};
 use super::{Group, Replicated};
 use crate::service::{Service, Urgency};
 
-/// While the disk is full, so often it is tried to make space; and a leader that cannot for twice
-/// as long hands over to somebody who may have some.
+/// Interval between attempts to free space on a full disk. A leader that fails for twice as long
+/// transfers leadership.
 pub(super) const RELIEF_EVERY: Duration = Duration::from_secs(1);
-/// The longest command that is tried when most members have only a reserve left.
+/// Maximum size of a command that is attempted when a majority has only reserve space left.
 const SHORT_BYTES: usize = 4 << 10;
 
-pub(super) const OWN_DISK: &str = "the disk of the leader is full";
+pub(super) const OWN_DISK: &str = "the leader's disk is full";
 const OTHER_DISKS: &str = "the disks of too many members are full";
 
-/// Whether a request was refused, or given up, because disks are full.
+/// Returns whether a request was refused or abandoned because of full disks.
 #[must_use]
 pub fn is_disk_full(refusal: &Refusal) -> bool {
     [OWN_DISK, OTHER_DISKS].iter().any(|reason| refusal.text.ends_with(reason))
 }
 
 impl<S: Service> Group<S> {
-    /// Whether this member leads, and its own disk or a majority's is nearly full.
+    /// Returns whether this member leads, and its own disk or those of a majority are nearly full.
     pub(super) fn is_short_of_space(&self) -> bool {
         self.raft.is_leader() && (self.raft.is_full() || self.raft.room() != Room::Enough)
     }
 
-    /// Why a command of this size must not be tried. The last space is for what makes some: one
-    /// command now and then is tried all the same, as it may remove something.
-    /// But none is tried that most members could not store: nobody could say what becomes of it.
+    /// Returns the reason to refuse a command of this size, if any.
+    ///
+    /// When space is scarce, one command is still attempted occasionally, since it may delete data.
+    /// A command that a majority cannot store is never attempted, because its outcome would be
+    /// unknown.
     pub(super) fn lacks_space(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -46,8 +48,8 @@ impl<S: Service> Group<S> {
         if room == Room::None || room == Room::Reserve && !is_helpful {
             ctx.reached("replica: a command is refused as most disks are full");
             if room == Room::None && self.raft.commit() < self.raft.status().last.index {
-                // What they cannot store keeps from them even what would make space. Another leader
-                // has none of it.
+                // Entries that the followers cannot store block even the commands that would free
+                // space. A new leader would not have those entries.
                 self.has_no_space(ctx);
             }
             return Some(OTHER_DISKS);
@@ -82,25 +84,26 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// A leader without space hands over, if a snapshot has not made some.
+    /// Records a failure for lack of space, and transfers leadership if snapshots have not freed
+    /// any in time.
     pub(super) fn has_no_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let since = *self.full_since.get_or_insert(ctx.now());
         if ctx.now().since(since) >= RELIEF_EVERY.times(2) {
             ctx.reached("replica: a leader without space hands over");
             self.full_since = None;
-            // If nobody else can lead, it goes on.
+            // If no other member can lead, this one continues.
             self.raft.transfer(ctx, None).ok();
         }
     }
 
-    /// Most members cannot store what was taken before that was known. It waits in the log of this
-    /// one, and takes effect if they have space before another member leads.
+    /// Abandons the commands that were accepted before a majority ran out of space. They stay in
+    /// this leader's log, and take effect if space is freed before the next leader change.
     pub(super) fn give_up_for_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if self.writes.is_empty() || self.raft.room() != Room::None {
             return;
         }
         let Some(last) = self.give_up_writes(ctx, RELIEF_EVERY, OTHER_DISKS) else { return };
-        // Reads behind such a command would wait for it in vain. Asked again, they do not.
+        // Requeue the reads behind these commands, so that they stop waiting for them.
         let behind = self.reads.iter().filter(|(_, it)| Index::ZERO < it.after && it.after <= last);
         let behind: Vec<u64> = behind.map(|(&number, _)| number).collect();
         behind.into_iter().for_each(|number| self.read_later(number));

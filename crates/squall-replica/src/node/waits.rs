@@ -1,9 +1,10 @@
-//! Requests that wait at this member: for a command to be possible, or for something to be told.
+//! Blocking requests: commands that wait until they can succeed, and queries that wait for a
+//! result.
 //!
-//! A request is looked at when it comes, when one of its topics is touched, and when its time is
-//! over. To look at it costs nothing but this member's own state; only a command that may succeed
-//! goes to the leader. If the leader is lost, the next one is asked: the answer is remembered with
-//! the number of the request, so a command has its effect once.
+//! A request is evaluated when it arrives, when one of its topics is touched, and when it times
+//! out. Evaluation uses only the local state, and a command is sent to the leader only if it may
+//! succeed. After a leader change it is sent again; the response is cached under the request's ID,
+//! so the command takes effect only once.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -18,41 +19,40 @@ use crate::service::{Ask, Service};
 use crate::sessions::{Outcome, unknown};
 use crate::state::{State, not_yet};
 
-/// Maximum requests that wait at one member; beyond it, new ones are refused.
+/// Maximum number of blocking requests per member. Further ones are refused.
 pub const WAITS_MAX: usize = 100_000;
-/// Maximum topics of one request; with more, it is refused.
+/// Maximum number of topics per request. A request with more is refused.
 pub const TOPICS_MAX: usize = 1_000;
-/// The longest time that a request waits, whatever it asks for.
+/// Maximum time that a request blocks, regardless of the timeout it specifies.
 pub const WAIT_MAX: Duration = Duration::from_secs(3_600);
-/// After so long a request is tried again that could not be served for another reason than that it
-/// came too early.
+/// Delay before retrying a request after a transient error other than `not_yet`.
 const REST: Duration = Duration::from_millis(50);
 
-/// The answer to a client.
+/// A response to a client.
 type Answer<S> = Result<Message<<S as Service>::Message>, Refusal>;
 
-/// All requests that wait, in the order in which they have come.
+/// All blocking requests, in order of arrival.
 ///
-/// - A request is in `due` and in the sets of its topics while it only waits; otherwise it is in
-///   `woken`, or an answer to what it has asked is on its way.
+/// - A parked request is in `due` and in the sets of its topics. Any other request is in `woken` or
+///   is waiting for a response.
 pub(super) struct Waits<S: Service> {
     all: BTreeMap<u64, Wait<S>>,
     by_sender: BTreeMap<Sender, u64>,
     topics: BTreeMap<u64, Topic>,
     due: BTreeSet<(Instant, u64)>,
-    /// To be looked at in this step.
+    /// The requests to evaluate in this step.
     woken: BTreeSet<u64>,
-    /// How many touches there were, and how many requests.
+    /// Running counts of touches and of requests.
     touches: u64,
     count: u64,
 }
 
-/// Who waits for a topic.
+/// The requests that wait on a topic.
 #[derive(Clone, Debug, Default)]
 struct Topic {
-    /// How many requests name it, waiting or not.
+    /// Number of requests that refer to the topic, whether parked or not.
     count: usize,
-    /// Its last touch.
+    /// The sequence number of the topic's last touch.
     touched: u64,
     commands: BTreeSet<u64>,
     queries: BTreeSet<u64>,
@@ -62,36 +62,36 @@ struct Wait<S: Service> {
     from: Sender,
     forward: Forward<S::Message>,
     topics: Vec<u64>,
-    /// What is to be told; `None`: a command is to be done.
+    /// The query, or `None` for a command.
     query: Option<<S::State as State>::Query>,
     until: Instant,
-    /// When it is looked at again, if nothing happens.
+    /// When to evaluate the request again if no topic is touched.
     due: Option<Instant>,
-    /// What there was to be touched when it asked last.
+    /// The touch count at the time of the last attempt.
     asked_at: u64,
-    /// The state here is as new as the request.
+    /// Whether the local state has reached the request's read index.
     is_current: bool,
-    /// At some moment since it came, it was too early.
+    /// Whether the request has been too early at any point since it arrived.
     was_early: bool,
-    /// A topic was touched, and nobody else was woken for that.
+    /// Whether this was the only command woken by a touch.
     is_called: bool,
-    /// A copy of the command may be on its way somewhere.
+    /// Whether a copy of the command may still be in flight.
     is_unsure: bool,
     is_last: bool,
     has_left: bool,
     outcome: Option<Answer<S>>,
 }
 
-/// What to do about a request.
+/// The next action for a request.
 enum Step<S: Service> {
     Answer(Answer<S>),
     /// Wait until a topic is touched.
     Park,
-    /// Try again soon.
+    /// Retry after a short delay.
     Rest,
-    /// Ask the leader which entry this member must see.
+    /// Ask the leader for a read index.
     Look,
-    /// Ask the leader to do it.
+    /// Send the command to the leader.
     Try,
 }
 
@@ -108,17 +108,18 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// When the first of them is due.
+    /// Returns when the next request is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.due.first().map(|&(due, _)| due)
     }
 
-    /// Whether this is a request that waits here.
+    /// Returns whether `from` identifies a blocking request on this member.
     pub(super) fn has(&self, from: Sender) -> bool {
         !self.all.is_empty() && self.by_sender.contains_key(&from)
     }
 
-    /// Keeps the outcome of what a request has asked, if it waits here.
+    /// Stores the outcome of an attempt if it belongs to a blocking request, and otherwise returns
+    /// it.
     fn take(&mut self, from: Sender, outcome: Answer<S>) -> Option<Answer<S>> {
         let Some(number) = self.by_sender.get(&from) else { return Some(outcome) };
         let Some(wait) = self.all.get_mut(number) else { return Some(outcome) };
@@ -127,7 +128,7 @@ impl<S: Service> Waits<S> {
         None
     }
 
-    /// The state here is as new as this request.
+    /// Records that the local state has reached the request's read index.
     pub(super) fn is_current(&mut self, from: Sender) {
         if let Some(number) = self.by_sender.get(&from)
             && let Some(wait) = self.all.get_mut(number)
@@ -137,12 +138,12 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// The client has gone: it waits for nothing any more.
+    /// Cancels the requests of a client that has disconnected.
     pub(super) fn leave(&mut self, actor: ActorId, now: Instant) {
         self.shorten(actor, |wait| (wait.has_left, wait.until) = (true, now));
     }
 
-    /// Lets the client's requests time out now, after one try.
+    /// Makes the client's requests time out now, after one attempt.
     pub(super) fn expire(&mut self, actor: ActorId, now: Instant) {
         self.shorten(actor, |wait| wait.until = wait.until.min(now));
     }
@@ -159,8 +160,7 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// Something has changed: everybody looks who wants to be told, and the first who wants to do
-    /// something.
+    /// Wakes all queries and the first command that wait on `topic`.
     fn touch(&mut self, topic: u64) {
         self.touches += 1;
         let Some(touched) = self.topics.get_mut(&topic) else { return };
@@ -180,7 +180,7 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// Nobody knows what has changed.
+    /// Wakes all requests, for when it is unknown which topics have changed.
     pub(super) fn wake_all(&mut self) {
         self.touches += 1;
         for topic in self.topics.values_mut() {
@@ -212,7 +212,7 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// Lets a request wait until then, or until one of its topics is touched.
+    /// Parks a request until `due`, or until one of its topics is touched.
     fn park(&mut self, number: u64, due: Instant, is_resting: bool) {
         let Some(wait) = self.all.get_mut(&number) else { return };
         wait.due = Some(due);
@@ -228,8 +228,8 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// A request has its answer. If somebody else could have had what it was woken for, the next
-    /// one is woken.
+    /// Removes a finished request. If it was woken by a touch but not served, the next command is
+    /// woken instead.
     fn end(&mut self, number: u64, is_served: bool) {
         let Some(wait) = self.all.remove(&number) else { return };
         self.by_sender.remove(&wait.from);
@@ -246,7 +246,7 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// Whether something has changed since this request asked last.
+    /// Returns whether one of the request's topics was touched since its last attempt.
     fn is_outdated(&self, wait: &Wait<S>) -> bool {
         let touched = |topic| self.topics.get(topic).is_some_and(|it| it.touched > wait.asked_at);
         wait.topics.iter().any(touched)
@@ -273,7 +273,7 @@ impl<S: Service> Replicated<S> {
 }
 
 impl<S: Service> Group<S> {
-    /// A client asks for something that may have to wait.
+    /// Registers a blocking request.
     pub(super) fn wait(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -283,13 +283,14 @@ impl<S: Service> Group<S> {
     ) {
         let Waiting { from, forward, since, .. } = asked;
         if self.waits.has(from) {
-            // The same request again: both get the answer.
+            // This is a duplicate, and shares the original's response.
             return;
         }
         topics.sort_unstable();
         topics.dedup();
         if self.waits.all.len() >= WAITS_MAX || topics.len() > TOPICS_MAX {
-            let refusal = try_again("too many wait here: try again later");
+            let refusal =
+                try_again("too many requests are blocked on this member: try again later");
             return ctx.refuse_after(Position(0), from, &refusal);
         }
         self.waits.count += 1;
@@ -318,7 +319,7 @@ impl<S: Service> Group<S> {
         self.waits.woken.insert(number);
     }
 
-    /// Answers whoever has asked, unless the request waits here and may be tried again.
+    /// Sends a response, unless it belongs to a blocking request that may be retried.
     pub(super) fn answer(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -337,8 +338,8 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Wakes those whose topics the last entries have touched. A leader tells the others at once:
-    /// somebody may wait there.
+    /// Wakes the requests whose topics the last entries touched. A leader also sends its commit
+    /// index immediately, since requests may be blocked on followers.
     pub(super) fn touch(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let mut topics = Vec::new();
         self.state.state.touched(&mut topics);
@@ -352,7 +353,7 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Looks at the requests that wait, as far as there is a reason.
+    /// Evaluates the blocking requests that are woken or due.
     pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         if self.waits.all.is_empty() {
             return;
@@ -397,7 +398,8 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// What a request has asked has an outcome. `None`: it is to be looked at again.
+    /// Decides the next step after an attempt. Returns `None` if the request should be evaluated
+    /// again.
     fn judge(
         &self,
         wait: &mut Wait<S>,
@@ -421,7 +423,8 @@ impl<S: Service> Group<S> {
         if !passes.contains(&refusal.code) {
             return Some(Step::Answer(Err(refusal)));
         }
-        // There is no leader, or another one. Whether the last one has done it, the next one knows.
+        // The leader is missing or has changed. The next leader will know whether the command took
+        // effect.
         wait.is_unsure |= refusal.code == code::TIMEOUT && wait.query.is_none();
         let end = if wait.is_unsure { wait.until + patience } else { wait.until };
         if now < end && !wait.has_left {
@@ -431,7 +434,7 @@ impl<S: Service> Group<S> {
         Some(Step::Answer(Err(if is_early { not_yet() } else { refusal })))
     }
 
-    /// Whether the time of a request has come, as far as this member's state tells.
+    /// Decides the next step for a request, based on the local state.
     fn look_at(
         &self,
         wait: &mut Wait<S>,
@@ -455,7 +458,7 @@ impl<S: Service> Group<S> {
                 return Step::Answer(answer.map(|it| Message::Client(S::answer(it))));
             }
             Some(Outcome::Old) => {
-                let refusal = unknown("the client has asked for something else since");
+                let refusal = unknown("the client has since sent a newer request");
                 return Step::Answer(Err(refusal));
             }
             None => {}
@@ -474,7 +477,8 @@ impl<S: Service> Group<S> {
         }
         wait.was_early |= is_early;
         match (wait.was_early && is_over, is_early) {
-            // It was not to be, unless a copy of it makes it so: that must not come later.
+            // The request has timed out, but a copy may be in flight. A final attempt keeps it from
+            // taking effect later.
             (true, _) if wait.is_unsure => Step::Try,
             (true, _) => Step::Answer(Err(not_yet())),
             (false, true) => Step::Park,
@@ -482,7 +486,7 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// How a command is tried.
+    /// Prepares the next attempt at a command.
     fn next_try(
         &self,
         ctx: &Ctx<'_, Replicated<S>>,
@@ -491,7 +495,7 @@ impl<S: Service> Group<S> {
     ) -> Turn {
         let Sender { actor, msg_id } = wait.from;
         wait.is_last = wait.was_early && wait.is_unsure && ctx.now() >= wait.until;
-        // Networks that repeat messages may bring this one again, much later.
+        // A network that duplicates messages may deliver this attempt again much later.
         wait.is_unsure |= !options.is_once && self.raft.leader() != Some(ctx.me());
         let all = Sender { actor, msg_id: None }..=wait.from;
         let first = self.waits.by_sender.range(all).next();

@@ -1,4 +1,4 @@
-//! Commands that this member has put into the log as leader, and whose clients wait.
+//! Commands that this member has proposed as leader and whose clients are waiting.
 
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
 use squall_raft::{Denied, EntryId, Index};
@@ -11,7 +11,7 @@ use crate::service::Service;
 use crate::sessions::unknown;
 use crate::state::State;
 
-/// A command whose entry is under way, and who has asked.
+/// A proposed command and the client to respond to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Writing {
     pub(super) placed: EntryId,
@@ -78,17 +78,18 @@ impl<S: Service> Group<S> {
                 Some(_) => return self.wait_for_leader(Waiting::new(from, forward, since)),
                 None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },
-            Err(Denied::Transferring) => "the leader is handing over: try again",
+            Err(Denied::Transferring) => "the leader is transferring leadership: try again",
             Err(Denied::Full) => {
                 self.has_no_space(ctx);
                 space::OWN_DISK
             }
-            Err(_) => "too much waits: try again later",
+            Err(_) => "too many requests are pending: try again later",
         };
         self.answer(ctx, from, Err(try_again(refusal)));
     }
 
-    /// A command has got its place. Its client waits for that entry, unless it has chosen not to.
+    /// Records a proposed command. Its client waits for the commit, unless the write is
+    /// asynchronous.
     pub(super) fn note_write(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -105,12 +106,12 @@ impl<S: Service> Group<S> {
             None => self.writes.insert(placed.index, Writing { placed, from, since: ctx.now() }),
         };
         self.latest.insert(hash_text(&forward.id.owner.client), placed.index);
-        // That was asked when this member last led.
+        // A request already at this index dates from an earlier term in which this member led.
         before.into_iter().for_each(|it| self.has_lost_its_place(ctx, it.from));
     }
 
-    /// Tells the clients of commands that have waited for so long that the outcome is unknown. What
-    /// they read next need not see such a command. Gives the place of the last one.
+    /// Reports an unknown outcome for commands older than `patience`, so later reads no longer wait
+    /// for them. Returns the index of the last one.
     pub(super) fn give_up_writes(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -133,7 +134,7 @@ impl<S: Service> Group<S> {
 
     pub(super) fn has_lost_its_place(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, from: Sender) {
         ctx.reached("replica: a request has lost its place to another one");
-        let text = "another leader has replaced this request";
+        let text = "a new leader has overwritten this request";
         self.answer(ctx, from, Err(Refusal { code: code::ABORT, text: text.into() }));
     }
 }
