@@ -1,37 +1,38 @@
-//! Histories of programs that keep no log of events, only what they called and when.
+//! Builds histories from lists of timed calls, for programs that do not log events.
 
 use std::collections::BTreeMap;
 
 use crate::event::{Event, History, Kind, Process};
 use crate::value::Value;
 
-/// A call, as a program knows it once it is over. A call that certainly did not happen is none.
+/// A finished call. Calls that definitely had no effect should be omitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Called {
-    /// The thread or client. It does one thing at a time.
+    /// The thread or client. It makes one call at a time.
     pub process: i64,
     /// The function.
     pub f: &'static str,
     /// The argument.
     pub asked: Value,
-    /// The value of an `ok` event: the argument, the result, or the pair of both, as the checker
-    /// wants it. `None`: nobody knows whether it happened.
+    /// The value of the `ok` event: the argument, the result or both, as the checker requires.
+    /// `None` if the outcome is unknown.
     pub answered: Option<Value>,
-    /// When it was called, on one clock for all; nanoseconds.
+    /// The start time in nanoseconds, on a clock shared by all processes.
     pub from_ns: u64,
-    /// When it was over.
+    /// The end time in nanoseconds.
     pub to_ns: u64,
 }
 
 impl History {
-    /// The history of these calls, in whatever order they are. Of two things at one moment the call
-    /// comes first: they count as concurrent, unless one process did both. A process of which
-    /// nobody knows what became of a call goes on under another name.
+    /// Builds a history from calls in any order. Calls that meet at the same instant count as
+    /// concurrent, unless they belong to one process. After a call with an unknown outcome, its
+    /// process continues under a new name.
     #[must_use]
     pub fn of_calls(calls: impl IntoIterator<Item = Called>) -> Self {
         let mut calls: Vec<Called> = calls.into_iter().collect();
         calls.sort_by_key(|call| (call.from_ns, call.to_ns));
-        // How many calls of a process ended unknown, and when and in which turn the last one ended.
+        // Per process: the number of unknown outcomes, and the time and tie-breaking rank of its
+        // last completion.
         let mut lives: BTreeMap<i64, (u64, Option<(u64, u32)>)> = BTreeMap::new();
         let mut events = Vec::new();
         for call in calls {
@@ -40,7 +41,8 @@ impl History {
                 0 => Process::Client(call.process),
                 life => Process::of_name(&format!("{} after {life} unknown", call.process)),
             };
-            // What a process does at the moment in which it has done something comes after that.
+            // A call that starts at the instant when the process's previous call ended is ordered
+            // after it.
             let begin = match *last {
                 Some((ns, turn)) if ns == call.from_ns => turn + 1,
                 _ => 0,

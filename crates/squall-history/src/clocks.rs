@@ -1,4 +1,4 @@
-//! Whether the order of the events is that of their times.
+//! Compares the order of events with their timestamps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,24 @@ use crate::lines::Lines;
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
-/// How the note begins that the order of the events is not that of their times.
+/// The prefix of the hint that timestamps contradict the order of events.
 const BACKWARDS: &str = "`time` runs backwards";
 
-/// An operation that is over: when it began, by its `time`, and the place of that event.
+/// The `time` and position of a completed operation's invocation.
 type Begun = (u64, usize);
 
-/// Finds the first operation that is over before another one begins if the order of the events
-/// counts, and begins after that one's end if `time` does.
+/// Finds the first pair of operations where one precedes the other in event order, but follows it
+/// by `time`.
 ///
-/// Clients that write into one log are never so far apart: a line may come late, but not by two
-/// whole operations. Logs that were joined one behind the other are.
+/// Clients that share a log never cause this: a line may be late, but not by two whole operations.
+/// Concatenated logs do.
 fn contradiction(events: &[Event]) -> Option<(usize, usize)> {
     if events.iter().map(|event| event.time).is_sorted() {
         return None;
     }
-    // The operation that began last, of those that are over.
+    // The completed operation with the latest start time.
     let mut latest: Begun = (0, 0);
-    // When each open one began, and what was the latest then.
+    // Per open operation: its invocation, and the value of `latest` at that point.
     let mut open: BTreeMap<&Process, (Begun, Begun)> = BTreeMap::new();
     let clients = events.iter().enumerate().filter(|(_, event)| event.process.is_client());
     for (place, event) in clients.filter(|(_, event)| event.time > 0) {
@@ -48,8 +48,8 @@ fn contradiction(events: &[Event]) -> Option<(usize, usize)> {
     None
 }
 
-/// The events in the order of their times, if they have another one and no client goes back in
-/// time, as one does whose file has several runs.
+/// Returns the history sorted by time. Returns `None` if it is already sorted, or if a client goes
+/// back in time, as in a file with several runs.
 #[must_use]
 pub fn in_order_of_time(history: &History) -> Option<History> {
     if history.events.is_sorted_by_key(|event| event.time) {
@@ -70,13 +70,13 @@ pub fn in_order_of_time(history: &History) -> Option<History> {
     Some(sorted)
 }
 
-/// The history with everything at the same time that happened in one moment of its clock, if its
-/// events are in the order of their times and several clients did more than one thing in a moment.
-/// Of these nobody knows what came first: one client is several there, each with one operation.
+/// Returns a variant of a time-sorted history in which all operations that share a timestamp are
+/// concurrent, since their order is unknown. A client with several such operations is split into
+/// one client per operation. Returns `None` if no client is split.
 #[must_use]
 pub fn overlapping(history: &History) -> Option<History> {
     history.header.check.get(ORDER)?;
-    // By process: how often it went on in the moment in which it had ended something.
+    // Per process: how often it invoked an operation at the same timestamp as its last completion.
     let mut lives: BTreeMap<Process, u32> = BTreeMap::new();
     let mut events = Vec::with_capacity(history.events.len());
     let mut has_changed = false;
@@ -107,8 +107,8 @@ pub fn overlapping(history: &History) -> Option<History> {
     has_changed.then_some(other)
 }
 
-/// The history with everything that happened in one moment in an order in which locks are free as
-/// soon as they can be: whoever gives one back comes first, and whoever keeps one last.
+/// Returns a variant of a time-sorted history in which events with equal timestamps are ordered to
+/// free locks as early as possible: releases come first, and lasting acquisitions last.
 #[must_use]
 pub fn released_early(history: &History) -> Option<History> {
     history.header.check.get(ORDER)?;
@@ -121,7 +121,7 @@ pub fn released_early(history: &History) -> Option<History> {
                 None => clients.push((&event.process, vec![event])),
             }
         }
-        // Who had it before, who takes it and gives it back, and all others.
+        // First previous holders, then clients that both acquire and release, then all others.
         clients.sort_by_key(|(_, own)| {
             let releases = own.iter().position(|event| event.f == "release");
             let takes = own.iter().position(|event| event.f != "release");
@@ -139,11 +139,11 @@ pub fn released_early(history: &History) -> Option<History> {
     Some(other)
 }
 
-/// The member of a header's `check` that says that the events are in the order of their times.
+/// The key in a header's `check` that marks the history as sorted by time.
 const ORDER: &str = "by_time";
 
 impl History {
-    /// Notes that.
+    /// Marks the history as sorted by time.
     pub(crate) fn order_by_time(&mut self) {
         let known = self.header.check.as_pairs().unwrap_or_default().into_iter();
         let known = known.map(|(name, value)| (name.clone(), value.clone()));
@@ -152,7 +152,7 @@ impl History {
 }
 
 impl Read {
-    /// Puts the events in the order of their times, and numbers them in it.
+    /// Sorts the events by time and renumbers them.
     pub fn sort_by_time(&mut self) {
         let mut events: Vec<(usize, Event)> =
             std::mem::take(&mut self.history.events).into_iter().enumerate().collect();
@@ -168,23 +168,23 @@ impl Read {
         self.history.order_by_time();
     }
 
-    /// Notes where the times of the events contradict their order (E06).
+    /// Reports a problem (E06) if the timestamps contradict the order of events.
     pub(crate) fn compare_times(mut self) -> Self {
         let Some((earlier, later)) = contradiction(&self.history.events) else { return self };
         let [line, position] = [earlier, later].map(|place| self.lines.of(place).unwrap_or((0, 0)));
         let event = &self.history.events[later];
-        // A client goes back in time only if its clock began anew.
+        // A client goes back in time only if its clock was reset.
         let is_other_run = self.history.events[..later]
             .iter()
             .any(|before| before.process == event.process && before.time > event.time);
         let advice = if is_other_run {
-            "if the file has several runs, check each one by itself"
+            "if the file contains several runs, check each one separately"
         } else {
-            "if these are joined logs of several clients, sort the lines by `time`"
+            "if the logs of several clients were concatenated, sort the lines by `time`"
         };
         let hint = format!(
-            "{BACKWARDS}: this operation ended before the one on line {} began. The \
-             order of the lines counts; {advice}",
+            "{BACKWARDS}: this operation ended before the one on line {} began. The order of the \
+             lines was used; {advice}",
             line.0
         );
         let problem = Problem::of_event(ProblemCode::E06, event.index, &event.text(), &hint);

@@ -1,14 +1,14 @@
-//! Files as Windows, spreadsheets and old editors save them, made what every reader here takes:
-//! UTF-8 with a newline behind each line.
+//! Converts files saved by Windows, spreadsheets and old editors to UTF-8 with newlines, as the
+//! parsers require.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use crate::lines::BYTE_ORDER_MARK;
 
-/// Bytes at the beginning of a text that tell how it is encoded.
+/// Number of leading bytes used to detect the encoding.
 const HEAD_BYTES: usize = 1 << 16;
 
-/// How the characters of a text are written.
+/// A character encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Encoding {
     Utf8,
@@ -16,10 +16,10 @@ enum Encoding {
 }
 
 impl Encoding {
-    /// That of a text with this beginning. Without a byte-order mark, a text is UTF-16 if every
-    /// other byte at its beginning is 0: JSON and EDN begin with ASCII, and have no such byte.
+    /// Detects the encoding from the first bytes. Without a byte-order mark, the input is UTF-16 if
+    /// every other byte is 0, since JSON and EDN start with ASCII and contain no NUL bytes.
     fn of(head: &[u8]) -> Self {
-        /// Characters that must look like this, unless the text has fewer.
+        /// Maximum number of characters to inspect.
         const CHARS: usize = 8;
         match head {
             [0xff, 0xfe, ..] => return Self::Utf16 { is_little: true },
@@ -39,14 +39,13 @@ impl Encoding {
     }
 }
 
-/// A text as UTF-8 with newlines, however it was saved: in UTF-16 of either byte order, or with the
-/// line ends of old Macs. A text that is UTF-8 already passes through as it is.
+/// Wraps a reader to convert UTF-16 (in either byte order) to UTF-8, and classic Mac line endings
+/// to newlines. Other input passes through unchanged.
 ///
-/// Half of a surrogate pair, which is no character, becomes bytes that are not UTF-8. So whoever
-/// reads them finds the place.
+/// An unpaired surrogate becomes invalid UTF-8, so that the parser can report its position.
 ///
 /// # Errors
-/// The beginning of the text cannot be read.
+/// Fails if the start of the input cannot be read.
 pub fn decoded<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
     let mut head = Vec::new();
     text.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
@@ -57,7 +56,7 @@ pub fn decoded<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 
     with_newlines(BufReader::with_capacity(HEAD_BYTES, text))
 }
 
-/// A text with a newline where it has the one byte with which old Macs end a line.
+/// Converts line endings to newlines if the input uses only carriage returns.
 fn with_newlines<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
     let head = text.fill_buf()?;
     if head.contains(&b'\r') && !head.contains(&b'\n') {
@@ -66,7 +65,7 @@ fn with_newlines<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead 
     Ok(Box::new(text))
 }
 
-/// A text whose lines end with a carriage return.
+/// A reader that replaces carriage returns with newlines.
 struct Returns<R>(R);
 
 impl<R: Read> Read for Returns<R> {
@@ -77,19 +76,19 @@ impl<R: Read> Read for Returns<R> {
     }
 }
 
-/// A text in UTF-16, read as UTF-8.
+/// A reader that converts UTF-16 to UTF-8.
 struct Utf16<R> {
     text: R,
     is_little: bool,
     /// The first half of a surrogate pair.
     high: Option<u16>,
-    /// What was decoded, and how much of that was read.
+    /// The decoded bytes, and how many of them have been read.
     out: Vec<u8>,
     taken: usize,
 }
 
 impl<R: BufRead> Utf16<R> {
-    /// Decodes some more characters; none at the end of the text.
+    /// Decodes the next chunk, which is empty at the end of the input.
     fn fill(&mut self) -> io::Result<()> {
         self.out.clear();
         self.taken = 0;
@@ -105,7 +104,7 @@ impl<R: BufRead> Utf16<R> {
             if let Some(high) = self.high.take() {
                 push_half(high, &mut self.out);
             }
-            // Half of a character.
+            // A trailing odd byte becomes invalid UTF-8.
             self.out.extend(rest.iter().map(|_| 0xff));
         }
         Ok(())
@@ -128,7 +127,7 @@ impl<R: BufRead> Utf16<R> {
     }
 }
 
-/// Appends half of a surrogate pair as the three bytes that a character of its number would have.
+/// Appends an unpaired surrogate as a three-byte sequence, as in WTF-8.
 fn push_half(unit: u16, out: &mut Vec<u8>) {
     let [high, low] = unit.to_be_bytes();
     out.extend([0xe0 | (high >> 4), 0x80 | ((high & 0xf) << 2) | (low >> 6), 0x80 | (low & 0x3f)]);

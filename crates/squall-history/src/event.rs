@@ -1,4 +1,4 @@
-//! Events and histories: what the clients of a run saw, in one total order.
+//! Events and histories: the clients' observations of a run, in one total order.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use crate::value::Value;
 /// The name of a function, node or field.
 pub type Name = Cow<'static, str>;
 
-/// A name from a text; the usual ones are not allocated.
+/// Converts a string to a [`Name`]. Common names need no allocation.
 #[must_use]
 pub fn name(text: &str) -> Name {
     const USUAL: &[&str] = &[
@@ -40,22 +40,23 @@ pub fn name(text: &str) -> Name {
     }
 }
 
-/// What an event says about its operation.
+/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// A client started it: it takes effect, if ever, after this event.
+    /// A client started the operation. Any effect happens after this event.
     Invoke,
-    /// It succeeded: it took effect once, between invocation and completion, and its result is
-    /// true.
+    /// The operation took effect once, between its invocation and completion, and its result is
+    /// valid.
     Ok,
-    /// It certainly did not happen.
+    /// The operation definitely had no effect.
     Fail,
-    /// Unknown: it takes effect at most once, at any moment after the invocation, or never.
+    /// The outcome is unknown: the operation may take effect once, at any time after its
+    /// invocation, or never.
     Info,
 }
 
 impl Kind {
-    /// The word in every format.
+    /// Returns the type's name, which is the same in every format.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -66,23 +67,24 @@ impl Kind {
         }
     }
 
-    /// The kind of a word, if it is one.
+    /// Parses a type's name.
     #[must_use]
     pub fn parse(word: &str) -> Option<Self> {
         [Self::Invoke, Self::Ok, Self::Fail, Self::Info].into_iter().find(|k| k.as_str() == word)
     }
 }
 
-/// Who did it: one sequential client, or the source of faults.
+/// The originator of an event: a sequential client or the fault injector.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Process {
     /// A client with a number; the usual case.
     Client(i64),
     /// A client with a name.
     Named(Name),
-    /// `nemesis`, or a name that begins so: kept for the story, no client.
+    /// The fault injector: `nemesis`, or any name with that prefix. Its events appear only in
+    /// reports.
     Nemesis(Name),
-    /// The one client of a history that names none.
+    /// The only client of a history that does not identify its clients.
     Missing,
 }
 
@@ -90,13 +92,13 @@ impl Process {
     /// The nemesis of a run.
     pub const NEMESIS: Self = Self::Nemesis(Cow::Borrowed("nemesis"));
 
-    /// Whether its operations are judged.
+    /// Returns whether this is a client, whose operations are checked.
     #[must_use]
     pub fn is_client(&self) -> bool {
         !matches!(self, Self::Nemesis(_))
     }
 
-    /// The process that a name stands for.
+    /// Returns the process with the given name.
     #[must_use]
     pub fn of_name(text: &str) -> Self {
         if text.starts_with("nemesis") {
@@ -106,7 +108,7 @@ impl Process {
         }
     }
 
-    /// The process that a field of a history stands for; `None` if it can't be one.
+    /// Converts a `process` field to a process. Returns `None` if the value has the wrong type.
     #[must_use]
     pub fn of_value(value: &Value) -> Option<Self> {
         match value {
@@ -116,7 +118,7 @@ impl Process {
         }
     }
 
-    /// Its name from some moment on, when it counts as another client: `0/2`.
+    /// Returns a derived name such as `0/2`, for when the process continues as a separate client.
     #[must_use]
     pub fn life(&self, mark: char, number: u32) -> Self {
         let name = self.to_value();
@@ -124,7 +126,8 @@ impl Process {
         Self::Named(format!("{name}{mark}{number}").into())
     }
 
-    /// The process as a field: an integer, a string, for the nemesis a keyword, or nil.
+    /// Converts the process to a field value: an integer, a string, a keyword for the nemesis, or
+    /// nil.
     #[must_use]
     pub fn to_value(&self) -> Value {
         match self {
@@ -139,35 +142,34 @@ impl Process {
 /// One line of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its name: the place in the history unless the source says otherwise. The order is the order
-    /// of the list.
+    /// The event's ID: its position in the history, unless the source specifies one. It does not
+    /// determine the order.
     pub index: u64,
-    /// Nanoseconds since the start of the run; 0 where the source has no times. Never used as an
-    /// order.
+    /// Nanoseconds since the start of the run, or 0 if the source has no times. It does not
+    /// determine the order.
     pub time: u64,
-    /// Invocation, or which completion.
+    /// The type of the event.
     pub kind: Kind,
-    /// Who.
+    /// The process that performed the operation.
     pub process: Process,
     /// The function: `read`, `cas`, …
     pub f: Name,
-    /// The argument; in an `ok` event the argument with the result.
+    /// The argument. In an `ok` event it also includes the result.
     pub value: Value,
-    /// Why it failed, or why nothing is known.
+    /// The reason for a failure or an unknown outcome.
     pub error: Option<Value>,
-    /// What the client itself stumbled over.
-    /// Few events have one, so it does not take a place in all.
+    /// An exception raised in the client itself. Boxed because few events have one.
     pub exception: Option<Box<Value>>,
-    /// Whether it belongs to the final phase of a run.
+    /// Whether the event belongs to the final phase of a run.
     pub is_final: bool,
-    /// The node that was asked.
+    /// The node that the request was sent to.
     pub node: Option<Name>,
-    /// Fields of the source that have no place above.
+    /// All other fields of the source.
     pub other: Vec<(Name, Value)>,
 }
 
 impl Event {
-    /// An event with only the fields that every event has. Index and time are 0; [`History::push`]
+    /// Creates an event with only the required fields. Its index and time are 0; [`History::push`]
     /// sets the index.
     #[must_use]
     pub fn new(kind: Kind, process: Process, f: impl Into<Name>, value: Value) -> Self {
@@ -186,8 +188,8 @@ impl Event {
         }
     }
 
-    /// The event as an EDN map with the keys of Jepsen: `{:index 0, :time 12, :type :ok, :process
-    /// 0, :f :read, …}`.
+    /// Converts the event to an EDN map with Jepsen's keys: `{:index 0, :time 12, :type :ok,
+    /// :process 0, :f :read, …}`.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut pairs = Vec::new();
@@ -195,7 +197,7 @@ impl Event {
         Value::record(pairs)
     }
 
-    /// The pairs of that map.
+    /// Calls `take` for each entry of the map that [`Event::to_value`] returns.
     pub(crate) fn each_field<'e>(&'e self, mut take: impl FnMut(&'e str, Field<'_>)) {
         take("index", Field::Value(Value::uint(self.index)));
         take("time", Field::Value(Value::uint(self.time)));
@@ -217,8 +219,8 @@ impl Event {
         }
     }
 
-    /// The event in one phrase, at most 120 characters: `write 3`. A long value is cut in the
-    /// middle.
+    /// Describes the event in at most 120 characters, such as `write 3`. A long value is shortened
+    /// in the middle.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = self.f.to_string();
@@ -230,7 +232,8 @@ impl Event {
     }
 }
 
-/// What a field of an event holds. Every event has names, and they are written as they are.
+/// The value of an event's field. Names have their own variant so that they can be written without
+/// conversion.
 pub(crate) enum Field<'e> {
     Name(&'e str),
     Value(Value),
@@ -252,7 +255,8 @@ impl Field<'_> {
     }
 }
 
-/// The name of an error as a keyword, as Maelstrom writes it: `:net-timeout`, `[:abort "text"]`.
+/// Converts an error's name to a keyword, as Maelstrom writes it: `:net-timeout`, `[:abort
+/// "text"]`.
 #[must_use]
 pub fn named_error(error: &Value) -> Value {
     match error {
@@ -267,11 +271,11 @@ pub fn named_error(error: &Value) -> Value {
     }
 }
 
-/// Letters of an operation in one phrase.
+/// Maximum length of an event's description, in characters.
 const TEXT_MAX: usize = 120;
 
-/// A text of at most so many letters, twenty at least: of a longer one the middle gives way to how
-/// many it has.
+/// Shortens `text` to `chars_max` characters by replacing its middle with its full length.
+/// `chars_max` must be at least 20.
 #[must_use]
 pub fn shorten(text: String, chars_max: usize) -> String {
     let count = text.chars().count();
@@ -285,7 +289,7 @@ pub fn shorten(text: String, chars_max: usize) -> String {
     head.chain(mark.chars()).chain(tail).collect()
 }
 
-/// What is known about a run as a whole. Every field may be absent.
+/// Metadata about a run. Every field is optional.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Header {
     /// Name of the workload.
@@ -296,25 +300,25 @@ pub struct Header {
     pub concurrency: Option<u64>,
     /// Names of the nodes.
     pub nodes: Vec<Name>,
-    /// How the history is to be judged, as `squall check` writes it into a part of another one: a
-    /// map, or nil.
+    /// The checker options, as a map, or nil. `squall check` writes them when it saves part of a
+    /// history.
     pub check: Value,
 }
 
 /// A list of events in one total order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// About the run.
+    /// Metadata about the run.
     pub header: Header,
     /// The events; their order in the list is the order of the history.
     pub events: Vec<Event>,
 }
 
-/// What the nemesis does last in a run that did not come to its end.
+/// The function of the nemesis event that marks an interrupted run.
 const CUT_OFF: &str = "cut-off";
 
 impl History {
-    /// A history of these events, with indices from 0.
+    /// Creates a history from events, and numbers them from 0.
     #[must_use]
     pub fn new(events: impl IntoIterator<Item = Event>) -> Self {
         let mut history = Self::default();
@@ -324,41 +328,41 @@ impl History {
         history
     }
 
-    /// Says that the run was cut off here: whatever is still missing might have come.
+    /// Marks the run as interrupted, so that checkers do not treat missing events as errors.
     pub fn cut_off(&mut self) {
         let mut event = Event::new(Kind::Info, Process::NEMESIS, CUT_OFF, Value::Nil);
         event.time = self.events.last().map_or(0, |last| last.time);
         self.push(event);
     }
 
-    /// Whether the run has come to its end, as far as its history tells; see [`History::cut_off`].
+    /// Returns whether the history lacks the mark of an interrupted run; see [`History::cut_off`].
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let mut last = self.events.last().into_iter();
         !last.any(|event| event.process == Process::NEMESIS && event.f == CUT_OFF)
     }
 
-    /// Numbers the events by their places.
+    /// Sets each event's index to its position.
     pub(crate) fn number_events(&mut self) {
         for (place, event) in self.events.iter_mut().enumerate() {
             event.index = place as u64;
         }
     }
 
-    /// Numbers the events by their places if their own indices say another order. The order of the
-    /// list is the one that is judged, and an index must lead to its event. Returns the problem
-    /// (E06) with the first event that is out of order.
+    /// Renumbers the events by position if their indices are out of order, since checkers use the
+    /// list order and indices must identify events. Returns a problem (E06) for the first event
+    /// that is out of order.
     pub fn index_by_place(&mut self) -> Option<Problem> {
         let is_late = |pair: &[Event]| pair[1].index <= pair[0].index;
         let place = self.events.windows(2).position(is_late)? + 1;
         self.number_events();
         let event = &self.events[place];
-        let hint = "`index` says another order than the lines; the order of the lines was judged, \
-                    and events are numbered in it from 0";
+        let hint = "`index` contradicts the order of the lines; the line order was used, and the \
+             events were renumbered from 0";
         Some(Problem::of_event(ProblemCode::E06, event.index, &event.text(), hint))
     }
 
-    /// Appends an event and gives it its place as index. Returns the index.
+    /// Appends an event, sets its index to its position, and returns that index.
     pub fn push(&mut self, mut event: Event) -> u64 {
         event.index = self.events.len() as u64;
         self.events.push(event);

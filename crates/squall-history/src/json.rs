@@ -1,13 +1,12 @@
-//! JSON: text to [`Value`] and back, by `serde_json`.
+//! Converts between JSON and [`Value`], using `serde_json`.
 //!
-//! Two ways lead from a text to a value. The **fast** one is a single pass. It is told every number
-//! that is neither an `i64` nor a `u64` as a float, with digits lost. There it gives up, as it does
-//! where anything is wrong, and the **exact** way begins anew: every array and object is taken
-//! apart into the texts of its members, and a number is read from its text. That is one pass for
-//! each level of nesting, at most [`JSON_DEPTH_MAX`].
+//! There are two parsing paths. The **fast** path makes a single pass, but receives any number
+//! outside `i64` and `u64` as a lossy float. On such a number, or on any error, parsing restarts on
+//! the **exact** path. That path splits each array and object into the source text of its members,
+//! and parses numbers from their text. It makes one pass per nesting level, up to
+//! [`JSON_DEPTH_MAX`].
 //!
-//! Any bytes give a value or a [`ParseError`]. Of a key that occurs twice in an object the last one
-//! wins.
+//! Any input yields a value or a [`ParseError`]. If an object repeats a key, the last value wins.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -23,20 +22,20 @@ use crate::odd::odd_json;
 use crate::problem::ParseError;
 use crate::value::Value;
 
-/// Deepest nesting of arrays and objects that is read.
+/// Maximum nesting depth of arrays and objects.
 pub const JSON_DEPTH_MAX: usize = 128;
 
 impl Value {
-    /// Reads one JSON text, with nothing but white space around it.
+    /// Parses a single JSON value, which may be surrounded by whitespace.
     ///
     /// # Errors
-    /// Says where the text stops to be JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
+    /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
     pub fn from_json(text: impl AsRef<[u8]>) -> Result<Self, ParseError> {
         Memory::default().read(text.as_ref())
     }
 
-    /// The value as JSON on one line: keywords and symbols as strings, sets as sorted arrays, map
-    /// keys as strings (a key that is not text: its EDN text).
+    /// Formats the value as JSON on one line. Keywords and symbols become strings, sets become
+    /// sorted arrays, and other map keys become strings of EDN.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut out = String::new();
@@ -44,28 +43,27 @@ impl Value {
         out
     }
 
-    /// Appends what [`Value::to_json`] returns.
+    /// Appends the output of [`Value::to_json`] to `out`.
     pub fn write_json(&self, out: &mut String) {
         write(self, out, false);
     }
 
-    /// As [`Value::write_json`], but a map with a key that is not text, or with two that have the
-    /// same text (`:a` and `"a"`), becomes an array of pairs, so that histories lose nothing.
+    /// Like [`Value::write_json`], but preserves map entries. A map becomes an array of pairs if a
+    /// key is not a string, keyword or symbol, or if two keys would collide (`:a` and `"a"`).
     pub fn write_json_pairs(&self, out: &mut String) {
         write(self, out, true);
     }
 }
 
-/// Reads one JSON text after the other. Short texts and lists that come again and again are kept
-/// once.
+/// A parser for many JSON documents that interns recurring short strings and lists.
 #[derive(Default)]
 pub struct JsonReader(Memory);
 
 impl JsonReader {
-    /// Reads the next one, with nothing but white space around it.
+    /// Parses a single JSON value, which may be surrounded by whitespace.
     ///
     /// # Errors
-    /// Says where the text stops to be JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
+    /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
     pub fn read(&mut self, text: impl AsRef<[u8]>) -> Result<Value, ParseError> {
         self.0.widen();
         self.0.read(text.as_ref())
@@ -111,7 +109,7 @@ fn write(value: &Value, out: &mut String, pairs: bool) {
     }
 }
 
-/// Whether every key has a text of its own, as the names in an object have.
+/// Returns whether the keys can be written as distinct JSON strings.
 fn has_names(members: &[(Value, Value)]) -> bool {
     let mut names = BTreeSet::new();
     members.iter().all(|(key, _)| key.as_text().is_some_and(|name| names.insert(name)))
@@ -130,10 +128,10 @@ fn write_array<'v>(items: impl Iterator<Item = &'v Value>, out: &mut String, pai
 
 /// Appends `text` as a JSON string.
 pub(crate) fn write_string(text: &str, out: &mut String) {
-    serde_json::to_writer(Sink(out), text).expect("text is JSON, and memory takes it");
+    serde_json::to_writer(Sink(out), text).expect("writing a string to memory cannot fail");
 }
 
-/// A string that takes what serde_json writes, which is text, piece by piece.
+/// An adapter that appends serde_json's output, which is always UTF-8, to a `String`.
 struct Sink<'s>(&'s mut String);
 
 impl io::Write for Sink<'_> {
@@ -147,7 +145,7 @@ impl io::Write for Sink<'_> {
     }
 }
 
-/// Appends a displayed thing to a string, which cannot fail.
+/// Appends a value's `Display` output to a string.
 pub(crate) fn push_display(out: &mut String, thing: impl fmt::Display) {
     write!(out, "{thing}").expect("writing to a String cannot fail");
 }
@@ -157,22 +155,23 @@ pub(crate) fn push_integer(out: &mut String, integer: impl itoa::Integer) {
     out.push_str(itoa::Buffer::new().format(integer));
 }
 
-/// The bytes as text.
+/// Converts bytes to a string, or returns an error at the first invalid byte.
 pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ParseError> {
     std::str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
         let message = match bytes[at..] {
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-                "UTF-16 in a file that begins as UTF-8, as `>>` of PowerShell appends it"
+                "the file switches from UTF-8 to UTF-16, as after appending with `>>` in \
+                 PowerShell"
             }
-            _ => "a byte that is not UTF-8; save the file as UTF-8",
+            _ => "this byte is not UTF-8; save the file as UTF-8",
         };
         ParseError::at(bytes, at, message)
     })
 }
 
-/// One JSON text in a single pass, with nothing but white space around it. An error may say no more
-/// than that the exact way must be gone.
+/// Parses a single JSON value on the fast path. An error may only mean that the exact path is
+/// needed.
 pub(crate) fn fast<'de, S: DeserializeSeed<'de>>(
     text: &'de str,
     seed: S,
@@ -183,45 +182,46 @@ pub(crate) fn fast<'de, S: DeserializeSeed<'de>>(
     Ok(value)
 }
 
-/// Texts and lists that are kept to be used again, at most.
+/// Maximum number of interned strings, and of interned lists.
 const KEPT_MAX: usize = 1 << 16;
-/// Of these, steps of transactions and transactions. Only those that are answered soon come again,
-/// and so few stay in the cache of a processor: to drop one that has left it takes longer than to
-/// make it.
+/// Maximum number of interned transactions and steps. They recur only in a prompt response, and a
+/// small table stays in the CPU cache: dropping an uncached list costs more than allocating a new
+/// one.
 const STEPS_KEPT_MAX: usize = 1 << 10;
-/// For each line that was read.
+/// Number of table slots allocated per line read.
 const KEPT_A_LINE: usize = 16;
-/// Lists with the same hash that are kept. With one, every fifth of 30,000 lists would be made anew
-/// each time.
+/// Number of lists per hash bucket. With only one, a fifth of 30,000 lists would be reallocated on
+/// every use.
 const LISTS_PER_HASH: usize = 4;
 const _: () = assert!(KEPT_A_LINE.is_multiple_of(LISTS_PER_HASH));
 const _: () = assert!(KEPT_MAX.is_power_of_two() && KEPT_A_LINE.is_power_of_two());
-/// Longer texts are rarely the same.
+/// Maximum length of an interned string. Longer ones rarely repeat.
 const KEPT_BYTES_MAX: usize = 24;
-/// Longer lists, too.
+/// Maximum length of an interned list. Longer ones rarely repeat.
 const KEPT_ITEMS_MAX: usize = 32;
 
-/// What a reader remembers from line to line. The same short texts and lists come again and again:
-/// the names of functions, and what an operation asked in what it was answered.
+/// The parser state that is reused between lines. It interns short strings and lists, such as
+/// function names and the arguments that responses echo.
 #[derive(Default)]
 pub(crate) struct Memory {
-    /// What was read and has no place yet, such as the members of an array that is still open.
-    /// After an error something may be left.
+    /// Parsed values that are not yet part of a collection, such as the elements of an open array.
+    /// It may be non-empty after an error.
     pub stack: Vec<Value>,
-    /// Whether a name occurred twice in an object that is no longer open.
+    /// Whether a finished object had a duplicate key.
     pub has_name_twice: bool,
     lines_count: usize,
-    /// By hash: the last text of each, and the last lists. Empty: nothing is kept.
+    /// Hash tables of the most recent strings and lists. Interning is disabled while they are
+    /// empty.
     texts: Vec<Value>,
     lists: Vec<Value>,
-    /// Other bits of the hash of each of these lists. Most lists are new, and to compare them with
-    /// each one at their place would be to wait for memory.
+    /// Extra hash bits for each interned list. Most lists are new, and comparing tags first avoids
+    /// a cache miss for each list in the bucket.
     tags: Vec<u32>,
 }
 
 impl Memory {
-    /// Makes place for what will be kept of a file, of which a line is next. A short text is read
-    /// in less time than all places take to be made.
+    /// Grows the tables before the next line is parsed. They grow gradually, since allocating them
+    /// in full takes longer than parsing a short file.
     pub(crate) fn widen(&mut self) {
         self.lines_count += 1;
         let places = self.lines_count.saturating_mul(KEPT_A_LINE).min(KEPT_MAX);
@@ -232,7 +232,7 @@ impl Memory {
         }
     }
 
-    /// Reads one text the way it takes.
+    /// Parses a value on the fast path, falling back to the exact path.
     fn read(&mut self, text: &[u8]) -> Result<Value, ParseError> {
         let text = utf8(text)?;
         self.stack.clear();
@@ -242,13 +242,13 @@ impl Memory {
         }
     }
 
-    /// Reads one text the fast way.
+    /// Parses a value on the fast path.
     fn value(&mut self, text: &str) -> Result<Value, serde_json::Error> {
         fast(text, Fast { memory: self })?;
         Ok(self.pop())
     }
 
-    /// What was read last.
+    /// Removes and returns the last parsed value.
     pub(crate) fn pop(&mut self) -> Value {
         self.stack.pop().unwrap_or_default()
     }
@@ -269,7 +269,7 @@ impl Memory {
         self.texts[place].clone()
     }
 
-    /// An object of these members.
+    /// Builds a map, and records whether it had a duplicate key.
     fn map(&mut self, pairs: Vec<(Value, Value)>) -> Value {
         let count = pairs.len();
         let map = Value::map(pairs);
@@ -277,7 +277,7 @@ impl Memory {
         map
     }
 
-    /// The members from `start` on as a list.
+    /// Pops the stack from `start` into a list, interning it if possible.
     fn list(&mut self, start: usize) -> Value {
         let items = &self.stack[start..];
         let is_short = items.len() <= KEPT_ITEMS_MAX && !self.lists.is_empty();
@@ -292,7 +292,7 @@ impl Memory {
         let is_it = |(&other, kept): (&u32, &Value)| {
             other == tag && matches!(kept, Value::List(known) if **known == *items)
         };
-        // The one that is used again comes first, and the last one makes room.
+        // A hit moves to the front of the bucket, and a miss evicts the last list.
         if let Some(at) = tags.iter().zip(&*kept).position(is_it) {
             self.stack.truncate(start);
             tags.swap(0, at);
@@ -307,12 +307,12 @@ impl Memory {
     }
 }
 
-/// Adds a value to a hash, if it is one of those that short lists are kept for.
+/// Mixes a value into a hash. Returns `None` if lists that contain it are not interned.
 fn mix_value(hash: u64, value: &Value) -> Option<u64> {
     match value {
         Value::Nil => Some(mix(hash, 0)),
         Value::Int(int) => Some(mix(hash, int.cast_unsigned())),
-        // Kept texts and lists are the same if they lie at the same place.
+        // Interned strings and lists can be hashed by address.
         Value::Str(text) if text.len() <= KEPT_BYTES_MAX => Some(mix(hash, text.as_ptr() as u64)),
         Value::List(items) if items.len() <= KEPT_ITEMS_MAX => {
             Some(mix(hash, items.as_ptr() as u64))
@@ -325,19 +325,19 @@ fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// Where something with this hash is kept, of so many places: a power of two.
+/// Returns the slot for a hash in a table of size `places`, which must be a power of two.
 fn place(hash: u64, places: usize) -> usize {
     usize::try_from(hash >> 40).unwrap_or(0) & (places - 1)
 }
 
-/// Bits of a hash that say nothing about its [`place`].
+/// Returns hash bits that are independent of its [`place`].
 fn tag(hash: u64) -> u32 {
     let [_, a, b, c, d, ..] = hash.to_le_bytes();
     u32::from_le_bytes([a, b, c, d])
 }
 
-/// Reads a value the fast way, onto the stack: to hand it up through every `Result` would take
-/// longer than to read it.
+/// The visitor of the fast path. It pushes values onto the stack, since returning them through
+/// nested `Result`s would cost more than parsing them.
 pub(crate) struct Fast<'s> {
     pub memory: &'s mut Memory,
 }
@@ -381,7 +381,7 @@ impl<'de> Visitor<'de> for Fast<'_> {
     }
 
     fn visit_f64<E: serde::de::Error>(self, _: f64) -> Result<(), E> {
-        Err(E::custom("a number of which only the text is exact"))
+        Err(E::custom("the number needs exact parsing"))
     }
 
     fn visit_str<E>(self, text: &str) -> Result<(), E> {
@@ -412,21 +412,21 @@ impl<'de> Visitor<'de> for Fast<'_> {
 #[derive(Deserialize)]
 struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
-/// A part of a text, to be read the exact way. It is known to be JSON, except that a string in it
-/// may hold half of a surrogate pair.
+/// A fragment of the input on the exact path. It is known to be valid JSON, except that its strings
+/// may contain unpaired surrogates.
 pub(crate) struct Exact<'a> {
     whole: &'a str,
     part: &'a RawValue,
-    /// How many arrays and objects it is in.
+    /// The nesting depth of the fragment.
     depth: usize,
 }
 
 impl<'a> Exact<'a> {
-    /// The whole text; `error` is why the fast way was given up.
+    /// Wraps the whole input after the fast path has failed with `error`.
     pub(crate) fn of(text: &'a str, error: &serde_json::Error) -> Result<Self, ParseError> {
         match serde_json::from_str(text) {
             Ok(part) => Ok(Self { whole: text, part, depth: 0 }),
-            // What is too deep is too deep, no matter how it ends.
+            // Report excessive nesting in preference to any later syntax error.
             Err(_) if message(error) == TOO_DEEP => {
                 Err(ParseError { message: TOO_DEEP.into(), ..located(text, text, error) })
             }
@@ -434,7 +434,7 @@ impl<'a> Exact<'a> {
         }
     }
 
-    /// The whole text, to be read in parts.
+    /// Wraps the whole input, to be parsed piece by piece.
     pub(crate) fn whole(text: &'a [u8]) -> Result<Self, ParseError> {
         let whole = utf8(text)?;
         let json = utf8(without_mark(text))?;
@@ -442,7 +442,7 @@ impl<'a> Exact<'a> {
         Ok(Self { whole, part, depth: 0 })
     }
 
-    /// The values of a text that has several, with white space between.
+    /// Splits the input into whitespace-separated JSON values.
     pub(crate) fn sequence(text: &'a [u8]) -> Result<Vec<Self>, ParseError> {
         let whole = utf8(text)?;
         let json = utf8(without_mark(text))?;
@@ -454,17 +454,17 @@ impl<'a> Exact<'a> {
         parts.map(part).collect()
     }
 
-    /// Its text.
+    /// Returns the fragment's source text.
     pub(crate) fn text(&self) -> &'a str {
         self.part.get()
     }
 
-    /// Bytes of the whole text before it.
+    /// Returns the fragment's byte offset in the input.
     pub(crate) fn offset(&self) -> usize {
         offset(self.whole, self.text())
     }
 
-    /// The value of any kind.
+    /// Parses the fragment into a value.
     pub(crate) fn value(&self, memory: &mut Memory) -> Result<Value, ParseError> {
         let text = self.text();
         match text.as_bytes().first() {
@@ -479,13 +479,13 @@ impl<'a> Exact<'a> {
                 Ok(memory.map(pairs))
             }
             Some(b'-' | b'0'..=b'9') => {
-                Value::number(text).ok_or_else(|| self.error("not a number of JSON"))
+                Value::number(text).ok_or_else(|| self.error("not a valid JSON number"))
             }
             _ => memory.value(text).map_err(|error| located(self.whole, text, &error)),
         }
     }
 
-    /// The members of an array.
+    /// Returns the elements of an array.
     pub(crate) fn items(&self) -> Result<Vec<Self>, ParseError> {
         let text = self.text();
         if !text.starts_with('[') {
@@ -495,7 +495,7 @@ impl<'a> Exact<'a> {
         Ok(items.into_iter().map(|part| self.member(part)).collect())
     }
 
-    /// The members of an object, in their order.
+    /// Returns the members of an object in source order.
     pub(crate) fn members(&self) -> Result<Vec<(Cow<'a, str>, Self)>, ParseError> {
         let text = self.text();
         if !text.starts_with('{') {
@@ -505,7 +505,7 @@ impl<'a> Exact<'a> {
         Ok(members.into_iter().map(|(key, part)| (key, self.member(part))).collect())
     }
 
-    /// What is inside, unless that is too deep.
+    /// Returns the parsed contents of a collection, unless it is nested too deeply.
     fn inside<T>(&self, parsed: Result<T, serde_json::Error>) -> Result<T, ParseError> {
         if self.depth == JSON_DEPTH_MAX {
             return Err(self.error(TOO_DEEP));
@@ -522,7 +522,7 @@ impl<'a> Exact<'a> {
     }
 }
 
-/// The members of an object, each with its text.
+/// The keys of an object, each with the source text of its value.
 struct Members<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Members<'a> {
@@ -546,20 +546,20 @@ impl<'de: 'a, 'a> Visitor<'de> for Members<'a> {
     }
 }
 
-const TOO_DEEP: &str = "nested more than 128 deep";
-const _: () = assert!(JSON_DEPTH_MAX == 128, "the message says so");
+const TOO_DEEP: &str = "nested more than 128 levels deep";
+const _: () = assert!(JSON_DEPTH_MAX == 128, "TOO_DEEP must state the limit");
 
-/// Where `part` begins in the text that it is a slice of.
+/// Returns the offset of `part`, which must be a slice of `whole`.
 fn offset(whole: &str, part: &str) -> usize {
     part.as_ptr().addr() - whole.as_ptr().addr()
 }
 
-/// An error of serde_json about `part`, with its place in `whole`.
+/// Converts a serde_json error in `part` to an error with a position in `whole`.
 fn located(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
     let inside = if error.is_eof() {
         part.len()
     } else {
-        // Columns count the bytes up to the offending one; that may be a newline.
+        // The column counts bytes up to and including the offending one, which may be a newline.
         let lines = part.split_inclusive('\n').take(error.line().saturating_sub(1));
         let before: usize = lines.map(str::len).sum();
         (before + error.column()).saturating_sub(1)
@@ -574,7 +574,7 @@ fn located(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
     ParseError::at(whole.as_bytes(), at, message)
 }
 
-/// What serde_json says, without the place, in words that need no knowledge of parsers.
+/// Returns serde_json's message without its position, reworded to avoid parser jargon.
 fn message(error: &serde_json::Error) -> Cow<'static, str> {
     let mut text = error.to_string();
     text.truncate(text.rfind(" at line ").unwrap_or(text.len()));
@@ -584,25 +584,25 @@ fn message(error: &serde_json::Error) -> Cow<'static, str> {
     }
 }
 
-/// Messages of serde_json, and ours.
+/// serde_json's messages and their replacements.
 const PLAIN: &[(&str, &str)] = &[
-    ("EOF while parsing a list", "the text ends inside an array"),
-    ("EOF while parsing an object", "the text ends inside an object"),
-    ("EOF while parsing a string", "the text ends inside a string"),
-    ("EOF while parsing a value", "the text ends where a value should be"),
+    ("EOF while parsing a list", "the input ends inside an array"),
+    ("EOF while parsing an object", "the input ends inside an object"),
+    ("EOF while parsing a string", "the input ends inside a string"),
+    ("EOF while parsing a value", "expected a value, found the end of the input"),
     ("control character (\\u0000-\\u001F) found while parsing a string", CONTROL),
     ("expected ident", "expected true, false or null"),
     ("expected `,` or `]`", "expected a comma or `]`"),
     ("expected `,` or `}`", "expected a comma or `}`"),
-    ("expected `:`", "expected a colon behind the name"),
+    ("expected `:`", "expected a colon after the name"),
     ("expected value", "expected a value"),
-    ("invalid escape", "an unknown escape in a string"),
+    ("invalid escape", "unknown escape in a string"),
     ("key must be a string", "expected a name in double quotes"),
-    ("lone leading surrogate in hex escape", "half of a surrogate pair is no character"),
+    ("lone leading surrogate in hex escape", "the escape is only half of a surrogate pair"),
     ("recursion limit exceeded", TOO_DEEP),
-    ("trailing characters", "there is more text behind the end of the value"),
+    ("trailing characters", "unexpected text after the end of the value"),
     ("trailing comma", TRAILING_COMMA),
-    ("unexpected end of hex escape", "half of a surrogate pair is no character"),
+    ("unexpected end of hex escape", "the escape is only half of a surrogate pair"),
 ];
-const TRAILING_COMMA: &str = "a comma with nothing behind it";
-const CONTROL: &str = "a control character inside a string; an escape such as \\n can stand for it";
+const TRAILING_COMMA: &str = "JSON does not allow a trailing comma";
+const CONTROL: &str = "a string contains a control character; use an escape such as \\n";

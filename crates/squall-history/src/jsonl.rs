@@ -1,4 +1,4 @@
-//! squall's own form of a history, `history.jsonl`: one JSON object a line.
+//! `history.jsonl`, squall's own history format, with one JSON object per line.
 //!
 //! ```json
 //! {"v":1,"type":"history","workload":"lin-kv","concurrency":10,"nodes":["n0","n1"]}
@@ -6,9 +6,9 @@
 //! {"index":1,"time":1900112,"type":"fail","process":0,"f":"cas","value":[3,[1,2]],"error":"abort"}
 //! ```
 //!
-//! The header line is always written and may be missing. A comma may stand behind each object.
-//! Unknown fields are kept. Keywords become
-//! strings, sets sorted arrays, maps with keys that are not text arrays of pairs.
+//! The header line is always written, but is optional when reading. Each object may be followed by
+//! a comma. Unknown fields are preserved. Keywords become strings, sets become sorted arrays, and
+//! maps with non-string keys become arrays of pairs.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read as _};
@@ -28,50 +28,49 @@ use crate::value::Value;
 /// One line of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Line {
-    /// The first line: about the run.
+    /// The first line, with metadata about the run.
     Header(Header),
     /// Any other line. Without an `"index"` its index is `u64::MAX`.
     Event(Box<Event>),
 }
 
-/// A history that was read, with what was wrong in a harmless way.
+/// A parsed history and its non-fatal problems.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Read {
     /// The history.
     pub history: History,
-    /// Where its events stand. One that is made of several lines stands on the first of them.
+    /// The position of each event. An event that spans lines is located at its first line.
     pub lines: Lines,
-    /// What was left out of a file that is still growing (E09), and where it contradicts itself
-    /// (E06).
+    /// Problems such as a truncated last line (E09) or a contradiction in the file (E06).
     pub problems: Vec<Problem>,
-    /// Lines that are no events, in formats that allow such lines.
+    /// Number of lines without an event, in formats that allow them.
     pub lines_skipped: usize,
 }
 
-/// Whether a text looks like this: its first line is an object, cut off or not. One without a
-/// `type` is of this form rather than of none, so that whoever reads it hears what is missing.
+/// Returns whether the first line of `text` is a JSON object, possibly truncated. An object without
+/// a `type` also matches, so that the parser can report the missing field.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let text = behind_comments(text);
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     let has_type = || line.windows(6).any(|word| word == b"\"type\"");
-    // Only JSON can have been meant by these.
+    // These wrong quotes can only be an attempt at JSON.
     let has_odd_quote =
         ["{'", "{\u{201c}", "{\u{2018}"].iter().any(|it| line.starts_with(it.as_bytes()));
     let is_object = || has_odd_quote || (is_object(line) && !dbcop::looks_like(text));
     line.starts_with(b"{") && (has_type() || is_object()) && !goes_on(line, text)
 }
 
-/// Whether the object that begins in the first line of a text ends in a later one.
+/// Returns whether the object that starts on the first line continues on later lines.
 fn goes_on(line: &[u8], text: &[u8]) -> bool {
     let is_closed = line.trim_ascii_end().ends_with(b"}") || line.trim_ascii_end().ends_with(b"},");
     let next = text[line.len()..].trim_ascii_start().first();
-    // A line that is damaged has other events behind it.
+    // If another object follows, the first line is damaged rather than continued.
     !is_closed && next.is_some_and(|b| *b != b'{')
 }
 
-/// Whether this begins with a name and a value as in JSON. In EDN, no colon stands between them,
-/// unless it begins a keyword.
+/// Returns whether an object starts with a JSON `"name": value` pair. In EDN, a colon after a key
+/// can only start a keyword.
 pub(crate) fn is_object(line: &[u8]) -> bool {
     let name = line[1..].trim_ascii_start().strip_prefix(b"\"");
     let mut parts = name.unwrap_or_default().splitn(2, |&b| b == b'"');
@@ -81,19 +80,19 @@ pub(crate) fn is_object(line: &[u8]) -> bool {
     is_word || value.first().is_some_and(|b| b"\"{[-0123456789".contains(b))
 }
 
-/// Reads a whole text. A last line that is cut off (no newline, no JSON) is left out (E09).
+/// Parses a history. A truncated last line (invalid JSON without a newline) is skipped (E09).
 ///
 /// # Errors
-/// The first line that is not JSON (E01) or not an event (E02).
+/// Fails on the first line that is not valid JSON (E01) or not an event (E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
-    read_from(text).expect("bytes in memory can be read")
+    read_from(text).expect("reading from memory cannot fail")
 }
 
-/// As [`read`], but only a small part of the text is in memory at a time. A longer text is
+/// Like [`read`], but holds only a small part of the input in memory at a time. Long inputs are
 /// parsed on all cores.
 ///
 /// # Errors
-/// The text could not be read to its end; inside, what is wrong with it.
+/// The outer error is an I/O error, and the inner one is a parse error.
 pub fn read_from(mut text: impl BufRead) -> io::Result<Result<Read, Problem>> {
     let mut whole = Whole::default();
     let mut memories = vec![Memory::default()];
@@ -118,8 +117,8 @@ pub fn read_from(mut text: impl BufRead) -> io::Result<Result<Read, Problem>> {
     }
 }
 
-/// Parses parts of a text on as many threads as there are memories. This one does something else
-/// first, and returns what came of that.
+/// Parses `parts` with one thread per memory. The calling thread runs `first` before it joins in,
+/// and returns its result.
 fn parse_all<T>(parts: &mut [Part], memories: &mut [Memory], first: impl FnOnce() -> T) -> T {
     let left = Mutex::new(parts.iter_mut().filter(|part| !part.raw.is_empty()));
     let next = || left.lock().unwrap_or_else(PoisonError::into_inner).next();
@@ -142,7 +141,7 @@ fn parse_all<T>(parts: &mut [Part], memories: &mut [Memory], first: impl FnOnce(
     })
 }
 
-/// What was read of a text so far.
+/// The accumulated result of the parts parsed so far.
 #[derive(Default)]
 struct Whole {
     read: Read,
@@ -165,30 +164,29 @@ impl Whole {
     }
 }
 
-/// Bytes of a text that are parsed in one go, and the rest of the line in which they end. Their
-/// events take about three times as much.
+/// Size of a part, which is then extended to the end of its last line. Its events take about three
+/// times as much memory.
 const PART_BYTES: usize = 1 << 17;
-/// Parts that each core parses before the next ones are read. With more than one nobody waits long
-/// for the others.
+/// Number of parts per thread in each batch. Using several evens out the load.
 const PARTS_PER_THREAD: usize = 4;
-/// Hardly any line is longer.
+/// A length that few lines exceed.
 const LINE_BYTES_USUAL: usize = 1 << 12;
 
-/// Some lines of a text, and what they say.
+/// A chunk of input lines and its parsed events.
 #[derive(Default)]
 struct Part {
     raw: Vec<u8>,
     lines_count: usize,
     comments_count: usize,
     objects: Objects,
-    /// What is wrong; its line is counted from the first one here.
+    /// The parse error, with a line number relative to this part.
     problem: Option<Problem>,
-    /// Whether the line that is wrong ends in the middle, as only a last one does.
+    /// Whether the invalid line is truncated, which only the last line can be.
     is_cut: bool,
 }
 
 impl Part {
-    /// Takes the next lines of a text; fewer than [`PART_BYTES`] if it ends.
+    /// Reads the next lines. Reading fewer than [`PART_BYTES`] means that the input has ended.
     fn fill(&mut self, text: &mut impl BufRead) -> io::Result<()> {
         self.raw.clear();
         self.raw.reserve(PART_BYTES + LINE_BYTES_USUAL);
@@ -222,7 +220,7 @@ impl Part {
         }
     }
 
-    /// Adds what the lines say to what those before them said.
+    /// Appends this part's events and problems to `read`.
     fn move_into(&mut self, read: &mut Read, lines_before: &mut usize) -> Result<(), Problem> {
         self.objects.move_into(read, *lines_before);
         read.lines_skipped += std::mem::take(&mut self.comments_count);
@@ -238,12 +236,12 @@ impl Part {
     }
 }
 
-/// What was seen while events were at hand, so that nobody looks for it in millions of them.
+/// Facts collected during parsing, to avoid extra passes over millions of events.
 #[derive(Default)]
 struct Seen {
-    /// Whether some event has a field or form that `fields` has to read.
+    /// Whether any event needs normalization by the `fields` module.
     has_fields: bool,
-    /// Whether the time of an event is before that of the last one.
+    /// Whether any event has an earlier time than its predecessor.
     goes_back: bool,
     time_last: u64,
 }
@@ -254,7 +252,7 @@ impl Seen {
             Value::Map(_) => true,
             value => matches!(value.as_list(), Some([Value::Map(_), ..])),
         };
-        // A transaction that was answered with none of its steps.
+        // A transaction whose response omits all of its steps.
         let is_short = event.f == "txn" && event.value.as_list().is_some_and(<[Value]>::is_empty);
         self.has_fields |= event.f.is_empty() || !event.other.is_empty() || has_object || is_short;
         self.goes_back |= event.time < self.time_last;
@@ -262,13 +260,13 @@ impl Seen {
     }
 }
 
-/// What the objects of a text say, one after the other.
+/// The header and events parsed from a sequence of objects.
 #[derive(Default)]
 pub(crate) struct Objects {
     header: Option<Header>,
-    /// Their indices are `u64::MAX` where the source gives none.
+    /// An event's index is `u64::MAX` if the source does not specify one.
     events: Vec<Event>,
-    /// Counted from the first event and the first line here.
+    /// Positions relative to this part's first event and first line.
     lines: Lines,
     /// Contradictions; see [`note`].
     notes: Vec<Problem>,
@@ -276,7 +274,7 @@ pub(crate) struct Objects {
 }
 
 impl Objects {
-    /// Reads the next object, which begins at this position.
+    /// Parses the next object, which starts at `position`.
     pub(crate) fn add(&mut self, object: &[u8], position: Position) -> Result<(), Problem> {
         self.memory.widen();
         let fields = parse_fields(object, position, &mut self.memory)?;
@@ -297,7 +295,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Adds all that to what was read before.
+    /// Appends the parsed events and problems to `read`.
     pub(crate) fn move_into(&mut self, read: &mut Read, lines_before: usize) {
         if let Some(header) = self.header.take() {
             read.history.header = header;
@@ -312,14 +310,14 @@ impl Objects {
     }
 }
 
-/// Adds a problem that changes no verdict, unless the same was said of another line.
+/// Adds a problem that does not affect the verdict, unless the same hint was already reported.
 pub(crate) fn note(problems: &mut Vec<Problem>, problem: Problem) {
     if problems.iter().all(|known| known.hint != problem.hint) && problems.len() < PROBLEMS_MAX {
         problems.push(problem);
     }
 }
 
-/// The first name that occurs twice in this object or in one inside it.
+/// Returns the first duplicate key in an object, including nested objects.
 fn name_twice(object: &[u8]) -> Option<String> {
     fn find(part: &Exact<'_>) -> Option<String> {
         let mut parts = Vec::new();
@@ -339,8 +337,8 @@ fn name_twice(object: &[u8]) -> Option<String> {
     find(&Exact::whole(object).ok()?)
 }
 
-/// Appends an event; where the source gives no index its place is the index. If the source names
-/// the key in a field of its own, the header says that values have keys.
+/// Appends an event, using its position as its index if it has none. If the event has a separate
+/// key field, the header is marked as keyed.
 pub(crate) fn push(history: &mut History, mut event: Event) {
     if event.index == u64::MAX {
         event.index = history.events.len() as u64;
@@ -351,9 +349,8 @@ pub(crate) fn push(history: &mut History, mut event: Event) {
     history.events.push(event);
 }
 
-/// Pairs the value with the key, if that is a field of its own: `"key":1,"value":2` becomes
-/// `[1,2]`, whatever the value is. Transactions name their keys themselves, and a key that is null
-/// is none. Returns whether it did.
+/// Pairs the value with a separate key field, so that `"key":1,"value":2` becomes `[1,2]`.
+/// Transactions and null keys are not paired. Returns whether the value was paired.
 fn pair_with_key(event: &mut Event) -> bool {
     let is_key = |(field, _): &(Name, Value)| *field == "key";
     let Some(at) = event.other.iter().rposition(is_key) else { return false };
@@ -362,13 +359,13 @@ fn pair_with_key(event: &mut Event) -> bool {
     if has_steps || event.f == "txn" {
         return false;
     }
-    // Of a field that is there twice the last one counts.
+    // If the field is repeated, the last one wins.
     let (_, key) = event.other.remove(at);
     event.other.retain(|field| !is_key(field));
     pair_with(event, key)
 }
 
-/// Pairs the value of an event with its key, if there is one.
+/// Pairs an event's value with `key` unless the key is nil. Returns whether it did.
 pub(crate) fn pair_with(event: &mut Event, key: Value) -> bool {
     let has_key = !key.is_nil();
     if has_key {
@@ -377,11 +374,11 @@ pub(crate) fn pair_with(event: &mut Event, key: Value) -> bool {
     has_key
 }
 
-/// Reads one line, which is the `number`-th of its file (from 1). For files that are read while
-/// they grow.
+/// Parses a single line, given its 1-based `number`. Use this for files that are still being
+/// written.
 ///
 /// # Errors
-/// E01 if it is not a JSON object, E02 if it is neither a header nor an event.
+/// Fails with E01 if the line is not a JSON object, or E02 if it is neither a header nor an event.
 pub fn parse_line(line: &[u8], number: usize) -> Result<Line, Problem> {
     let position = (number, 1);
     let fields = parse_fields(line, position, &mut Memory::default())?;
@@ -396,7 +393,7 @@ pub fn parse_line(line: &[u8], number: usize) -> Result<Line, Problem> {
     Ok(Line::Event(Box::new(event)))
 }
 
-/// The fields of a line that begins at this position.
+/// Parses the fields of a line that starts at `position`.
 fn parse_fields(line: &[u8], position: Position, memory: &mut Memory) -> Result<Fields, Problem> {
     let (number, start) = position;
     utf8(line).and_then(|text| Fields::parse(text, memory)).map_err(|error| {
@@ -406,7 +403,7 @@ fn parse_fields(line: &[u8], position: Position, memory: &mut Memory) -> Result<
     })
 }
 
-/// What an event looks like.
+/// A sample event for error messages.
 const EXAMPLE: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}"#;
 
 fn no_event(line: &[u8], position: Position, hint: &str) -> Problem {
@@ -414,7 +411,7 @@ fn no_event(line: &[u8], position: Position, hint: &str) -> Problem {
     Problem::new(ProblemCode::E02, position, line, &hint)
 }
 
-/// Writes a whole history.
+/// Formats a history, including its header.
 #[must_use]
 pub fn write(history: &History) -> String {
     let mut out = String::new();
@@ -449,7 +446,7 @@ pub fn write_header(header: &Header, out: &mut String) {
     out.push_str("}\n");
 }
 
-/// Appends the line of an event.
+/// Appends an event as one line.
 pub fn write_event(event: &Event, out: &mut String) {
     out.push_str("{\"index\":");
     push_integer(out, event.index);

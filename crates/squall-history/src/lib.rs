@@ -1,15 +1,16 @@
-//! What clients saw, and the forms in which that is kept.
+//! Client histories and their file formats.
 //!
-//! A **history** is a list of **events** in one total order: a client invokes an operation, and
-//! later, perhaps, it completes with `ok`, `fail` (it certainly did not happen) or `info` (nobody
-//! knows). Checkers read histories and nothing else. This crate holds
+//! A **history** is a totally ordered list of **events**. A client invokes an operation, which may
+//! later complete as `ok`, `fail` (it definitely had no effect) or `info` (the outcome is unknown).
+//! Histories are the only input to checkers. This crate provides:
 //!
-//! - [`Value`]: any datum of any format, with one structural equality and one total order;
-//! - [`Event`], [`History`] and the pairing of events to [`Operation`]s;
-//! - the forms: [`jsonl`] (our own), [`formats`] (those of Jepsen's world), [`text`] (for people).
+//! - [`Value`]: a datum from any format, with structural equality and a total order;
+//! - [`Event`], [`History`] and the pairing of events into [`Operation`]s;
+//! - the formats: [`jsonl`] (squall's own), [`formats`] (Jepsen and related tools) and [`text`]
+//!   (human-readable).
 //!
-//! Readers take UTF-8; [`decoded`] makes that of files that were saved in another way. Every reader
-//! is total: any bytes give a history or a [`Problem`] with its place and a hint.
+//! The parsers take UTF-8, and [`decoded`] converts other encodings. No parser panics: any input
+//! yields a history, or a [`Problem`] with a position and a hint.
 //!
 //! ```
 //! use squall_history::{jsonl, Kind};

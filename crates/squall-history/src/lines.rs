@@ -1,44 +1,45 @@
-//! The lines of a text: where events stand, and whether the last one is whole.
+//! Line handling: the positions of events, comments, and truncated last lines.
 
 use std::collections::BTreeMap;
 
 use crate::event::History;
 use crate::problem::Problem;
 
-/// Where each event of a history begins in its text: line, and column in bytes, both from 1.
+/// The source position of each event in a history, as a 1-based line and byte column.
 ///
-/// Nearly always that is the line after the one of the event before it, in the same column, so only
-/// the other cases are kept: a header, blank lines and comments take a few bytes, and events
-/// nothing.
+/// An event almost always starts on the line after the previous one, in the same column. Only the
+/// exceptions are stored, so memory is needed just for headers, blank lines and comments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lines {
-    /// Places of events that do not stand on the next line, with where they do.
+    /// The index and position of each event that does not directly follow its predecessor.
     jumps: Vec<(usize, Position)>,
 }
 
-/// A line, and a column in bytes, both from 1.
+/// A 1-based line and byte column.
 pub(crate) type Position = (usize, usize);
 
 impl Lines {
-    /// Notes where an event begins; events come in their order.
+    /// Records the position of an event. Events must be added in order.
     pub(crate) fn add(&mut self, place: usize, position: Position) {
         if self.of(place) != Some(position) {
             self.jumps.push((place, position));
         }
     }
 
-    /// Adds those of the part of a text that follows on so many events and lines.
+    /// Appends the positions of a later part of the input, offset by the events and lines before
+    /// it.
     pub(crate) fn append(&mut self, part: &mut Self, places_before: usize, lines_before: usize) {
         for (place, (line, column)) in part.jumps.drain(..) {
             self.add(places_before + place, (lines_before + line, column));
         }
     }
 
-    /// Line and column of the event at a place of the history; `None` if there is no text.
+    /// Returns the line and column of the event at `place`, or `None` if the history has no source
+    /// text.
     #[must_use]
     pub fn of(&self, place: usize) -> Option<(usize, usize)> {
         let later = match self.jumps.last() {
-            // Whoever adds an event asks for the last one.
+            // Fast path for `add`, which always looks up the last event.
             Some((last, _)) if *last <= place => self.jumps.len(),
             _ => self.jumps.partition_point(|&(known, _)| known <= place),
         };
@@ -46,8 +47,8 @@ impl Lines {
         Some((line + (place - known), *column))
     }
 
-    /// Tells the problems of events where these begin. An index that several events
-    /// have may leave a problem with its event alone.
+    /// Fills in the source position of each problem that refers to an event. A problem may be left
+    /// without one if several events share its index.
     pub fn locate(&self, history: &History, problems: &mut [Problem]) {
         let is_open = |problem: &&Problem| problem.line == 0;
         let indices = problems.iter().filter(is_open).filter_map(|problem| problem.event);
@@ -74,12 +75,12 @@ impl Lines {
     }
 }
 
-/// Counts the lines of a text that is read from its beginning to its end.
+/// Converts increasing byte offsets to lines and columns.
 pub(crate) struct LineCount<'t> {
     text: &'t [u8],
     offset: usize,
     line: usize,
-    /// Where that line begins.
+    /// The offset at which the current line starts.
     start: usize,
 }
 
@@ -88,7 +89,7 @@ impl<'t> LineCount<'t> {
         Self { text, offset: 0, line: 1, start: text.len() - without_mark(text).len() }
     }
 
-    /// Line and column of an offset behind all that were asked for before.
+    /// Returns the line and column of `offset`, which must not precede the previous offset.
     pub(crate) fn at(&mut self, offset: usize) -> Position {
         let passed = &self.text[self.offset..offset];
         if let Some(last) = passed.iter().rposition(|&b| b == b'\n') {
@@ -100,33 +101,33 @@ impl<'t> LineCount<'t> {
     }
 }
 
-/// What some editors write before the first line.
+/// The UTF-8 byte-order mark, which some editors write at the start of a file.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// A text or line without the mark that some editors begin a file with, which says nothing.
+/// Strips a leading byte-order mark.
 pub(crate) fn without_mark(text: &[u8]) -> &[u8] {
     text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
 }
 
-/// A line as it stands in a text.
+/// An unparsed line of input.
 #[derive(Clone, Copy)]
 pub(crate) struct RawLine<'t> {
-    /// From 1.
+    /// The 1-based line number.
     pub number: usize,
-    /// Without its newline.
+    /// The contents, without the newline.
     pub text: &'t [u8],
-    /// Whether it may be cut off: it is the last one, has no newline, and is not the only one. It
-    /// counts nevertheless if it can be read.
+    /// Whether the line may be truncated: it is the last of several, and has no newline. It is
+    /// still used if it parses.
     pub may_be_cut: bool,
 }
 
-/// Whether a line is a comment, in a form that has none of its own.
+/// Returns whether a line is a comment, for formats without their own comment syntax.
 pub(crate) fn is_comment(line: &[u8]) -> bool {
     line.starts_with(b"#") || line.starts_with(b"//")
 }
 
-/// A text from its first line on that is neither blank nor a comment. A `#` that may begin a form
-/// of EDN is no comment here.
+/// Skips leading blank lines and comments. A `#` that may start an EDN form is not treated as a
+/// comment.
 pub(crate) fn behind_comments(text: &[u8]) -> &[u8] {
     let mut rest = without_mark(text).trim_ascii_start();
     while is_comment(rest) && !is_edn(rest) {
@@ -136,30 +137,30 @@ pub(crate) fn behind_comments(text: &[u8]) -> &[u8] {
     rest
 }
 
-/// Whether a text that begins with `#` may be EDN: a tag, a set, or something that is left out.
+/// Returns whether text that starts with `#` may be EDN, such as a tag, a set or a discard.
 pub(crate) fn is_edn(text: &[u8]) -> bool {
     text.get(1).is_some_and(|b| b.is_ascii_alphabetic() || b"{_:^".contains(b))
 }
 
-/// A line without the white space around it, and the column where it begins then.
+/// Trims a line, and returns its starting column with the trimmed text.
 pub(crate) fn trimmed(line: &[u8]) -> (usize, &[u8]) {
     let rest = line.trim_ascii_start();
     (line.len() - rest.len() + 1, rest.trim_ascii_end())
 }
 
-/// The lines of a text that are not blank.
+/// Iterates over the non-blank lines of `text`.
 pub(crate) fn raw_lines(text: &[u8]) -> impl Iterator<Item = RawLine<'_>> {
     let lines = text.split_inclusive(|&b| b == b'\n').zip(1..);
     let lines = lines.map(|(line, number)| match line.strip_suffix(b"\n") {
-        // Files that were joined have marks inside, too.
+        // Concatenated files may have byte-order marks on later lines too.
         Some(text) => RawLine { number, text: without_mark(text), may_be_cut: false },
         None => RawLine { number, text: without_mark(line), may_be_cut: number > 1 },
     });
     lines.filter(|line| !line.text.trim_ascii().is_empty())
 }
 
-/// Whether the last word of a line may be the beginning of a longer one. A bracket or quote closes
-/// it, and no number or name goes on after `0` or `nil`.
+/// Returns whether the last token of a line may be truncated. It is complete if it ends in a
+/// bracket or quote, or is `0` or `nil`.
 pub(crate) fn has_open_end(line: &[u8]) -> bool {
     let is_end = |b: &u8| b.is_ascii_whitespace() || b"()[]{}\",".contains(b);
     let word = line.rsplit(is_end).next().unwrap_or_default();

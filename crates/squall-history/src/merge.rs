@@ -1,4 +1,4 @@
-//! One trace of a real cluster, from those of its members.
+//! Merges the traces of a real cluster's members.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, ErrorKind, Write};
@@ -7,16 +7,15 @@ use serde::Deserialize;
 
 use crate::trace::{Header, Kind, Line, Role, Stamp};
 
-/// Joins the traces that members of a real cluster have written, each of one life, into one that
-/// `docs/trace.md` describes: in the order of their hybrid logical clocks, so that every cause
-/// comes before its effect. Says how many lines it has.
+/// Merges traces of a real cluster, one per member and incarnation, into the format described in
+/// `docs/trace.md`. Lines are ordered by hybrid logical clock, so causes precede their effects.
+/// Returns the number of lines written.
 ///
-/// A last line that is cut off is left out: its member was killed while it wrote. Memory grows with
-/// 8 bytes a line, and with the messages that were sent and never heard.
+/// A truncated last line, left by a killed member, is skipped. Memory use grows by 8 bytes per
+/// line, plus an entry for each message that was never received.
 ///
 /// # Errors
-/// If a part cannot be read or `out` not be written, or if a part is none; then the text says
-/// which part and which line.
+/// Fails on an I/O error or an invalid trace. A parse error names the part and the line.
 pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u64> {
     let mut parts: Vec<Part> = parts.into_iter().map(Part::new).collect();
     let mut header: Option<Header> = None;
@@ -36,7 +35,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
     let is_member =
         |name: &str| header.actors.iter().any(|it| it.name == name && it.role == Role::Node);
     let (mut written, mut begin) = (0, None);
-    // Messages on their way, by sender and stamp.
+    // Messages in flight, by sender and timestamp.
     let mut flying: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
     while let Some(at) = earliest(&parts) {
         let part = &mut parts[at];
@@ -62,7 +61,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
     Ok(written)
 }
 
-/// The part whose next line comes first.
+/// Returns the index of the part whose next line is earliest.
 fn earliest(parts: &[Part]) -> Option<usize> {
     let next = parts.iter().enumerate().filter_map(|(at, part)| Some((part.next?, at)));
     next.min().map(|(_, at)| at)
@@ -79,21 +78,21 @@ fn in_part(at: usize, line: usize, error: &dyn ToString) -> io::Error {
 }
 
 impl Stamp {
-    /// Nanoseconds since an earlier one.
+    /// Returns the nanoseconds elapsed since `earlier`.
     fn since(self, earlier: Self) -> u64 {
         let ns = |it: Self| u128::from(it.0) * 1_000_000_000 + u128::from(it.1);
         u64::try_from(ns(self).saturating_sub(ns(earlier))).unwrap_or(u64::MAX)
     }
 }
 
-/// The trace of one life of one member.
+/// The trace of one incarnation of one member.
 struct Part {
     lines: Box<dyn BufRead>,
     /// The next line.
     text: String,
-    /// Its stamp; `None` at the end.
+    /// The timestamp of the next line, or `None` at the end.
     next: Option<Stamp>,
-    /// What the lines so far are called in the whole.
+    /// The number of each line so far in the merged trace.
     numbers: Vec<u64>,
 }
 

@@ -1,15 +1,15 @@
 //! Numbers that do not fit an `i64`, kept as canonical text.
 //!
-//! A history must not lose a digit: an integer of any size stays exact, and `1.0` stays different
-//! from `1`, as it is on the wire. So a big integer and every fractional number is its decimal
-//! text, brought into one canonical form; equal numbers of one kind then have equal texts, and no
-//! floating point is involved anywhere.
+//! A history must not lose precision: integers of any size stay exact, and `1.0` stays distinct
+//! from `1`, as on the wire. Large integers and all fractional numbers are therefore stored as
+//! canonical decimal text. Equal numbers of the same kind have equal text, and no floating point is
+//! involved.
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
-/// Exponents beyond this bound, in either direction, are cut to it.
+/// Exponents are clamped to this magnitude.
 const EXPONENT_MAX: i64 = 1_000_000_000;
 /// Fractional numbers whose point lies within these bounds are written without an exponent.
 const PLAIN_POINT: std::ops::RangeInclusive<i64> = -5..=21;
@@ -17,25 +17,25 @@ const PLAIN_POINT: std::ops::RangeInclusive<i64> = -5..=21;
 /// An integer beyond `i64`, or a fractional number, as canonical decimal text.
 ///
 /// - An integer has no leading zeros and no plus sign: `-123456789012345678901234`.
-/// - A fractional number has a point with digits on both sides, and an exponent only when it is far
-///   from one: `1.0`, `-0.25`, `1.5e300`. Zero keeps its sign.
+/// - A fractional number has digits on both sides of the point, and an exponent only if it is very
+///   large or small: `1.0`, `-0.25`, `1.5e300`. Zero keeps its sign.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Number {
     text: Arc<str>,
 }
 
-/// What [`Number::parse`] made of a text.
+/// The result of [`Number::parse`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Parsed {
-    /// An integer that fits.
+    /// An integer that fits in an `i64`.
     Int(i64),
-    /// Anything else.
+    /// Any other number.
     Number(Number),
 }
 
 impl Number {
-    /// Reads `-?digits[.digits][e[+-]digits]`; `None` if the text is anything else. Leading zeros
-    /// are accepted.
+    /// Parses `-?digits[.digits][e[+-]digits]`, allowing leading zeros. Returns `None` for any
+    /// other text.
     #[must_use]
     pub fn parse(text: &str) -> Option<Parsed> {
         let (negative, rest) = match text.strip_prefix('-') {
@@ -64,14 +64,14 @@ impl Number {
         Some(Parsed::Number(Self { text: text.into() }))
     }
 
-    /// The canonical text; valid as it stands in JSON, and in EDN except for the `N` after an
+    /// Returns the canonical text. It is valid JSON, and valid EDN once `N` is appended to an
     /// integer.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Whether this is an integer (one beyond `i64`).
+    /// Returns whether this is an integer, which is then outside the range of `i64`.
     #[must_use]
     pub fn is_integer(&self) -> bool {
         !self.text.contains('.')
@@ -118,7 +118,7 @@ fn parse_exponent(text: &str) -> Option<i64> {
     Some(if negative { -size } else { size })
 }
 
-/// The canonical text of `whole.fraction · 10^exponent`.
+/// Returns the canonical text of `whole.fraction · 10^exponent`.
 fn canonical_fraction(negative: bool, whole: &str, fraction: &str, exponent: i64) -> String {
     let sign = if negative { "-" } else { "" };
     let all = format!("{whole}{fraction}");
@@ -148,7 +148,7 @@ fn canonical_fraction(negative: bool, whole: &str, fraction: &str, exponent: i64
     }
 }
 
-/// A canonical text taken apart so that numbers can be compared: ± 0.digits · 10^point.
+/// A number decomposed for comparison: ± 0.digits · 10^point.
 #[derive(PartialEq, Eq)]
 struct Decimal {
     negative: bool,

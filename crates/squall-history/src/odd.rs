@@ -1,7 +1,7 @@
-//! Characters that word processors and web pages put in the place of ordinary ones.
+//! Detects lookalike characters from word processors and web pages, and other common JSON mistakes.
 
-/// Bytes of the blank that a text begins with, if it is one beyond ASCII: a no-break space, one
-/// without width, a byte-order mark.
+/// Returns the byte length of a leading non-ASCII space, such as a no-break space, a zero-width
+/// space or a byte-order mark.
 pub(crate) fn odd_space(text: &[u8]) -> Option<usize> {
     match text {
         [0xc2, 0x85 | 0xa0, ..] => Some(2),
@@ -14,35 +14,35 @@ pub(crate) fn odd_space(text: &[u8]) -> Option<usize> {
     }
 }
 
-/// Where a word has a quotation mark that is none of a program's, and what to say about it.
+/// Returns the offset of a typographic quotation mark in `word`, with an error message.
 pub(crate) fn odd_quote(word: &str) -> Option<(usize, &'static str)> {
-    const MESSAGE: &str = "a typographic quotation mark, as word processors write it; replace it \
-                           with a straight one (\")";
+    const MESSAGE: &str =
+        "unexpected typographic quotation mark; replace it with a straight one (\")";
     if word.is_ascii() {
         return None;
     }
     let is_double = |c: char| matches!(c, '\u{201c}'..='\u{201f}' | '«' | '»');
-    // A single one may be an apostrophe, unless it comes first.
+    // A single quote may be an apostrophe, unless it starts the word.
     let is_single = word.starts_with(|c: char| matches!(c, '\u{2018}'..='\u{201b}'));
     let at = if is_single { Some(0) } else { word.find(is_double) };
     at.map(|at| (at, MESSAGE))
 }
 
-/// What a text is that JSON does not know, if it is something that people write instead.
+/// Returns a specific error message if `text` starts with a common JSON mistake.
 pub(crate) fn odd_json(text: &str) -> Option<&'static str> {
     const SPELLINGS: [(&str, &str); 9] = [
-        ("'", "a single quote; JSON has double quotes, and Python writes them with json.dumps()"),
-        ("None", "Python's None; JSON has null, and Python writes it with json.dumps()"),
-        ("True", "Python's True; JSON has true, and Python writes it with json.dumps()"),
-        ("False", "Python's False; JSON has false, and Python writes it with json.dumps()"),
-        ("NaN", "JSON has no NaN; write null or a text"),
-        ("Infinity", "JSON has no infinity; write null or a text"),
-        ("-Infinity", "JSON has no infinity; write null or a text"),
-        ("//", "JSON has no comments"),
-        ("#", "JSON has no comments"),
+        ("'", "JSON needs double quotes, not single quotes; in Python, use json.dumps()"),
+        ("None", "JSON needs null instead of Python's None; use json.dumps()"),
+        ("True", "JSON needs true instead of Python's True; use json.dumps()"),
+        ("False", "JSON needs false instead of Python's False; use json.dumps()"),
+        ("NaN", "JSON has no NaN; write null or a string"),
+        ("Infinity", "JSON has no infinity; write null or a string"),
+        ("-Infinity", "JSON has no infinity; write null or a string"),
+        ("//", "JSON does not allow comments"),
+        ("#", "JSON does not allow comments"),
     ];
     if odd_space(text.as_bytes()).is_some() {
-        return Some("a blank that is none of JSON's, such as a no-break space");
+        return Some("JSON does not allow non-ASCII whitespace, such as a no-break space");
     }
     if let Some((0, message)) = odd_quote(text.split_ascii_whitespace().next()?) {
         return Some(message);

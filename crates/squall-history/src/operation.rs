@@ -1,4 +1,4 @@
-//! Pairing: from events to operations.
+//! Pairs invocations and completions into operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -10,41 +10,40 @@ use crate::value::Value;
 /// An invocation and, if there is one, its completion.
 #[derive(Clone, Copy, Debug)]
 pub struct Operation<'h> {
-    /// Where it begins. If that is missing in the history, this is its completion.
+    /// The invocation, or the completion if the history lacks the invocation.
     pub invocation: &'h Event,
-    /// Its `ok`, `fail` or `info`; `None` if it was still open at the end.
+    /// The `ok`, `fail` or `info` event, or `None` if the operation was still open at the end.
     pub completion: Option<&'h Event>,
-    /// Place of the invocation in the history. Invocations that are missing (E03) take places, too,
-    /// as if they were there.
+    /// The position of the invocation in the history. Missing invocations (E03) are assigned
+    /// positions as if they were present.
     pub start: usize,
-    /// Place of the completion if that ends the operation, so only for `ok` and `fail`. *a*
-    /// precedes *b* when `a.end < b.start`; without an end an operation is concurrent with
-    /// everything after its start.
+    /// The position of the completion, if it is `ok` or `fail`. *a* precedes *b* when `a.end <
+    /// b.start`. An operation without an end is concurrent with everything after its start.
     pub end: Option<usize>,
 }
 
 impl<'h> Operation<'h> {
-    /// Whether the history tells what was asked for, and not only the answer.
+    /// Returns whether the history contains the invocation, and not only the completion.
     #[must_use]
     pub fn has_invocation(&self) -> bool {
         self.invocation.kind == Kind::Invoke
     }
 
-    /// How it ended: `Ok`, `Fail`, or `Info` for everything unknown, open operations included.
+    /// Returns `Ok`, `Fail`, or `Info` for any unknown outcome, including an open operation.
     #[inline]
     #[must_use]
     pub fn outcome(&self) -> Kind {
         self.completion.map_or(Kind::Info, |completion| completion.kind)
     }
 
-    /// The function.
+    /// Returns the function name.
     #[must_use]
     pub fn f(&self) -> &'h str {
         &self.invocation.f
     }
 
-    /// The argument, with the result if it succeeded: the value of the `ok` event, else of the
-    /// invocation. An `ok` event without a value repeats what was asked.
+    /// Returns the value of the `ok` event, which includes the result. Falls back to the
+    /// invocation's value if the operation did not succeed or its `ok` has no value.
     #[inline]
     #[must_use]
     pub fn value(&self) -> &'h Value {
@@ -56,54 +55,55 @@ impl<'h> Operation<'h> {
         }
     }
 
-    /// The error of its completion.
+    /// Returns the completion's error, if any.
     #[must_use]
     pub fn error(&self) -> Option<&'h Value> {
         self.completion.and_then(|completion| completion.error.as_ref())
     }
 
-    /// Whether it belongs to the final phase.
+    /// Returns whether the operation belongs to the final phase.
     #[must_use]
     pub fn is_final(&self) -> bool {
         self.invocation.is_final || self.completion.is_some_and(|completion| completion.is_final)
     }
 
-    /// That its value does not have the shape which a checker needs (E05).
+    /// Returns a problem (E05) for a value that does not have the shape that a checker needs.
     #[must_use]
     pub fn misfit(&self, hint: &str) -> Problem {
         let event = self.last_event();
         Problem::of_event(ProblemCode::E05, event.index, &event.text(), hint)
     }
 
-    /// The same, and that it may have changed what others saw: see [`Problem::hides_operations`].
+    /// Like [`Operation::misfit`], for an operation that may have affected others; see
+    /// [`Problem::hides_operations`].
     #[must_use]
     pub fn left_out(&self, hint: &str) -> Problem {
         Problem { hides_operations: true, ..self.misfit(hint) }
     }
 
-    /// The last event of the operation.
+    /// Returns the completion, or the invocation if there is none.
     #[must_use]
     pub fn last_event(&self) -> &'h Event {
         self.completion.unwrap_or(self.invocation)
     }
 }
 
-/// The operations of the clients in order of invocation, and what was wrong with the events.
+/// The clients' operations, and any problems found while pairing their events.
 #[derive(Clone, Debug, Default)]
 pub struct Operations<'h> {
-    /// In order of invocation.
+    /// The operations in order of invocation.
     pub list: Vec<Operation<'h>>,
-    /// E03, E04, E06 and E07; at most [`PROBLEMS_MAX`] of a code.
+    /// Problems E03, E04, E06 and E07, at most [`PROBLEMS_MAX`] per code.
     pub problems: Vec<Problem>,
-    /// How many there are of each code.
+    /// The total number of problems per code.
     pub problems_count: BTreeMap<ProblemCode, usize>,
 }
 
-/// Problems of one code that are kept with their text; the others are only counted.
+/// Maximum number of problems stored per code. Further ones are only counted.
 pub const PROBLEMS_MAX: usize = 20;
 
-/// What [`Operations`] has, in less than half of the memory: each [`Operation`] is made when it is
-/// asked for.
+/// A compact form of [`Operations`] that uses less than half the memory. Each [`Operation`] is
+/// built on demand.
 #[derive(Clone, Debug, Default)]
 pub struct PackedOperations<'h> {
     events: &'h [Event],
@@ -115,32 +115,32 @@ pub struct PackedOperations<'h> {
 }
 
 impl<'h> PackedOperations<'h> {
-    /// How many there are.
+    /// Returns the number of operations.
     #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no operations.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// The one with this number, in order of invocation.
+    /// Returns the operation at index `number`, in order of invocation.
     #[inline]
     #[must_use]
     pub fn get(&self, number: usize) -> Option<Operation<'h>> {
         self.list.get(number).map(|packed| packed.of(self.events))
     }
 
-    /// All of them, in order of invocation.
+    /// Iterates over the operations in order of invocation.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = Operation<'h>> {
         self.list.iter().map(|packed| packed.of(self.events))
     }
 }
 
-/// An operation as places in its history; [`NONE`] for what it does not have.
+/// An operation as positions in its history, with [`NONE`] for missing events.
 #[derive(Clone, Copy, Debug)]
 struct Packed {
     invocation: u32,
@@ -149,7 +149,7 @@ struct Packed {
     end: u32,
 }
 
-/// No place.
+/// The sentinel for a missing position.
 const NONE: u32 = u32::MAX;
 
 fn packed(place: usize) -> u32 {
@@ -170,18 +170,18 @@ impl Packed {
 }
 
 impl History {
-    /// Pairs invocations with completions. Events of the nemesis are left out.
+    /// Pairs invocations with completions, ignoring nemesis events.
     ///
-    /// What is wrong with the events only widens intervals.
+    /// Inconsistent events only ever widen an operation's interval:
     ///
-    /// - A completion without an invocation (E03), as in every log that was cut at its front, ends
-    ///   an operation that may have begun at any time since its process had last ended one. If it
-    ///   says `fail`, nothing happened, and it is dropped.
-    /// - A second invocation of a process makes its earlier operation `info` (E04), also if that is
-    ///   answered later. From then on an answer ends the later operation only if it fits that one
-    ///   alone: by function, and by argument where the answer repeats it. If it fits several, all
-    ///   of them stay open.
-    /// - A process that goes on after `info` is a problem as well (E07).
+    /// - A completion without an invocation (E03), as in a log whose start is missing, may have
+    ///   begun at any time after its process's previous completion. If it is a `fail`, it is
+    ///   dropped.
+    /// - A second invocation by a process makes its earlier operation `info` (E04), even if that
+    ///   completes later. From then on, a completion ends the later operation only if it matches no
+    ///   other, by function and by any echoed argument. If it matches several, all of them stay
+    ///   open.
+    /// - A process that continues after `info` is also reported (E07).
     #[must_use]
     pub fn operations(&self) -> Operations<'_> {
         let packed = self.packed_operations();
@@ -189,13 +189,13 @@ impl History {
         Operations { list, problems: packed.problems, problems_count: packed.problems_count }
     }
 
-    /// As [`History::operations`], for those who have to save memory.
+    /// Like [`History::operations`], but uses less memory.
     #[must_use]
     pub fn packed_operations(&self) -> PackedOperations<'_> {
         let paired = PackedOperations { events: &self.events, ..PackedOperations::default() };
         let mut pairing = Pairing { paired, strays: Vec::new(), begun: None };
-        // Most operations have two events. Those that are still open have one, and a list that
-        // grows for their sake would take twice the memory.
+        // Most operations have two events. Leave headroom for open ones, which have only one, since
+        // growing the list would double its memory.
         pairing.paired.list.reserve(self.events.len() / 2 + self.events.len() / 16 + 1);
         let mut clients =
             Clients { numbered: Vec::with_capacity(NUMBERED_USUAL), ..Clients::default() };
@@ -221,12 +221,13 @@ impl History {
     }
 }
 
-/// Operations that are being found.
+/// The state of pairing in progress.
 struct Pairing<'h> {
     paired: PackedOperations<'h>,
-    /// Those without an invocation, by their place in the list.
+    /// The list indices of operations without an invocation.
     strays: Vec<usize>,
-    /// All functions that somebody began, once a completion has another one than its invocation.
+    /// All invoked functions. Computed the first time that a completion's function differs from its
+    /// invocation's.
     begun: Option<BTreeSet<&'h str>>,
 }
 
@@ -242,16 +243,16 @@ impl<'h> Pairing<'h> {
                 client.left_open.push(at);
                 client.may_overlap = true;
                 let hint = if event.process == Process::Missing {
-                    "something else is still open, and no `process` says whether this is another \
-                     client"
+                    "another operation is still open, and there is no `process` field to tell \
+                     clients apart"
                 } else {
-                    "the process has an open operation"
+                    "the process already has an open operation"
                 };
                 self.paired.problem(ProblemCode::E04, (place, event), hint);
             }
             Doing::Retired => {
                 client.may_overlap = true;
-                let hint = "the process went on after `info`";
+                let hint = "the process continued after `info`";
                 self.paired.problem(ProblemCode::E07, (place, event), hint);
             }
         }
@@ -274,7 +275,7 @@ impl<'h> Pairing<'h> {
         }
     }
 
-    /// Which operation of a process a completion ends.
+    /// Determines which of a process's operations a completion ends.
     fn ended(&mut self, client: &mut Client, event: &Event) -> Ended {
         let open = match client.doing {
             Doing::Open(at) => Some(at),
@@ -304,8 +305,8 @@ impl<'h> Pairing<'h> {
         Ended::Unclear
     }
 
-    /// Whether a completion has the function of other operations than this one. One that nobody
-    /// ever began is another way to write it: `write` and `write_ok`.
+    /// Returns whether a completion's function belongs to a different operation. A function that is
+    /// never invoked is treated as an alias, such as `write_ok` for `write`.
     fn is_of_another(&mut self, at: usize, event: &Event) -> bool {
         let events = self.paired.events;
         if events[self.paired.list[at].invocation as usize].f == event.f || event.f.is_empty() {
@@ -317,13 +318,13 @@ impl<'h> Pairing<'h> {
     }
 
     fn stray(&mut self, client: &mut Client, place: usize, event: &Event) {
-        let hint = "a completion without an invocation";
+        let hint = "this completion has no invocation";
         self.paired.problem(ProblemCode::E03, (place, event), hint);
         if event.kind == Kind::Fail {
             return;
         }
-        // Of a process that does several things at once, no end says when another thing began. Its
-        // operations have an order, though, so what is known of this one is left out.
+        // If the process overlaps its operations, earlier completions do not bound this one's
+        // start. Its operations are still ordered, so this one's result is discarded.
         let start = if client.may_overlap { 0 } else { packed(client.idle_since) };
         let invocation = packed(place);
         let completion = if client.may_overlap { NONE } else { invocation };
@@ -335,8 +336,8 @@ impl<'h> Pairing<'h> {
         }
     }
 
-    /// Makes room for the invocations that are missing: each stands before the event at the place
-    /// that its operation has as start so far.
+    /// Shifts positions to make room for the missing invocations. Each is inserted before the event
+    /// at its operation's provisional start.
     fn place_strays(&mut self) {
         let list = &mut self.paired.list;
         self.strays.sort_by_key(|&at| list[at].start);
@@ -358,14 +359,15 @@ impl<'h> Pairing<'h> {
     }
 }
 
-/// Whether a completion may be that of an invocation: the function is the same, and so is the
-/// argument as far as it is repeated.
+/// Returns whether a completion may belong to an invocation: the function and any echoed argument
+/// must match.
 fn may_answer(asked: &Event, answer: &Event) -> bool {
     asked.f == answer.f && may_repeat(&asked.value, &answer.value)
 }
 
-/// Values of different kinds are not the same thing said twice. Nil asks for a result, or says that
-/// there is none.
+/// Returns whether `answered` is compatible with `asked`. Values of different kinds always are,
+/// since one is not an echo of the other. That includes nil, which is a placeholder or a missing
+/// result.
 fn may_repeat(asked: &Value, answered: &Value) -> bool {
     match (asked, answered) {
         (Value::List(asked), Value::List(answered)) => {
@@ -376,11 +378,11 @@ fn may_repeat(asked: &Value, answered: &Value) -> bool {
 }
 
 impl History {
-    /// Makes every process that goes on after `info`, or without an answer, another one from there
-    /// on: after `0` comes `0/2`. Some harnesses give no new number to it, and what it left open
-    /// may still happen.
+    /// Renames each process that continues after `info` or without a completion, so that `0`
+    /// becomes `0/2`. Some harnesses reuse the number, although the earlier operation may still
+    /// take effect.
     pub fn renumber_reused(&mut self) {
-        // How often each has gone on so, and whether its last operation may still happen.
+        // Per process: its current suffix, and whether its last operation may still take effect.
         let mut lives: BTreeMap<Process, (u32, bool)> = BTreeMap::new();
         for event in self.events.iter_mut().filter(|event| event.process.is_client()) {
             let (lives, is_over) = lives.entry(event.process.clone()).or_insert((1, false));
@@ -396,50 +398,51 @@ impl History {
     }
 }
 
-/// A process while its history is read.
+/// The state of a process during pairing.
 #[derive(Clone, Default)]
 struct Client {
     doing: Doing,
-    /// How many events there were when it had last ended an operation.
+    /// The position just after the process's last completion.
     idle_since: usize,
-    /// Whether it once began an operation although another was open, or might still happen.
+    /// Whether the process ever invoked an operation while an earlier one could still take effect.
     may_overlap: bool,
-    /// Operations during which it began others, and which have no answer that is theirs alone.
+    /// Operations that a later invocation overlapped, and that have no unambiguous completion yet.
     left_open: Vec<usize>,
 }
 
-/// What a completion ends.
+/// The operation that a completion belongs to.
 enum Ended {
-    /// The operation that the process began last, by its place in the list.
+    /// The process's most recent operation, by list index.
     Last(usize),
-    /// One that nobody began.
+    /// An operation without an invocation.
     Stray,
-    /// One that stays open: it was given up before, or nobody knows which one it is.
+    /// An operation that stays open, because it was abandoned earlier or the match is ambiguous.
     Unclear,
 }
 
-/// What a process does.
+/// The current activity of a process.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Doing {
     #[default]
     Idle,
-    /// Its operation has this place in the list.
+    /// The operation at this list index is open.
     Open(usize),
-    /// It ended with `info`, and should not come back.
+    /// The last operation ended with `info`, so the process should not appear again.
     Retired,
 }
 
-/// All processes so far.
+/// The state of all processes seen so far.
 #[derive(Default)]
 struct Clients<'h> {
-    /// Those with a small number, by that: nearly all, and they are asked for at every event.
+    /// Processes with small numbers, indexed directly. Almost all are, and every event needs a
+    /// lookup.
     numbered: Vec<Client>,
     others: BTreeMap<&'h Process, Client>,
 }
 
-/// Numbers below this are looked up in a table.
+/// Process numbers below this limit are indexed directly.
 const NUMBERED_MAX: usize = 1 << 16;
-/// Most histories have fewer clients.
+/// The initial capacity, which is enough for most histories.
 const NUMBERED_USUAL: usize = 512;
 
 impl<'h> Clients<'h> {

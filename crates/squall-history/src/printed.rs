@@ -1,11 +1,11 @@
-//! Operations as Jepsen prints them for people, in `history.txt` and in its logs: process, type,
-//! function and value, with blanks between, and behind them the error if there is one.
+//! Jepsen's human-readable event format, used in `history.txt` and in its logs: process, type,
+//! function, value and an optional error, separated by whitespace.
 //!
 //! ```text
 //! 3   :fail   :cas    [1 2]   connection refused
 //! ```
 //!
-//! All of that is EDN but for the error, which may be any text.
+//! Every field is EDN except the error, which may be arbitrary text.
 
 use std::borrow::Cow;
 
@@ -15,10 +15,10 @@ use crate::problem::{ParseError, ProblemCode};
 use crate::record;
 use crate::value::Value;
 
-/// What is wrong with an operation, and where.
+/// A parse error in an event.
 pub(crate) struct Misprint {
     pub code: ProblemCode,
-    /// Bytes before the place.
+    /// The byte offset of the error.
     pub offset: usize,
     pub hint: Cow<'static, str>,
 }
@@ -29,22 +29,22 @@ impl From<ParseError> for Misprint {
     }
 }
 
-/// Whether a text looks like an operation, cut off or not: behind a process stands a type.
+/// Returns whether `text` looks like an event, possibly truncated: a process followed by a type.
 pub(crate) fn looks_like(text: &str) -> bool {
     let mut words = text.split_whitespace();
-    // A name in quotes may have blanks in it.
+    // A quoted name may contain spaces.
     let is_quoted = words.next().is_some_and(|process| process.starts_with('"'));
     let is_kind = |word: &str| word.strip_prefix(':').is_some_and(|word| kind(word).is_some());
     let has_kind = if is_quoted { words.any(is_kind) } else { words.next().is_some_and(is_kind) };
     has_kind && words.next().is_some()
 }
 
-/// The type of an event, in whatever letters it is written.
+/// Parses an event type, ignoring case.
 pub(crate) fn kind(word: &str) -> Option<Kind> {
     Kind::parse(word).or_else(|| Kind::parse(&word.trim().to_ascii_lowercase()))
 }
 
-/// Reads one operation.
+/// Parses one event.
 pub(crate) fn event(text: &str) -> Result<Event, Misprint> {
     let mut reader = EdnReader::new(text.as_bytes());
     let wrong = |offset: usize, hint: &'static str| Misprint {
@@ -60,7 +60,7 @@ pub(crate) fn event(text: &str) -> Result<Event, Misprint> {
     let (at, process) = next("the process is missing")?;
     let process = record::process(&process)
         .ok_or_else(|| wrong(at, "the process must be an integer or a name"))?;
-    let (at, word) = next("the type is missing: :invoke, :ok, :fail or :info")?;
+    let (at, word) = next("the type is missing: expected :invoke, :ok, :fail or :info")?;
     let kind = word.as_text().and_then(kind);
     let kind = kind.ok_or_else(|| wrong(at, "the type must be :invoke, :ok, :fail or :info"))?;
     let (at, function) = next("the function is missing")?;
@@ -74,7 +74,7 @@ pub(crate) fn event(text: &str) -> Result<Event, Misprint> {
     Ok(event)
 }
 
-/// An error is printed as EDN, or as the text that it is.
+/// Parses an error as EDN, falling back to plain text.
 fn error(text: &str) -> Option<Value> {
     if text.is_empty() {
         return None;

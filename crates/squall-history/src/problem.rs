@@ -1,28 +1,28 @@
-//! What can be wrong with a history file, with the place and a hint. Never a panic, never a guess.
+//! Problems in a history file, each with a position and a hint.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use crate::lines::Position;
 
-/// Bytes of the offending text that a [`Problem`] keeps.
+/// Maximum bytes of the offending text stored in a [`Problem`].
 const RAW_BYTES_MAX: usize = 200;
 
-/// Where a text stops to be JSON or EDN.
+/// A JSON or EDN syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseError {
-    /// Bytes before the place.
+    /// The byte offset of the error.
     pub offset: usize,
-    /// Line, from 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// Column in bytes, from 1.
+    /// The 1-based column, in bytes.
     pub column: usize,
-    /// What was expected, or what is wrong.
+    /// A description of the error.
     pub message: Cow<'static, str>,
 }
 
 impl ParseError {
-    /// The error at `offset` bytes of `text`.
+    /// Creates an error at byte `offset` of `text`.
     pub(crate) fn at(text: &[u8], offset: usize, message: impl Into<Cow<'static, str>>) -> Self {
         let offset = offset.min(text.len());
         let before = &text[..offset];
@@ -40,10 +40,10 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// Codes of the problems of a history.
+/// The kinds of problem in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ProblemCode {
-    /// Not JSON, or not EDN, at this place.
+    /// Invalid JSON or EDN.
     E01,
     /// A missing or unknown `type`.
     E02,
@@ -53,43 +53,43 @@ pub enum ProblemCode {
     E04,
     /// A value that does not have the shape the checker needs.
     E05,
-    /// The file contradicts itself, and says by itself what counts: where an index or `time` runs
-    /// backwards, the order of the lines; where a name occurs twice in an object, the last one.
+    /// A contradiction with a well-defined resolution. If `index` or `time` runs backwards, the
+    /// line order is used; if an object repeats a key, the last value is used.
     E06,
-    /// A process that answered `info` invokes again.
+    /// A process invokes another operation after an `info`.
     E07,
-    /// The last line has no newline: it is left out if it cannot be read, and counts otherwise.
+    /// The last line has no newline. It is used if it parses, and skipped otherwise.
     E09,
 }
 
 impl ProblemCode {
-    /// Whether a verdict of *held* must become *unknown* because of it.
+    /// Returns whether this problem downgrades a verdict of *held* to *unknown*.
     #[must_use]
     pub fn caps_verdict(self) -> bool {
         !matches!(self, Self::E06 | Self::E09)
     }
 }
 
-/// One problem: where, what, and what to do about it.
+/// A problem in a history, with its position and a hint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Which rule.
+    /// The kind of problem.
     pub code: ProblemCode,
-    /// Line of the file from 1, or 0 where only the event is known; see
+    /// The 1-based line number, or 0 if only the event is known; see
     /// [`Lines::locate`](crate::Lines::locate).
     pub line: usize,
-    /// Column in bytes from 1, or 0 where there is none.
+    /// The 1-based column in bytes, or 0 if there is none.
     pub column: usize,
-    /// Index of the event that it is about, if it is about one.
+    /// The index of the affected event, if any.
     pub event: Option<u64>,
-    /// Place of that event in the history, where it is known.
+    /// The position of the affected event in the history, if known.
     pub(crate) place: Option<usize>,
-    /// Whether it is a sign that clients did something of which the history tells nothing. That may
-    /// explain what looks broken.
+    /// Whether the problem suggests that operations are missing from the history, which may explain
+    /// an apparent violation.
     pub hides_operations: bool,
-    /// The text it is about, at most 200 bytes.
+    /// The offending text, at most 200 bytes.
     pub raw: String,
-    /// One sentence: what is wrong and what helps.
+    /// One sentence that describes the problem and how to fix it.
     pub hint: String,
 }
 
@@ -104,31 +104,31 @@ impl Problem {
             }
             Err(_) => raw.escape_ascii().to_string().chars().take(RAW_BYTES_MAX).collect(),
         };
-        // The log began in the middle, or has lost lines.
+        // E03 means that the log starts in the middle of a run or has lost lines.
         let hides_operations = code == ProblemCode::E03;
         let hint = hint.to_owned();
         Self { code, line, column, event: None, place: None, hides_operations, raw, hint }
     }
 
-    /// That the last line is left out, because it ends in the middle (E09).
+    /// Creates the problem for a truncated last line that was skipped (E09).
     pub(crate) fn cut_off(position: Position, raw: &[u8]) -> Self {
-        let hint = "the last line is cut off, so it was left out";
+        let hint = "the last line is cut off, so it was skipped";
         Self::new(ProblemCode::E09, position, raw, hint)
     }
 
-    /// That the last line counts, although its last word may once have been longer (E09).
+    /// Creates the problem for a last line that was used although it may be truncated (E09).
     pub(crate) fn without_newline(position: Position, raw: &[u8]) -> Self {
-        let hint = "the last line has no newline; it counts as it stands";
+        let hint = "the last line has no newline; it was used as is";
         Self::new(ProblemCode::E09, position, raw, hint)
     }
 
-    /// That a name occurs twice in an object that begins here (E06).
+    /// Creates the problem for a duplicate key in the object at `position` (E06).
     pub(crate) fn name_twice(position: Position, raw: &[u8], name: &str) -> Self {
-        let hint = format!("`{name}` occurs twice in one object; the last one counts");
+        let hint = format!("`{name}` occurs twice in one object; the last value was used");
         Self::new(ProblemCode::E06, position, raw, &hint)
     }
 
-    /// A problem with an event: `index` is its index, `text` how it reads.
+    /// Creates a problem for the event with the given `index` and description `text`.
     #[must_use]
     pub fn of_event(code: ProblemCode, index: u64, text: &str, hint: &str) -> Self {
         Self { event: Some(index), ..Self::new(code, (0, 0), text.as_bytes(), hint) }
@@ -144,7 +144,7 @@ impl fmt::Display for Problem {
         if self.column > 0 {
             write!(f, ", column {}", self.column)?;
         }
-        // One line is enough to find the others.
+        // The first line is enough to locate the text.
         let raw = self.raw.trim();
         let first = raw.lines().next().unwrap_or_default();
         let more = if first.len() < raw.len() { " …" } else { "" };

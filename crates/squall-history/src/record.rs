@@ -1,4 +1,4 @@
-//! The fields of one event as its source has them, and the event that they make.
+//! Parses the fields of one event, and converts them into an [`Event`].
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::printed;
 use crate::problem::ParseError;
 use crate::value::Value;
 
-/// The fields of a line while it is read.
+/// The fields of a line that is being parsed.
 #[derive(Default)]
 pub(crate) struct Fields {
     index: Option<u64>,
@@ -27,16 +27,16 @@ pub(crate) struct Fields {
     is_final: bool,
     node: Option<Name>,
     other: Vec<(Name, Value)>,
-    /// Whether the type is written in capital letters.
+    /// Whether the type has a nonstandard spelling, such as upper case.
     has_odd_case: bool,
-    /// What stands under `type`, if that is no type.
+    /// The value of `type`, if it is not a known event type.
     type_unknown: Value,
-    /// Which names were seen, one bit each.
+    /// A bit set of the standard fields seen so far.
     seen: u16,
     pub has_name_twice: bool,
 }
 
-/// What stands under `type`.
+/// The parsed value of the `type` field.
 #[derive(Clone, Copy, Default)]
 enum Word {
     #[default]
@@ -48,7 +48,7 @@ enum Word {
 
 impl Word {
     fn of(text: &str) -> Self {
-        // What others call the two events of an operation.
+        // Other tools' names for invocations and completions.
         const OTHERS: [(&str, Kind); 8] = [
             ("call", Kind::Invoke),
             ("request", Kind::Invoke),
@@ -68,7 +68,7 @@ impl Word {
     }
 }
 
-/// Other names of the field `process`, where that is missing. The first one that is there counts.
+/// Fallback names for the `process` field, in order of preference.
 pub(crate) const CLIENTS: [&str; 16] = [
     "client",
     "client_id",
@@ -87,13 +87,13 @@ pub(crate) const CLIENTS: [&str; 16] = [
     "owner",
     "pid",
 ];
-/// Other names of the field `f`, where that is missing.
+/// Fallback names for the `f` field.
 const FUNCTIONS: [&str; 10] =
     ["op", "operation", "function", "func", "fn", "method", "action", "command", "cmd", "op_type"];
-/// Characters of an unknown type that a message shows.
+/// Maximum number of characters of an unknown type shown in an error.
 const TYPE_CHARS_MAX: usize = 40;
 
-/// A name of a field.
+/// A field name.
 enum Key {
     Index,
     Time,
@@ -125,7 +125,7 @@ impl Key {
         }
     }
 
-    /// The bit of its name; none for names that have no meaning here.
+    /// Returns the field's bit in `seen`, or 0 for a nonstandard field.
     fn bit(&self) -> u16 {
         match self {
             Self::Index => 1,
@@ -158,9 +158,9 @@ impl Fields {
         Ok(fields)
     }
 
-    /// Notes that a name was seen. Of one that occurs twice, the last one counts.
+    /// Records that a field was seen. If a field is repeated, the last value wins.
     fn see(&mut self, key: &Key) {
-        /// Fields without a meaning here in which names are compared; no tool writes so many.
+        /// Maximum number of nonstandard fields checked for duplicates. No tool writes this many.
         const OTHERS_MAX: usize = 256;
         if let Key::Other(name) = key {
             let is_same = |(known, _): &(Name, Value)| known == name;
@@ -248,7 +248,7 @@ impl Fields {
                 return Err(format!("`type` {known}, not {unknown}").into());
             }
         };
-        // Who writes `OK` writes `READ`.
+        // A log that writes `OK` also writes `READ`, so lowercase the function too.
         if self.has_odd_case && !self.f.contains(|c: char| c.is_lowercase()) {
             self.f = name(&self.f.to_lowercase());
         }
@@ -275,8 +275,8 @@ impl Fields {
         Ok(event)
     }
 
-    /// Takes the time from a field of another name. The size of a number tells its unit, as it
-    /// counts from 1970.
+    /// Takes the time from a nonstandard field. A number counts from 1970, so its magnitude reveals
+    /// its unit.
     fn find_time(&mut self) {
         const NAMES: [&str; 4] = ["ts", "timestamp", "datetime", "date"];
         let Some(at) = self.other.iter().position(|(name, _)| NAMES.contains(&&**name)) else {
@@ -309,7 +309,7 @@ impl Fields {
             (FUNCTIONS.contains(&&**name) || matches!(&**name, "f" | "type" | "kind"))
                 && value.as_text().is_some()
         };
-        // A nested object other than the value means a request format that is not known here.
+        // A nested object other than the value indicates an unknown request format.
         let is_nested =
             |(name, value): &(Name, Value)| name != "value" && matches!(value, Value::Map(_));
         let Some(function) = input.iter().position(is_function) else { return };
@@ -332,8 +332,8 @@ impl Fields {
         }
     }
 
-    /// Takes the function from a field of another name. Where lines are whole operations, `type`
-    /// may be one.
+    /// Takes the function from a nonstandard field. In a single-line operation, that field may be
+    /// `type`.
     fn find_function(&mut self) {
         let is_it = |(name, value): &(Name, Value)| {
             FUNCTIONS.contains(&&**name) && value.as_text().is_some()
@@ -346,14 +346,14 @@ impl Fields {
             let is_member = !member.is_empty() && !member.contains(|c: char| c.is_lowercase());
             let lower = member.to_lowercase();
             let word = if is_member { &lower } else { word };
-            // Who writes `Op` writes `Put`.
+            // Go programs capitalize both fields and functions, as in `Op` and `Put`.
             self.f = if is_one_word(word) { name(&word.to_lowercase()) } else { name(word) };
         } else if let Some(text) = self.type_unknown.as_text() {
             self.f = name(text);
         }
     }
 
-    /// Takes `Type` for `type` and `ClientID` for `client_id`, as programs in Go write them.
+    /// Normalizes Go-style field names, such as `Type` to `type` and `ClientID` to `client_id`.
     fn ignore_case(&mut self) {
         for (other, value) in std::mem::take(&mut self.other) {
             match Key::of(&other.to_ascii_lowercase()) {
@@ -379,8 +379,7 @@ impl Fields {
     }
 }
 
-/// The process of a field. An integer is one however large it is, in quotes, and with `.0` behind
-/// it.
+/// Converts a field to a process. An integer may be of any size, quoted, or followed by `.0`.
 pub(crate) fn process(value: &Value) -> Option<Process> {
     if let Some(text) = value.as_text()
         && let Some(number) = text.parse::<i64>().ok().filter(|it| it.to_string() == text)
@@ -395,7 +394,8 @@ pub(crate) fn process(value: &Value) -> Option<Process> {
     digits.strip_suffix(".0")?.parse().ok().map(Process::Client)
 }
 
-/// The time of a field: nanoseconds, seconds with a fraction, or a date and time.
+/// Converts a field to nanoseconds. It may hold integer nanoseconds, fractional seconds or a
+/// timestamp.
 pub(crate) fn nanoseconds(value: &Value) -> Option<u64> {
     if let Value::Str(text) = value {
         return unix_time(&text.replacen(' ', "T", 1));
@@ -410,7 +410,7 @@ pub(crate) fn nanoseconds(value: &Value) -> Option<u64> {
     seconds.parse::<u64>().ok()?.checked_mul(1_000_000_000)?.checked_add(fraction)
 }
 
-/// Whether this is a step of a transaction: a list that begins with what the step does.
+/// Returns whether `value` is a transaction step: a list that starts with a known function.
 pub(crate) fn is_step(value: &Value) -> bool {
     const FUNCTIONS: [&str; 7] = ["r", "w", "read", "write", "append", "send", "poll"];
     let first = value.as_list().and_then(<[Value]>::first).and_then(Value::as_text);
@@ -456,7 +456,7 @@ impl<'de> Visitor<'de> for Object<'_> {
     }
 }
 
-/// Reads a string, and keeps only what a function makes of it.
+/// Deserializes a string by passing it to a function, without storing it.
 struct ByText<F>(F);
 
 impl<'de, T, F: FnOnce(&str) -> T> DeserializeSeed<'de> for ByText<F> {
@@ -479,8 +479,7 @@ impl<T, F: FnOnce(&str) -> T> Visitor<'_> for ByText<F> {
     }
 }
 
-/// An event from a map with the keys of this format, be they strings or keywords; the problem's
-/// hint otherwise.
+/// Converts a map with string or keyword keys to an event. The error is the hint for a problem.
 pub(crate) fn event_of_map(map: &Value) -> Result<Event, Cow<'static, str>> {
     let Value::Map(pairs) = map else { return Err("an event must be a map".into()) };
     let mut fields = Fields::default();
@@ -492,12 +491,12 @@ pub(crate) fn event_of_map(map: &Value) -> Result<Event, Cow<'static, str>> {
     fields.into_event()
 }
 
-/// Whether it has one capital letter, which comes first: `Put`.
+/// Returns whether `text` is a single capitalized word, such as `Put`.
 fn is_one_word(text: &str) -> bool {
     is_odd(text) && text.len() > 1 && text[1..].bytes().all(|b| b.is_ascii_lowercase())
 }
 
-/// A name like `ClientID` in small letters, with a sign between its words: `client_id`.
+/// Converts a name to snake case, such as `ClientID` to `client_id`.
 fn in_words(odd: &str) -> Name {
     let mut words = String::with_capacity(odd.len() + 4);
     let mut was_small = false;
@@ -511,7 +510,7 @@ fn in_words(odd: &str) -> Name {
     name(&words)
 }
 
-/// Whether it begins like a name in a program in Go: `Value`.
+/// Returns whether a name is capitalized like a Go field, such as `Value`.
 fn is_odd(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_uppercase())
 }

@@ -1,9 +1,9 @@
-//! How texts and numbers are shown to people.
+//! Formats text and numbers for display.
 
 use std::borrow::Cow;
 
-/// A text of a node or a file as it can be shown: nothing in it moves the cursor, changes colours
-/// or turns the direction of the line, and XML can hold it.
+/// Escapes untrusted text for display. The result cannot move the cursor, change colors or reverse
+/// the text direction, and is valid in XML.
 #[must_use]
 pub fn plain(text: &str) -> Cow<'_, str> {
     let is_odd = |c: char| {
@@ -11,7 +11,7 @@ pub fn plain(text: &str) -> Cow<'_, str> {
             || matches!(c, '\u{2066}'..='\u{2069}');
         (c.is_control() && c != '\n' && c != '\t') || turns || matches!(c, '\u{fffe}' | '\u{ffff}')
     };
-    // Most texts are plain at a glance.
+    // Fast path: most text is printable ASCII.
     let is_usual = |byte: u8| matches!(byte, b' '..=b'~' | b'\n' | b'\t');
     if text.bytes().all(is_usual) || !text.contains(is_odd) {
         return Cow::Borrowed(text);
@@ -23,8 +23,8 @@ pub fn plain(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// A text in lines of at most so many letters, but for words that are longer. What stands behind
-/// the first line is indented.
+/// Wraps text into lines of at most `chars_max` characters, without breaking long words. All lines
+/// but the first start with `indent`.
 #[must_use]
 pub fn wrapped(text: &str, chars_max: usize, indent: &str) -> Vec<String> {
     let mut lines = Vec::new();
@@ -41,7 +41,7 @@ pub fn wrapped(text: &str, chars_max: usize, indent: &str) -> Vec<String> {
     lines
 }
 
-/// A number with commas between thousands.
+/// Formats a number with commas as thousands separators.
 #[must_use]
 pub fn grouped(n: u64) -> String {
     let digits = n.to_string();

@@ -1,5 +1,5 @@
-//! `history.txt`: a history for people, one event a line: process, type, function, value and error,
-//! with tabs between. It has no times; it is read where there is nothing better.
+//! `history.txt`, a human-readable format with one event per line: process, type, function, value
+//! and error, separated by tabs. It has no times, so other formats are preferred as input.
 
 use crate::edn::write_name;
 use crate::event::{Event, History, named_error};
@@ -10,7 +10,7 @@ use crate::printed;
 use crate::problem::Problem;
 use crate::value::Value;
 
-/// Whether a text looks like this: the second word of its first line is a type.
+/// Returns whether the second word of the first line is an event type.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let first = raw_lines(behind_comments(text))
@@ -19,11 +19,11 @@ pub fn looks_like(text: &[u8]) -> bool {
     first.is_some_and(printed::looks_like)
 }
 
-/// Reads a whole text. A last line that cannot be read may be cut off: it is left out (E09). Lines
-/// that begin with `#` or `//` are comments, here and in the other forms without comments.
+/// Parses a history. An invalid last line without a newline is skipped as truncated (E09). Lines
+/// that start with `#` or `//` are comments, as in the other formats without a comment syntax.
 ///
 /// # Errors
-/// A field that is not EDN (E01), or a line that is no event (E02), each with its column.
+/// Fails on a field that is not valid EDN (E01), or a line that is not an event (E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let mut read = Read::default();
     let mut has_raw_error = false;
@@ -63,8 +63,8 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     Ok(read)
 }
 
-/// Whether a line belongs to the error of the event before it, and adds it there: texts of errors
-/// are printed as they are, with all their lines.
+/// Appends `line` to the previous event's error if it continues that error, and returns whether it
+/// did. Errors are printed verbatim, so they may span lines.
 fn goes_on(last: &mut Event, line: &str) -> bool {
     let is_event = line.split_ascii_whitespace().nth(1).is_some_and(|word| word.starts_with(':'));
     match &mut last.error {
@@ -76,7 +76,7 @@ fn goes_on(last: &mut Event, line: &str) -> bool {
     }
 }
 
-/// Writes a whole history.
+/// Formats a history.
 #[must_use]
 pub fn write(history: &History) -> String {
     let mut out = String::new();
@@ -86,7 +86,7 @@ pub fn write(history: &History) -> String {
     out
 }
 
-/// Appends the line of an event.
+/// Appends an event as one line.
 pub fn write_event(event: &Event, out: &mut String) {
     event.process.to_value().write_edn(out);
     for name in [event.kind.as_str(), &event.f] {

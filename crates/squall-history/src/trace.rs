@@ -1,8 +1,8 @@
-//! The trace: one JSON object a line, in the order of the World. It is the only record of a run;
-//! history, statistics, pictures and stories are derived from it.
+//! The trace: one JSON object per line, in the World's event order. It is the only record of a run;
+//! the history, statistics, diagrams and stories are derived from it.
 //!
-//! No run number, date or path is in it, so that equal runs are equal bytes. Fields are only ever
-//! added within a version. `docs/trace.md` is the format's description for people.
+//! It contains no run number, date or path, so identical runs produce identical bytes. Within a
+//! version, fields are only ever added. `docs/trace.md` documents the format.
 
 use std::borrow::Cow;
 
@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 /// Version of the trace format.
 pub const TRACE_VERSION: u32 = 1;
 
-/// What an actor is for.
+/// The role of an actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -20,9 +20,9 @@ pub enum Role {
     Node,
     /// A client of the workload.
     Client,
-    /// A service that any node may ask.
+    /// A service that any node may call.
     Service,
-    /// The source of faults.
+    /// The fault injector.
     Fault,
 }
 
@@ -34,7 +34,7 @@ pub struct Header {
     /// Always `trace`.
     #[serde(rename = "type")]
     pub kind: Cow<'static, str>,
-    /// Version of the program that wrote it.
+    /// Version of squall that wrote the trace.
     pub squall: String,
     /// The workload.
     pub workload: String,
@@ -46,28 +46,28 @@ pub struct Header {
     pub generator: u32,
     /// `virtual` or `wall`.
     pub clock: Cow<'static, str>,
-    /// The actors that exist from the start. Clients come later, as they are needed.
+    /// The actors that exist from the start. Clients are created later, on demand.
     pub actors: Vec<Member>,
 }
 
-/// An actor of the header.
+/// An actor listed in the header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its name.
+    /// The actor's name.
     pub name: String,
-    /// What it is for.
+    /// The actor's role.
     pub role: Role,
 }
 
-/// Kind of a line.
+/// The kind of a trace line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// A message leaves its sender.
     Send,
-    /// A message is handed to its receiver.
+    /// A message is delivered to its recipient.
     Recv,
-    /// A message will never be handed over.
+    /// A message is lost.
     Lost,
     /// A timer fires.
     Timer,
@@ -79,43 +79,42 @@ pub enum Kind {
     Fault,
     /// A node starts, is killed, or ends.
     Life,
-    /// A remark of a node.
+    /// A node logs a note.
     Note,
-    /// Named values of a node that changed.
+    /// Values in a node's view change.
     View,
-    /// A line of a process that is no message.
+    /// A process prints a line that is not a message.
     Line,
     /// A phase of the run begins.
     Phase,
-    /// What was judged; the last line.
+    /// The verdict, which is always the last line.
     Verdict,
 }
 
-/// When something happened at a member of a real cluster, by its hybrid logical clock: seconds
-/// since 1970, nanoseconds, and how many events had this time before. A cause is less than its
-/// effect.
+/// A hybrid logical clock timestamp from a member of a real cluster: seconds since 1970,
+/// nanoseconds, and a logical counter. A cause always has a smaller timestamp than its effect.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct Stamp(pub u64, pub u32, pub u32);
 
-/// One line. Every kind uses `e`, `t`, `k` and `a`; which others it uses is in `docs/trace.md`.
-/// What is absent in the file is `None` here.
+/// A trace line. Every kind has `e`, `t`, `k` and `a`; `docs/trace.md` lists the other fields of
+/// each kind. Fields that are absent from the file are `None`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Line<'a> {
-    /// Number of the line, from 0, without gaps.
+    /// The line's sequence number, counting from 0 without gaps.
     pub e: u64,
     /// Nanoseconds since the start.
     pub t: u64,
-    /// Kind.
+    /// The kind of event.
     pub k: Kind,
-    /// The actor it happens at.
+    /// The actor at which the event occurs.
     #[serde(borrow)]
     pub a: Cow<'a, str>,
-    /// When it happened, in traces of real clusters.
+    /// The event's timestamp, in traces of real clusters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hlc: Option<Stamp>,
-    /// The cause: the `e` of the event whose step did it. Absent for roots.
+    /// The `e` of the event that caused this one. Absent for root events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub c: Option<u64>,
 
@@ -125,7 +124,7 @@ pub struct Line<'a> {
     /// send: the network's id. fault: the id of the plan event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<u64>,
-    /// send: how many messages of this name the directed link has carried before.
+    /// send: the number of earlier messages with this name on the directed link.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<u64>,
     /// send: name of the message. timer, note, phase: its name.
@@ -140,26 +139,26 @@ pub struct Line<'a> {
     /// send: the body, as JSON or as `{"b64":…}`.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub body: Option<&'a RawValue>,
-    /// send: when it is due.
+    /// send: the scheduled delivery time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub due: Option<u64>,
-    /// send: what became of it at once: `drop`, `cut` or `nowhere`.
+    /// send: the reason why the message was discarded immediately: `drop`, `cut` or `nowhere`.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub fate: Option<Cow<'a, str>>,
-    /// send: which copy it is, of a duplicated message.
+    /// send: the copy number of a duplicated message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copy: Option<u64>,
-    /// send: when it was said, if the release rule kept it until now.
+    /// send: when the node emitted the message, if the release rule delayed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_from: Option<u64>,
 
     /// recv, lost: the `e` of the send.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub of: Option<u64>,
-    /// recv, in the part of one member: the sender, and the stamp of its send.
+    /// recv, in a single member's trace: the sender.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub from: Option<Cow<'a, str>>,
-    /// See `from`.
+    /// recv, in a single member's trace: the timestamp of the send.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<Stamp>,
     /// lost: `cut`, `down`, `queue` or `end`.
@@ -170,7 +169,7 @@ pub struct Line<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub armed: Option<u64>,
 
-    /// disk, op, fault, life: what is done.
+    /// disk, op, fault, life: the action.
     #[serde(rename = "do", borrow, skip_serializing_if = "Option::is_none")]
     pub what_is_done: Option<Cow<'a, str>>,
     /// disk: the file.
@@ -192,7 +191,7 @@ pub struct Line<'a> {
     /// op: the value.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
-    /// op: why it failed or is unknown.
+    /// op: the reason for a failure or an unknown outcome.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub error: Option<&'a RawValue>,
     /// op: set in the final phase.
@@ -202,17 +201,17 @@ pub struct Line<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub index: Option<u64>,
 
-    /// fault: which kind.
+    /// fault: the kind of fault.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub what: Option<Cow<'a, str>>,
-    /// fault: the plan event's own words about its targets.
+    /// fault: the targets, as written in the plan event.
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     pub targets: Option<&'a RawValue>,
 
-    /// life: which life, from 0.
+    /// life: the incarnation number, from 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u64>,
-    /// life: whether a kill lost power.
+    /// life: whether the kill included a power loss.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub power: Option<bool>,
     /// life: how the process ended.
@@ -231,7 +230,7 @@ pub struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    /// A line of which only what every line has is set.
+    /// Creates a line with only the required fields.
     #[must_use]
     pub const fn new(e: u64, t: u64, k: Kind, a: &'a str) -> Self {
         Self {

@@ -9,10 +9,10 @@ use crate::number::{Number, Parsed};
 
 /// A datum: an argument, a result, an error, or a part of a result map.
 ///
-/// Cloning is cheap, as everything large is shared. Equality, order and hash are structural: maps
-/// and sets compare without regard to the order of their members, `1`, `1.0` and `"1"` are three
-/// values, and so are `:x`, `"x"` and the symbol `x`. The order is total: nil, booleans, numbers by
-/// size, strings, keywords, symbols, lists, sets, maps.
+/// Cloning is cheap, since large contents are shared. Equality, order and hashing are structural,
+/// and ignore the order of entries in maps and sets. `1`, `1.0` and `"1"` are distinct, as are
+/// `:x`, `"x"` and the symbol `x`. The order is total: nil, booleans, numbers by value, strings,
+/// keywords, symbols, lists, sets, maps.
 #[derive(Clone, Default)]
 pub enum Value {
     /// EDN's `nil`, JSON's `null`.
@@ -20,7 +20,7 @@ pub enum Value {
     Nil,
     /// A boolean.
     Bool(bool),
-    /// An integer that fits.
+    /// An integer that fits in an `i64`.
     Int(i64),
     /// A larger integer, or a fractional number, as text.
     Number(Number),
@@ -28,30 +28,30 @@ pub enum Value {
     Str(Arc<str>),
     /// An EDN keyword, without its colon.
     Keyword(Arc<str>),
-    /// An EDN symbol; also what EDN has no better place for here: ratios (`3/4`) and `##Inf`.
+    /// An EDN symbol, or a literal without a variant of its own, such as `3/4` or `##Inf`.
     Symbol(Arc<str>),
     /// A vector or list.
     List(Arc<[Self]>),
-    /// A set; [`Value::set`] makes it sorted and without duplicates.
+    /// A set. [`Value::set`] sorts it and removes duplicates.
     Set(Arc<[Self]>),
-    /// A map in the order of its source; [`Value::map`] makes the keys unique.
+    /// A map in source order. [`Value::map`] removes duplicate keys.
     Map(Arc<[(Self, Self)]>),
 }
 
 impl Value {
-    /// A string.
+    /// Creates a string.
     #[must_use]
     pub fn str(text: impl Into<Arc<str>>) -> Self {
         Self::Str(text.into())
     }
 
-    /// A keyword, given without its colon.
+    /// Creates a keyword from its name, without the colon.
     #[must_use]
     pub fn keyword(name: impl Into<Arc<str>>) -> Self {
         Self::Keyword(name.into())
     }
 
-    /// An integer of any unsigned size.
+    /// Creates an integer from any `u64`.
     #[must_use]
     pub fn uint(int: u64) -> Self {
         match i64::try_from(int) {
@@ -60,7 +60,7 @@ impl Value {
         }
     }
 
-    /// The number that a text like `-12`, `1.5` or `2e9` stands for; `None` if it is no number.
+    /// Parses a number such as `-12`, `1.5` or `2e9`. Returns `None` if the text is not a number.
     #[must_use]
     pub fn number(text: &str) -> Option<Self> {
         Number::parse(text).map(|parsed| match parsed {
@@ -69,13 +69,13 @@ impl Value {
         })
     }
 
-    /// A list.
+    /// Creates a list.
     #[must_use]
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         Self::List(items.into_iter().collect())
     }
 
-    /// A set: sorted, each member once.
+    /// Creates a sorted set without duplicates.
     #[must_use]
     pub fn set(items: impl IntoIterator<Item = Self>) -> Self {
         Self::sorted(items.into_iter().collect())
@@ -87,7 +87,7 @@ impl Value {
         Self::Set(items.into())
     }
 
-    /// A map in the given order; of equal keys the last one wins.
+    /// Creates a map in the given order. If a key is repeated, the last value wins.
     #[must_use]
     pub fn map(pairs: impl IntoIterator<Item = (Self, Self)>) -> Self {
         Self::unique(pairs.into_iter().collect())
@@ -109,7 +109,7 @@ impl Value {
         Self::Map(pairs.into_iter().zip(keep).filter(|(_, keep)| *keep).map(|(p, _)| p).collect())
     }
 
-    /// A map whose keys are keywords, each of them another one: the form of every result.
+    /// Creates a map with keyword keys, as used for all results. The keys must be distinct.
     #[must_use]
     pub fn record<'k>(pairs: impl IntoIterator<Item = (&'k str, Self)>) -> Self {
         let pairs = pairs.into_iter().map(|(key, value)| (Self::keyword(key), value));
@@ -118,7 +118,7 @@ impl Value {
         Self::Map(pairs)
     }
 
-    /// The members of a list.
+    /// Returns the elements if this is a list.
     #[must_use]
     pub fn as_list(&self) -> Option<&[Self]> {
         match self {
@@ -127,7 +127,7 @@ impl Value {
         }
     }
 
-    /// The two members of a list of two, as a tuple of an independent key and its value is.
+    /// Returns the elements if this is a two-element list, such as a key and its value.
     #[must_use]
     pub fn as_pair(&self) -> Option<(&Self, &Self)> {
         match self.as_list() {
@@ -136,8 +136,8 @@ impl Value {
         }
     }
 
-    /// The pairs of a map; or of the list of pairs that stands for a map in JSON, where keys can
-    /// only be strings. `None` if it is neither.
+    /// Returns the entries of a map, or of a list of pairs, which is how JSON represents a map with
+    /// non-string keys. Returns `None` for any other value.
     #[must_use]
     pub fn as_pairs(&self) -> Option<Vec<(&Self, &Self)>> {
         match self {
@@ -147,7 +147,7 @@ impl Value {
         }
     }
 
-    /// The integer, if it is one that fits.
+    /// Returns the integer if it fits in an `i64`.
     #[must_use]
     pub fn as_int(&self) -> Option<i64> {
         match self {
@@ -156,7 +156,7 @@ impl Value {
         }
     }
 
-    /// The text of a string, keyword or symbol.
+    /// Returns the text of a string, keyword or symbol.
     #[must_use]
     pub fn as_text(&self) -> Option<&str> {
         match self {
@@ -165,8 +165,7 @@ impl Value {
         }
     }
 
-    /// Looks a key up in a map by its text, be it a string, keyword or symbol. Takes time in
-    /// proportion to the map.
+    /// Looks up a string, keyword or symbol key in a map by its text. Takes linear time.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Self> {
         match self {
@@ -177,7 +176,7 @@ impl Value {
         }
     }
 
-    /// Whether this is nil.
+    /// Returns whether this is nil.
     #[must_use]
     pub fn is_nil(&self) -> bool {
         matches!(self, Self::Nil)
@@ -192,7 +191,7 @@ impl Value {
         }
     }
 
-    /// Place of the kind in the total order.
+    /// Returns the position of this variant in the total order.
     fn rank(&self) -> u8 {
         match self {
             Self::Nil => 0,
@@ -236,7 +235,7 @@ impl PartialOrd for Value {
 }
 
 impl PartialEq for Value {
-    /// Integers, of which histories have most, are compared where that is asked.
+    /// Compares integers inline, since they are the most common values in histories.
     #[inline]
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
@@ -264,7 +263,7 @@ impl Hash for Value {
     }
 }
 
-/// By size; an integer comes before a fractional number of the same size.
+/// Compares by numeric value. An integer sorts before an equal fractional number.
 fn cmp_int(int: i64, number: &Number) -> Ordering {
     number.cmp_text(&int.to_string()).reverse().then(Ordering::Less)
 }
@@ -276,7 +275,7 @@ fn sorted<T: Ord>(items: &[T]) -> Vec<&T> {
 }
 
 impl fmt::Debug for Value {
-    /// As EDN on one line.
+    /// Formats the value as EDN on one line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.to_edn())
     }

@@ -1,17 +1,17 @@
-//! Literals of EDN, as Clojure reads them: numbers, characters, and forms with a tag.
+//! EDN literals, parsed as in Clojure: numbers, characters and tagged forms.
 //!
-//! What has no kind of its own in [`Value`] becomes a symbol in one canonical spelling, which is
-//! EDN again: `\a`, `3/4`, `#inst "1985-04-12T23:20:50.520-00:00"`. So it equals the same datum
-//! however that was spelled, and never a text.
+//! A literal with no [`Value`] variant of its own becomes a symbol in a canonical EDN spelling:
+//! `\a`, `3/4`, `#inst "1985-04-12T23:20:50.520-00:00"`. It thus equals every other spelling of the
+//! same datum, and never equals a string.
 
 use crate::value::Value;
 
-/// Digits of an integer whose base is not ten, and of each part of a ratio, at most.
+/// Maximum number of digits in a non-decimal integer, and in each part of a ratio.
 const DIGITS_MAX: usize = 1_000;
 
-const NO_NUMBER: &str = "this begins like a number, but is not one";
+const NO_NUMBER: &str = "invalid number";
 
-/// The number that a token stands for, which begins with a digit behind an optional sign.
+/// Parses a token that starts with a digit, after an optional sign.
 pub(super) fn number(token: &str) -> Result<Value, &'static str> {
     let (sign, digits) = match token.as_bytes().first() {
         Some(b'-') => ("-", &token[1..]),
@@ -41,7 +41,8 @@ fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// The decimal digits of `0x1F`, `017` and `2r101`; `None` if the base is ten.
+/// Converts an integer such as `0x1F`, `017` or `2r101` to decimal. Returns `None` if the token has
+/// no base prefix.
 fn in_base(token: &str) -> Result<Option<String>, &'static str> {
     let integer = token.strip_suffix('N').unwrap_or(token);
     let (digits, base) = if let Some(digits) = integer.strip_prefix("0x") {
@@ -49,27 +50,27 @@ fn in_base(token: &str) -> Result<Option<String>, &'static str> {
     } else if let Some(digits) = integer.strip_prefix("0X") {
         (digits, 16)
     } else if let Some((base, digits)) = token.split_once(['r', 'R']) {
-        // Here an `N` is a digit, if any.
+        // In radix notation, a trailing `N` is a digit rather than a suffix.
         let base = base.parse().ok().filter(|base| (2..=36).contains(base));
-        (digits, base.ok_or("the base of a number must be from 2 to 36")?)
+        (digits, base.ok_or("the base of a number must be between 2 and 36")?)
     } else if integer.len() > 1 && integer.starts_with('0') && is_digits(integer) {
         (integer, 8)
     } else {
         return Ok(None);
     };
     if digits.len() > DIGITS_MAX {
-        return Err("a number of more than 1,000 digits in another base than ten");
+        return Err("a non-decimal number may have at most 1,000 digits");
     }
     let decimal = decimal(digits, base).filter(|_| !digits.is_empty());
     decimal.map(Some).ok_or(match base {
-        8 => "a number that begins with 0 is octal, and has no digit 8 or 9",
-        _ => "a digit that its base does not have",
+        8 => "a number that starts with 0 is octal, and cannot contain 8 or 9",
+        _ => "invalid digit for the number's base",
     })
 }
 
-/// Digits of another base as decimal ones.
+/// Converts digits in `base` to decimal.
 fn decimal(digits: &str, base: u32) -> Option<String> {
-    /// Each part has nine decimal digits, the lowest ones first.
+    /// Each part holds nine decimal digits. The least significant part comes first.
     const PART: u64 = 1_000_000_000;
     let mut parts = vec![0];
     for digit in digits.chars() {
@@ -87,21 +88,21 @@ fn decimal(digits: &str, base: u32) -> Option<String> {
     Some(std::iter::once(highest.to_string()).chain(others).collect())
 }
 
-/// A ratio in its lowest terms; an integer if it is one.
+/// Reduces a ratio to lowest terms, or to an integer if possible.
 fn ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'static str> {
     if !is_digits(numerator) || !is_digits(denominator) {
         return Err(NO_NUMBER);
     }
     let parse = |digits: &str| digits.parse::<u128>();
     let (Ok(numerator), Ok(denominator)) = (parse(numerator), parse(denominator)) else {
-        return Err("a ratio of more than 38 digits");
+        return Err("each part of a ratio may have at most 38 digits");
     };
     let (mut divisor, mut rest) = (numerator, denominator);
     while rest > 0 {
         (divisor, rest) = (rest, divisor % rest);
     }
     match denominator.checked_div(divisor) {
-        None | Some(0) => Err("a ratio whose denominator is 0"),
+        None | Some(0) => Err("the denominator of a ratio cannot be 0"),
         Some(1) => Value::number(&format!("{sign}{}", numerator / divisor)).ok_or(NO_NUMBER),
         Some(denominator) => {
             Ok(Value::Symbol(format!("{sign}{}/{denominator}", numerator / divisor).into()))
@@ -109,7 +110,7 @@ fn ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'stat
     }
 }
 
-/// `1.5`, `1.`, `2e9`, and exact decimals such as `1.5M` and `2M`.
+/// Parses `1.5`, `1.`, `2e9`, and exact decimals such as `1.5M` and `2M`.
 fn fraction(sign: &str, token: &str) -> Result<Value, &'static str> {
     let (number, is_exact) = match token.strip_suffix('M') {
         Some(number) => (number, true),
@@ -125,9 +126,9 @@ fn fraction(sign: &str, token: &str) -> Result<Value, &'static str> {
     Value::number(&format!("{sign}{mantissa}{point}{exponent}")).ok_or(NO_NUMBER)
 }
 
-/// The character of this name, given without its backslash.
+/// Parses a character name, given without its backslash.
 pub(super) fn character(name: &str) -> Result<Value, &'static str> {
-    const UNKNOWN: &str = "an unknown character name";
+    const UNKNOWN: &str = "unknown character name";
     let code = |digits: &str, base, count| {
         let is_code = digits.len() <= count && digits.chars().all(|c| c.is_digit(base));
         u32::from_str_radix(digits, base).ok().filter(|_| is_code).and_then(char::from_u32)
@@ -163,10 +164,10 @@ const NAMED: [(char, &str); 6] = [
     ('\u{c}', "formfeed"),
 ];
 
-/// What a form with a tag is read as.
+/// Converts a tagged form to a value.
 ///
-/// A map keeps its tag, as a record is no plain map: it is the first name in it. Tags of lists and
-/// sets are dropped, as they say only how these are kept, and so is the one of Jepsen's events.
+/// A map keeps its tag as its first key, since a record differs from a plain map. Tags on lists and
+/// sets only describe their representation and are dropped, as is the tag of Jepsen's events.
 pub(super) fn tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
     let symbol = |text: String| Ok(Value::Symbol(text.into()));
     match (tag, &form) {
@@ -174,10 +175,11 @@ pub(super) fn tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
         ("inst", _) => Err(NO_INSTANT),
         ("uuid", Value::Str(text)) => symbol(uuid(text).ok_or(NO_UUID)?),
         ("uuid", _) => Err(NO_UUID),
-        // A Java object: its class, its address, and how it reads. Equal ones have other addresses.
+        // A Java object has a class, an address and a string form. The address is dropped, since it
+        // differs between equal objects.
         ("object", Value::List(parts)) => match &**parts {
             [class, .., text] => symbol(format!("#object[{} {}]", class.to_edn(), text.to_edn())),
-            _ => Err("#object needs a class and a text"),
+            _ => Err("#object needs a class and a string"),
         },
         ("jepsen.history.Op", _) | (_, Value::List(_) | Value::Set(_)) => Ok(form),
         (_, Value::Map(pairs)) => {
@@ -188,7 +190,7 @@ pub(super) fn tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
     }
 }
 
-/// Whether a pair of a map is the tag of that map.
+/// Returns whether a map entry represents the map's tag.
 pub(crate) fn is_tag((key, value): &(Value, Value)) -> bool {
     let Value::Symbol(name) = key else { return false };
     let name = name.strip_prefix('#').unwrap_or_default();
@@ -199,21 +201,21 @@ pub(crate) fn is_tag((key, value): &(Value, Value)) -> bool {
 
 const NO_INSTANT: &str = "#inst needs a date and time such as \"2020-01-31T23:59:59.000Z\"";
 
-/// A point in time in one spelling.
+/// Returns a timestamp in its canonical spelling.
 fn instant(text: &str) -> Option<String> {
     let (seconds, nanoseconds) = point_in_time(text)?;
     written(seconds, nanoseconds)
 }
 
-/// Nanoseconds from 1970 to a point in time.
+/// Parses a timestamp as nanoseconds since 1970.
 pub(crate) fn unix_time(text: &str) -> Option<u64> {
     let (seconds, nanoseconds) = point_in_time(text).or_else(|| point_in_time(&as_inst(text)?))?;
     let seconds = u64::try_from(seconds - days_before(1970, 1) * 86_400).ok()?;
     seconds.checked_mul(1_000_000_000)?.checked_add(nanoseconds.into())
 }
 
-/// The other forms of ISO 8601 as EDN has them: offsets such as `+0100` and `+01`, and a comma
-/// before the fraction.
+/// Converts other ISO 8601 spellings to EDN's: offsets such as `+0100` or `+01`, and a decimal
+/// comma.
 fn as_inst(text: &str) -> Option<String> {
     let (date, time) = text.split_once('T')?;
     let (time, offset) = time.split_at(time.find(['+', '-']).unwrap_or(time.len()));
@@ -225,8 +227,8 @@ fn as_inst(text: &str) -> Option<String> {
     Some(format!("{date}T{}{colon}", time.trim_end().replacen(',', ".", 1)))
 }
 
-/// Seconds since the beginning of the year 0 in UTC, and nanoseconds: `2020`,
-/// `2020-01-31T23:59:59.5+01:00`, and whatever lies between.
+/// Parses a timestamp as seconds and nanoseconds since the start of year 0 (UTC). Accepts any
+/// precision from `2020` to `2020-01-31T23:59:59.5+01:00`.
 fn point_in_time(text: &str) -> Option<(i64, u32)> {
     let (time, offset) = match text.strip_suffix('Z') {
         Some(time) => (time, 0),
@@ -238,7 +240,7 @@ fn point_in_time(text: &str) -> Option<(i64, u32)> {
         None => (time, ""),
     };
     let nanoseconds: u32 = format!("{fraction:0<9}").get(..9)?.parse().ok()?;
-    // Each part begins with its separator, and any number of the last ones may be missing.
+    // Each part starts with its separator, and trailing parts may be omitted.
     let mut rest = time;
     let mut part = |separator: &str, size: usize, usual: i64| {
         if rest.is_empty() {
@@ -262,10 +264,10 @@ fn point_in_time(text: &str) -> Option<(i64, u32)> {
     Some((seconds - offset, nanoseconds))
 }
 
-/// A time without its `+01:00`, and how many seconds that is.
+/// Splits an offset such as `+01:00` from a time, and returns the offset in seconds.
 fn split_offset(text: &str) -> Option<(&str, i64)> {
     let at = text.len().saturating_sub(6);
-    // A date alone ends like an offset without a colon.
+    // Require the colon, since a bare date also ends in something like an offset.
     let Some(offset) = text.get(at..).filter(|offset| offset.as_bytes().get(3) == Some(&b':'))
     else {
         return Some((text, 0));
@@ -295,14 +297,14 @@ fn days_in(year: i64, month: i64) -> i64 {
     }
 }
 
-/// Days from the first one of the year 0 to the first one of a month.
+/// Returns the number of days from the start of year 0 to the start of a month.
 fn days_before(year: i64, month: i64) -> i64 {
     let leap_days =
         if year > 0 { (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400 + 1 } else { 0 };
     year * 365 + leap_days + (1..month).map(|month| days_in(year, month)).sum::<i64>()
 }
 
-/// Seconds from the beginning of the year 0, as Clojure writes them.
+/// Formats seconds since the start of year 0 as Clojure does.
 fn written(seconds: i64, nanoseconds: u32) -> Option<String> {
     let (mut days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     let mut year = days.div_euclid(366);
@@ -329,9 +331,9 @@ fn written(seconds: i64, nanoseconds: u32) -> Option<String> {
     ))
 }
 
-const NO_UUID: &str = "#uuid needs a text such as \"f81d4fae-7dec-11d0-a765-00a0c91e6bf6\"";
+const NO_UUID: &str = "#uuid needs a string such as \"f81d4fae-7dec-11d0-a765-00a0c91e6bf6\"";
 
-/// A UUID with all its digits, in small letters.
+/// Returns a UUID in its canonical spelling: zero-padded and in lower case.
 fn uuid(text: &str) -> Option<String> {
     const SIZES: [usize; 5] = [8, 4, 4, 4, 12];
     let parts: Vec<&str> = text.split('-').collect();

@@ -1,5 +1,5 @@
-//! EDN: the notation of Clojure data, in which Jepsen, Knossos, Elle and Maelstrom write histories
-//! and results.
+//! EDN, Clojure's data notation. Jepsen, Knossos, Elle and Maelstrom use it for histories and
+//! results.
 
 mod literals;
 mod read;

@@ -1,4 +1,4 @@
-//! The EDN reader: all of EDN, bounded in depth and size. Any bytes give forms or a [`ParseError`].
+//! A complete EDN parser with limits on depth and size. Any input yields forms or a [`ParseError`].
 
 use std::sync::Arc;
 
@@ -8,31 +8,31 @@ use crate::odd::{odd_quote, odd_space};
 use crate::problem::ParseError;
 use crate::value::Value;
 
-/// Deepest nesting of collections, tags and discards that is read.
+/// Maximum nesting depth of collections, tags and discards.
 pub const EDN_DEPTH_MAX: usize = 64;
-/// Largest single form, in bytes.
+/// Maximum size of a single form.
 const FORM_BYTES_MAX: usize = 64 << 20;
 
 impl Value {
-    /// Reads one EDN form, with nothing but white space and comments around it.
+    /// Parses a single EDN form, which may be surrounded by whitespace and comments.
     ///
     /// # Errors
-    /// Says where the text stops to be EDN, or is nested deeper than [`EDN_DEPTH_MAX`].
+    /// Fails if the text is not valid EDN, or is nested deeper than [`EDN_DEPTH_MAX`].
     pub fn from_edn(text: impl AsRef<[u8]>) -> Result<Self, ParseError> {
         let mut reader = EdnReader::new(text.as_ref());
-        let value = reader.next_form()?.ok_or_else(|| reader.error("there is no value"))?;
+        let value = reader.next_form()?.ok_or_else(|| reader.error("expected a value"))?;
         match reader.next_form()? {
             None => Ok(value),
-            Some(_) => Err(reader.error("there is more text behind the end of the value")),
+            Some(_) => Err(reader.error("unexpected text after the end of the value")),
         }
     }
 }
 
-/// Reads forms one after the other.
+/// A parser for a sequence of EDN forms.
 ///
-/// They are read as Clojure reads them. Characters, ratios, `##Inf`, dates, UUIDs and Java objects
-/// have no kind of their own in [`Value`] and become symbols, each in one spelling. Metadata is
-/// left out. Of a key that occurs twice in a map the last one counts, where Clojure gives up.
+/// Forms are parsed as in Clojure. Characters, ratios, `##Inf`, dates, UUIDs and Java objects have
+/// no [`Value`] variant, and become symbols in a canonical spelling. Metadata is dropped. If a map
+/// repeats a key, the last value wins, whereas Clojure fails.
 #[derive(Debug)]
 pub struct EdnReader<'a> {
     bytes: &'a [u8],
@@ -43,7 +43,7 @@ pub struct EdnReader<'a> {
     key_twice: Option<Value>,
 }
 
-/// What stands at the cursor.
+/// The next item in the input.
 enum Token {
     Form(Value),
     /// A closing bracket, not yet consumed.
@@ -52,16 +52,16 @@ enum Token {
 }
 
 impl<'a> EdnReader<'a> {
-    /// A reader at the start of `bytes`.
+    /// Creates a reader at the start of `bytes`.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, at: 0, depth: 0, form_start: 0, key_twice: None }
     }
 
-    /// The next form at the top level, or `None` at the end.
+    /// Returns the next top-level form, or `None` at the end of the input.
     ///
     /// # Errors
-    /// Says where the text stops to be EDN; the reader must not be used after that.
+    /// Fails if the text is not valid EDN. The reader must not be used afterwards.
     pub fn next_form(&mut self) -> Result<Option<Value>, ParseError> {
         self.skip_space();
         self.form_start = self.at;
@@ -69,27 +69,27 @@ impl<'a> EdnReader<'a> {
         match self.token()? {
             Token::Form(value) => Ok(Some(value)),
             Token::End => Ok(None),
-            Token::Close(_) => Err(self.error("a closing bracket that closes nothing")),
+            Token::Close(_) => Err(self.error("unmatched closing bracket")),
         }
     }
 
-    /// Bytes consumed so far.
+    /// Returns the number of bytes consumed so far.
     #[must_use]
     pub fn offset(&self) -> usize {
         self.at
     }
 
-    /// Where the form begins that was read last, or could not be read.
+    /// Returns the offset of the last form that was read or failed to parse.
     pub(crate) fn form_offset(&self) -> usize {
         self.form_start
     }
 
-    /// A key that occurred twice in a map, since this was asked last.
+    /// Returns a duplicate map key found since the last call, if any.
     pub(crate) fn take_key_twice(&mut self) -> Option<Value> {
         self.key_twice.take()
     }
 
-    /// If the next thing is a `[` or `(`, steps into it, so that its forms can be read one by one.
+    /// Consumes a `[` or `(` if one is next, so that the sequence's forms can be read one by one.
     pub fn enter_sequence(&mut self) -> bool {
         self.skip_space();
         let found = matches!(self.bytes.get(self.at), Some(b'[' | b'('));
@@ -97,10 +97,10 @@ impl<'a> EdnReader<'a> {
         found
     }
 
-    /// If the next thing is a `]` or `)`, steps out of the sequence.
+    /// Consumes a `]` or `)` if one is next, and returns whether it did.
     ///
     /// # Errors
-    /// As for any form.
+    /// Fails if a discarded form before the bracket is invalid.
     pub fn leave_sequence(&mut self) -> Result<bool, ParseError> {
         loop {
             self.skip_space();
@@ -123,7 +123,7 @@ impl<'a> EdnReader<'a> {
         loop {
             self.skip_space();
             if self.at - self.form_start > FORM_BYTES_MAX {
-                return Err(self.error("a value of more than 64 MiB"));
+                return Err(self.error("the value is larger than 64 MiB"));
             }
             let value = match self.bytes.get(self.at).copied() {
                 None => return Ok(Token::End),
@@ -151,16 +151,16 @@ impl<'a> EdnReader<'a> {
         }
     }
 
-    /// A form that must be there.
+    /// Reads a required form.
     fn form(&mut self) -> Result<Value, ParseError> {
         match self.token()? {
             Token::Form(value) => Ok(value),
-            Token::Close(_) => Err(self.error("a closing bracket where a value should be")),
-            Token::End => Err(self.error("the text ends where a value should be")),
+            Token::Close(_) => Err(self.error("expected a value, found a closing bracket")),
+            Token::End => Err(self.error("expected a value, found the end of the input")),
         }
     }
 
-    /// The forms up to `close`; the cursor is at the opening bracket.
+    /// Reads the forms up to `close`. The cursor must be at the opening bracket.
     fn sequence(&mut self, close: u8) -> Result<Vec<Value>, ParseError> {
         self.descend()?;
         self.at += 1;
@@ -169,7 +169,7 @@ impl<'a> EdnReader<'a> {
             match self.token()? {
                 Token::Form(value) => items.push(value),
                 Token::Close(c) if c == close => break,
-                Token::Close(_) => return Err(self.error("the wrong closing bracket")),
+                Token::Close(_) => return Err(self.error("mismatched closing bracket")),
                 Token::End => return Err(self.error("a closing bracket is missing")),
             }
         }
@@ -178,12 +178,12 @@ impl<'a> EdnReader<'a> {
         Ok(items)
     }
 
-    /// A map whose keys belong to this namespace, unless they name another one.
+    /// Reads a map. Keys without a namespace of their own are placed in `namespace`.
     fn map(&mut self, namespace: &str) -> Result<Value, ParseError> {
         let start = self.at;
         let forms = self.sequence(b'}')?;
         if forms.len() % 2 == 1 {
-            return Err(ParseError::at(self.bytes, start, "a map with a key but no value"));
+            return Err(ParseError::at(self.bytes, start, "the map has a key without a value"));
         }
         let mut pairs = Vec::with_capacity(forms.len() / 2);
         let mut forms = forms.into_iter();
@@ -200,7 +200,7 @@ impl<'a> EdnReader<'a> {
         Ok(map)
     }
 
-    /// The first key that occurs twice in the map that begins here and was read already.
+    /// Rereads the map at `start`, and returns its smallest duplicate key.
     fn twice_from(&mut self, start: usize, namespace: &str) -> Result<Value, ParseError> {
         let end = std::mem::replace(&mut self.at, start);
         let keys = self.sequence(b'}')?.into_iter().step_by(2);
@@ -214,7 +214,7 @@ impl<'a> EdnReader<'a> {
         Ok(twice.map(|pair| pair[0].clone()).unwrap_or_default())
     }
 
-    /// The form behind `^metadata`; the mark has so many bytes.
+    /// Skips `^metadata` and reads the form after it. `mark_size` is the length of the marker.
     fn without_metadata(&mut self, mark_size: usize) -> Result<Value, ParseError> {
         self.descend()?;
         self.at += mark_size;
@@ -224,7 +224,7 @@ impl<'a> EdnReader<'a> {
         Ok(value)
     }
 
-    /// What `#` begins; `None` for a discarded form.
+    /// Reads a form that starts with `#`. Returns `None` for a discarded form.
     fn dispatch(&mut self) -> Result<Option<Value>, ParseError> {
         match self.bytes.get(self.at + 1) {
             Some(b'_') => {
@@ -241,7 +241,7 @@ impl<'a> EdnReader<'a> {
                     name @ ("Inf" | "-Inf" | "NaN") => {
                         Ok(Some(Value::Symbol(format!("##{name}").into())))
                     }
-                    _ => Err(self.error("`##` without Inf, -Inf or NaN")),
+                    _ => Err(self.error("expected Inf, -Inf or NaN after `##`")),
                 }
             }
             Some(b':') => {
@@ -249,12 +249,12 @@ impl<'a> EdnReader<'a> {
                 let namespace = self.symbol_text();
                 self.skip_space();
                 if namespace.is_empty() || self.bytes.get(self.at) != Some(&b'{') {
-                    return Err(self.error("`#:` without a namespace and a map"));
+                    return Err(self.error("expected a namespace and a map after `#:`"));
                 }
                 Ok(Some(self.map(namespace)?))
             }
             Some(b'^') => Ok(Some(self.without_metadata(2)?)),
-            Some(b'<') => Err(self.error("`#<…>` stands for an object that cannot be read back")),
+            Some(b'<') => Err(self.error("`#<…>` denotes an object that cannot be parsed")),
             Some(c) if c.is_ascii_alphabetic() => {
                 let start = self.at;
                 self.at += 1;
@@ -265,11 +265,11 @@ impl<'a> EdnReader<'a> {
                 let value = literals::tagged(tag, form);
                 value.map(Some).map_err(|message| ParseError::at(self.bytes, start, message))
             }
-            _ => Err(self.error("an unknown use of `#`")),
+            _ => Err(self.error("unexpected character after `#`")),
         }
     }
 
-    /// `#_ form`; the cursor is at the `#`.
+    /// Skips `#_ form`. The cursor must be at the `#`.
     fn discard(&mut self) -> Result<(), ParseError> {
         self.descend()?;
         self.at += 2;
@@ -292,7 +292,7 @@ impl<'a> EdnReader<'a> {
                     return Ok(text);
                 }
                 Some(_) => text.push(self.escape()?),
-                None => return Err(self.error("a string without its closing quote")),
+                None => return Err(self.error("the string has no closing quote")),
             }
         }
     }
@@ -316,13 +316,13 @@ impl<'a> EdnReader<'a> {
                     .fold((0, 0), |(size, code), b| (size + 1, code * 8 + u32::from(b - b'0')));
                 self.at += size;
                 let c = char::from_u32(code).filter(|c| *c <= '\u{ff}');
-                c.ok_or_else(|| self.error("an octal escape beyond \\377"))?
+                c.ok_or_else(|| self.error("an octal escape cannot exceed \\377"))?
             }
-            _ => return Err(self.error("an unknown escape in a string")),
+            _ => return Err(self.error("unknown escape in a string")),
         })
     }
 
-    /// The character of `\u0041`, or of two such escapes that stand for one; the cursor is behind
+    /// Reads an escape such as `\u0041`, or a surrogate pair of them. The cursor must be just after
     /// the `u`.
     fn unicode_escape(&mut self) -> Result<char, ParseError> {
         let start = self.at.saturating_sub(2);
@@ -340,16 +340,16 @@ impl<'a> EdnReader<'a> {
         let behind = self.bytes.get(self.at + 4..).unwrap_or_default();
         let second = behind.starts_with(b"\\u").then(|| unit(self.at + 6)).flatten();
         let second = second.filter(|second| first < 0xdc00 && (0xdc00..0xe000).contains(second));
-        let second = second.ok_or_else(|| wrong("half of a surrogate pair is no character"))?;
+        let second = second.ok_or_else(|| wrong("the escape is only half of a surrogate pair"))?;
         self.at += 10;
         let code = 0x1_0000 + ((first - 0xd800) << 10) + (second - 0xdc00);
-        char::from_u32(code).ok_or_else(|| self.error("no character has this code"))
+        char::from_u32(code).ok_or_else(|| self.error("invalid Unicode code point"))
     }
 
     fn character(&mut self) -> Result<Value, ParseError> {
         self.at += 1;
         let start = self.at;
-        // The first byte belongs to the character whatever it is: `\(`, `\"`.
+        // The first byte always belongs to the character, as in `\(` and `\"`.
         self.at = (self.at + 1).min(self.bytes.len());
         while self.bytes.get(self.at).is_some_and(|&b| is_symbol_byte(b)) {
             self.at += 1;
@@ -363,20 +363,20 @@ impl<'a> EdnReader<'a> {
         let start = self.at;
         let name = self.symbol_text();
         if name.is_empty() || name.starts_with(':') {
-            return Err(ParseError::at(self.bytes, start, "`:` without the name of a keyword"));
+            return Err(ParseError::at(self.bytes, start, "expected a keyword name after `:`"));
         }
         Ok(Value::keyword(name))
     }
 
-    /// A number, a symbol, or one of the three words.
+    /// Reads a number, a symbol, `nil`, `true` or `false`.
     fn atom(&mut self) -> Result<Value, ParseError> {
         let start = self.at;
         let text: &str = self.symbol_text();
         if text.is_empty() {
             return Err(self.error(match self.bytes.get(self.at) {
-                Some(0x1b) => "a colour code of a terminal",
-                Some(0) => "a NUL byte; the file may be damaged, or in part UTF-16",
-                _ => "a character that EDN does not know here",
+                Some(0x1b) => "unexpected terminal color code",
+                Some(0) => "unexpected NUL byte; the file may be damaged or partly UTF-16",
+                _ => "this character is not valid here in EDN",
             }));
         }
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -395,8 +395,8 @@ impl<'a> EdnReader<'a> {
         })
     }
 
-    /// The longest run of symbol characters at the cursor; empty if there is none or it is not
-    /// UTF-8.
+    /// Consumes the longest run of symbol characters. Returns an empty string if there is none or
+    /// it is not UTF-8.
     fn symbol_text(&mut self) -> &'a str {
         let start = self.at;
         let rest = &self.bytes[start..];
@@ -442,7 +442,7 @@ impl<'a> EdnReader<'a> {
     fn descend(&mut self) -> Result<(), ParseError> {
         self.depth += 1;
         if self.depth > EDN_DEPTH_MAX {
-            return Err(self.error("nested more than 64 deep"));
+            return Err(self.error("nested more than 64 levels deep"));
         }
         Ok(())
     }
@@ -452,7 +452,7 @@ impl<'a> EdnReader<'a> {
     }
 }
 
-/// Whether a byte can be part of a symbol, keyword or number. Bytes of characters beyond ASCII can.
+/// Returns whether a byte can be part of a symbol, keyword or number. All non-ASCII bytes can.
 pub(super) fn is_symbol_byte(b: u8) -> bool {
     const IS_ONE: [bool; 256] = {
         let mut table = [false; 256];
@@ -475,7 +475,7 @@ pub(super) fn is_symbol_byte(b: u8) -> bool {
     IS_ONE[usize::from(b)]
 }
 
-/// A key of `#:namespace{…}`: `:a` is `:namespace/a` there, and `:_/a` is `:a`.
+/// Resolves a key of `#:namespace{…}`: `:a` becomes `:namespace/a`, and `:_/a` becomes `:a`.
 fn in_namespace(namespace: &str, key: Value) -> Value {
     let full = |name: &str| match name.strip_prefix("_/").filter(|bare| is_keyword_name(bare)) {
         Some(bare) => bare.to_owned(),

@@ -1,15 +1,15 @@
-//! [`Value`] to EDN: on one line, and over several lines for people.
+//! Formats a [`Value`] as EDN, either on one line or pretty-printed.
 
 use super::literals::is_tag;
 use crate::json::{push_display, push_integer};
 use crate::odd::odd_space;
 use crate::value::Value;
 
-/// Width that the pretty printer tries to keep.
+/// Target line width of the pretty printer.
 const WIDTH: usize = 80;
 
 impl Value {
-    /// The value as EDN on one line, as Clojure's `pr` writes it. Sets are sorted.
+    /// Formats the value as EDN on one line, like Clojure's `pr`. Sets are sorted.
     #[must_use]
     pub fn to_edn(&self) -> String {
         let mut out = String::new();
@@ -17,7 +17,7 @@ impl Value {
         out
     }
 
-    /// Appends what [`Value::to_edn`] returns.
+    /// Appends the output of [`Value::to_edn`] to `out`.
     pub fn write_edn(&self, out: &mut String) {
         match self {
             Self::Nil => out.push_str("nil"),
@@ -49,8 +49,8 @@ impl Value {
         }
     }
 
-    /// The value as EDN for people: what does not fit into 80 columns is broken, one member a line,
-    /// aligned. Ends without a newline.
+    /// Pretty-prints the value as EDN, without a trailing newline. A collection that does not fit
+    /// in 80 columns gets one aligned element per line.
     #[must_use]
     pub fn to_edn_pretty(&self) -> String {
         let mut out = String::new();
@@ -59,8 +59,8 @@ impl Value {
     }
 }
 
-/// Writes `value` from column `indent`; `closing` brackets of its ancestors will follow on its last
-/// line.
+/// Writes `value` starting at column `indent`. `closing` is the number of closing brackets that
+/// will follow on its last line.
 fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) {
     let line = value.to_edn();
     if indent + line.chars().count() + closing <= WIDTH {
@@ -99,7 +99,7 @@ fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) 
     }
 }
 
-/// Writes the opening bracket of a map, behind its tags. Returns the pairs that follow.
+/// Writes a map's tags and opening bracket. Returns the remaining pairs.
 fn open_map<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, Value)] {
     let tags_count = pairs.iter().take_while(|pair| is_tag(pair)).count();
     let (tags, rest) = pairs.split_at(tags_count);
@@ -113,7 +113,7 @@ fn open_map<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, V
     rest
 }
 
-/// Whether a collection neither fits behind its key nor is well placed there.
+/// Returns whether `value` is a collection that is too long to follow its key on the same line.
 fn is_long_for(value: &Value, column: usize, closing: usize) -> bool {
     let is_collection = matches!(value, Value::List(_) | Value::Set(_) | Value::Map(_));
     is_collection && column + value.to_edn().chars().count() + closing > WIDTH
@@ -185,7 +185,7 @@ fn write_string(text: &str, out: &mut String) {
     out.push('"');
 }
 
-/// Appends a name as a keyword, or as a string if no keyword can have it.
+/// Appends a name as a keyword, or as a string if it is not a valid keyword.
 pub(crate) fn write_name(name: &str, out: &mut String) {
     if is_keyword_name(name) {
         out.push(':');
@@ -195,7 +195,7 @@ pub(crate) fn write_name(name: &str, out: &mut String) {
     }
 }
 
-/// Whether a keyword of this name can be written and read again.
+/// Returns whether `name` can be written as a keyword and parsed back.
 pub(crate) fn is_keyword_name(name: &str) -> bool {
     let has_odd_space = || {
         !name.is_ascii()

@@ -1,6 +1,6 @@
-//! Arguments and answers in fields of their own, where `value` has none.
+//! Reads arguments and results from separate fields when `value` is missing.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `invoke` with `"input":3` | `"value":3` |
 //! | `ok` with `"output":5`, and no value or the argument again | `"value":5` |
@@ -15,47 +15,47 @@ use crate::value::Value;
 use super::endings::Ending;
 use super::keys::has_keys;
 
-/// Names of the field with what an operation was given.
+/// Field names for an operation's argument.
 pub(super) const ARGUMENTS: [&str; 4] = ["input", "argument", "args", "arg"];
-/// Names of the field with what it returned.
+/// Field names for an operation's result.
 pub(super) const ANSWERS: [&str; 12] = [
     "result", "output", "response", "answer", "returned", "return", "ret", "res", "reply", "out",
     "resp", "data",
 ];
-/// Functions that return nothing. `false` says that nothing was changed; all else is a courtesy.
+/// Functions without a result. A response of `false` means that nothing changed; any other is
+/// ignored.
 const SILENT: [&str; 8] = ["write", "w", "set", "put", "append", "add", "broadcast", "enqueue"];
 
-/// Functions that change something, and whose answers are more than a courtesy.
+/// Mutating functions whose results are significant.
 const CHANGING: [&str; 6] = ["cas", "acquire", "release", "transfer", "remove", "delete"];
 
-/// Those of them that are refused as a matter of course.
+/// Mutating functions for which a refusal is a normal result.
 const REFUSED: [&str; 4] = ["cas", "acquire", "release", "transfer"];
 
-/// What a lock may be answered with.
+/// Field names for a lock's fencing token.
 pub(super) const TOKENS: [&str; 4] = ["token", "fence", "fencing_token", "fencingToken"];
 
-/// Whether a field has what an operation was given, or what it returned.
+/// Returns whether `name` is a known field for an argument or result.
 #[must_use]
 pub fn is_known_field(name: &str) -> bool {
     ARGUMENTS.contains(&name) || ANSWERS.contains(&name)
 }
 
-/// What an event says that an operation returned, in a field that was not read.
+/// Returns the value of a result field that was not moved into `value`, if any.
 #[must_use]
 pub fn unread_answer(event: &Event) -> Option<&Value> {
     place(event, &ANSWERS).map(|at| &event.other[at].1)
 }
 
-/// Whether a function returns something beside its argument, so that the value of its `ok` is a
-/// list of both: `contains [1,true]`.
+/// Returns whether the `ok` value of a function is the pair of its argument and result, as in
+/// `contains [1,true]`.
 #[must_use]
 pub fn returns_beside_argument(function: &str) -> bool {
     ["put-if-absent", "get-and-set", "add-and-get", "contains"].contains(&function)
 }
 
-/// Whether an answer says that a request did not succeed: such a word, or an object with an error.
-/// Locks and compare-and-sets are refused in the same words as they are granted, so these are read
-/// with their values.
+/// Returns whether a result indicates failure, either by a known word or as an object with an
+/// error. A refused lock or compare-and-set is a normal result, and is left in the value.
 fn worries(function: &str, answer: &Value) -> bool {
     if let Value::Map(members) = answer {
         let is_no = |(name, value): &(Value, Value)| {
@@ -78,7 +78,7 @@ fn worries(function: &str, answer: &Value) -> bool {
     }
 }
 
-/// Makes values of what operations were given.
+/// Moves argument fields into the values of invocations.
 pub(super) fn take_arguments(history: &mut History) {
     let has_keys = has_keys(history);
     let asked = history.events.iter_mut().filter(|event| event.kind == Kind::Invoke);
@@ -88,7 +88,7 @@ pub(super) fn take_arguments(history: &mut History) {
         let Some(at) = place(event, &ARGUMENTS).filter(|_| is_free) else { continue };
         let told = &event.other[at].1;
         let told = match told.as_list() {
-            // A list of all arguments, as functions are given them.
+            // Unwrap an argument list with at most one element.
             Some(all @ ([] | [_])) if all.iter().all(|one| one.as_list().is_none()) => {
                 all.first().cloned().unwrap_or_default()
             }
@@ -102,13 +102,13 @@ pub(super) fn take_arguments(history: &mut History) {
     }
 }
 
-/// Makes values of what they returned.
+/// Moves result fields into the values of completions.
 pub(super) fn take(history: &mut History) {
     if !history.events.iter().any(|event| answer_of(event).is_some()) {
         return;
     }
     let has_keys = has_keys(history);
-    // By process: what it asked for last.
+    // The argument of each process's last invocation.
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
         if event.kind == Kind::Invoke {
@@ -135,7 +135,7 @@ fn place(event: &Event, names: &[&str]) -> Option<usize> {
     event.other.iter().position(|(name, _)| names.contains(&&**name))
 }
 
-/// Makes the field at this place the value of its event, behind the key if there is one.
+/// Makes the field at index `at` the event's value, paired with the key if there is one.
 fn move_to_value(event: &mut Event, at: usize, has_keys: bool, asked: &Value) {
     let changes = SILENT.contains(&&*event.f) || CHANGING.contains(&&*event.f);
     if changes && worries(&event.f, &event.other[at].1) {
@@ -146,18 +146,18 @@ fn move_to_value(event: &mut Event, at: usize, has_keys: bool, asked: &Value) {
         return;
     }
     let (_, mut told) = event.other.remove(at);
-    // An object with the answer alone.
+    // Unwrap an object that contains only the result.
     if let Some([(name, inner)]) = told.as_pairs().as_deref()
         && name.as_text().is_some_and(|name| ["value", "val", "v"].contains(&name))
     {
         told = (*inner).clone();
     }
-    // A transaction without a result has nothing to say about its reads.
+    // An empty result gives no information about a transaction's reads.
     let is_void = told.is_nil() || told.as_list().is_some_and(<[Value]>::is_empty);
     if is_void && event.value.as_list().is_some_and(|steps| steps.iter().all(is_step)) {
         return;
     }
-    // These are about a key in any case.
+    // These functions always take a key.
     let is_of_key = ["put-if-absent", "get-and-set"].contains(&&*event.f);
     let key = asked.as_pair().filter(|_| has_keys || is_of_key);
     if returns_beside_argument(&event.f) {

@@ -1,6 +1,6 @@
-//! What operations were given, in fields of other names.
+//! Recognizes arguments under nonstandard field names.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `write` with `"data":1`, `add` with `"element":1` | `"input":1` |
 //! | `cas` with `"expected":1,"new":2`, or `"from":1,"to":2` | `"value":[1,2]` |
@@ -14,35 +14,36 @@ use super::keys::{has_keys, inner, set_inner};
 use crate::event::{Event, History, Kind};
 use crate::value::Value;
 
-/// Functions that are given a value.
+/// Functions that take a value.
 const TAKING: [&str; 10] =
     ["write", "w", "set", "put", "append", "add", "broadcast", "enqueue", "remove", "contains"];
-/// What that is called. Beside what was read, `message` may be one of the log.
+/// Field names for a value. In a read, `message` is ignored because it may be a log message.
 const VALUES: [&str; 12] = [
     "val", "v", "data", "amount", "delta", "newvalue", "new", "payload", "content", "body",
     "number", "message",
 ];
-/// That too, unless another value stands beside it: then it is the object which an operation is
-/// about, as in `set` with `"item":"pears","val":1`.
+/// Field names that hold either the value or, if there is a separate value, the key, as in `set`
+/// with `"item":"pears","val":1`.
 const OBJECTS: [&str; 4] = ["item", "element", "elem", "member"];
-/// What a compare-and-set expects.
+/// Field names for the expected value of a compare-and-set.
 const EXPECTED: [&str; 9] =
     ["expected", "expect", "old", "oldvalue", "from", "before", "previous", "prev", "compare"];
-/// What it writes.
+/// Field names for the new value of a compare-and-set.
 const NEW: [&str; 7] = ["new", "newvalue", "to", "after", "desired", "swap", "next"];
 
-/// The name of a field that says that there is none of a value, until [`take`] is over.
+/// A temporary field that marks a missing value until [`take`] removes it.
 const MISSING: &str = "no value";
 
-/// Notes that a whole operation has no field `value`: its program may leave out what is 0 or empty.
+/// Marks a single-line operation that has no `value` field. The program may have omitted a zero or
+/// empty value.
 pub(crate) fn mark_missing(event: &mut Event) {
     event.other.insert(0, (MISSING.into(), Value::Nil));
 }
 
-/// Gives operations without a value what such fields have.
+/// Fills in missing values from fields with nonstandard names.
 ///
 /// # Errors
-/// The place of the first one that was given something, and does not say what.
+/// Returns the position of the first operation that needs an argument but has none.
 pub(super) fn take(history: &mut History) -> Result<(), usize> {
     let are_keyed = has_keys(history);
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
@@ -80,8 +81,8 @@ fn place(event: &Event, names: &[&str]) -> Option<usize> {
     event.other.iter().position(|(name, _)| is_called(name, names))
 }
 
-/// Says which fields have a value. Where an operation has another value beside its `item`, that is
-/// the object which it is about, here and wherever else.
+/// Returns a predicate for the fields that hold values. If any operation has a separate value next
+/// to a field such as `item`, that field is treated as a key throughout.
 fn value_field(events: &[Event], are_keyed: bool) -> fn(&str) -> bool {
     let has_object = |event: &Event| {
         let is_other: fn(&str) -> bool = match &*event.f {
@@ -101,7 +102,7 @@ fn value_field(events: &[Event], are_keyed: bool) -> fn(&str) -> bool {
     }
 }
 
-/// Whether a field has a value, and never an object.
+/// Returns whether a field always holds a value, never a key.
 fn is_plain_value(name: &str) -> bool {
     is_called(name, &VALUES)
 }
@@ -114,7 +115,7 @@ fn name_value(event: &mut Event, is_value: fn(&str) -> bool) {
     }
 }
 
-/// What was read or taken may be called as what was written or given.
+/// Recognizes a read's result under the field names that writes use for their arguments.
 fn name_answer(event: &mut Event, are_keyed: bool, is_value: fn(&str) -> bool) {
     if event.kind != Kind::Ok || !inner(event, are_keyed).is_nil() {
         return;
@@ -141,7 +142,7 @@ fn pair_compared(event: &mut Event, are_keyed: bool) {
     event.other.retain(|(name, _)| !is_compared(name));
 }
 
-/// Whether a field has what a compare-and-set expects or writes.
+/// Returns whether a field holds the expected or new value of a compare-and-set.
 pub(super) fn is_compared(name: &str) -> bool {
     is_called(name, &EXPECTED) || is_called(name, &NEW)
 }

@@ -1,6 +1,6 @@
-//! What an operation on one line was given, where its value says what it returned.
+//! Reconstructs the invocation of a single-line operation whose value contains its result.
 //!
-//! | as it was written | what was asked |
+//! | input | argument |
 //! |---|---|
 //! | `read 1`, `dequeue 1` | nothing |
 //! | `acquire true`, `acquire 7` of the lock in a field `key` | nothing, or the lock |
@@ -15,7 +15,7 @@ use crate::event::{Event, Kind, Process};
 use crate::record::is_step;
 use crate::value::Value;
 
-/// Functions that return something and are given nothing, or nothing but a key.
+/// Functions that return a result and take no argument other than a key.
 pub(super) const ASKING: [&str; 11] = [
     "read",
     "get",
@@ -30,16 +30,17 @@ pub(super) const ASKING: [&str; 11] = [
     "dead_letters",
 ];
 
-/// How the values of a file's operations are read.
+/// The conventions for interpreting the values in one file.
 pub(super) struct Asked {
     has_keys: bool,
-    /// Whether numbers that locks were acquired with are tokens, and no names.
+    /// Whether the number in an `acquire` is a fencing token rather than a name.
     has_tokens: bool,
 }
 
 impl Asked {
     /// # Errors
-    /// The place of the first operation whose value may be either, and how to say which it is.
+    /// Returns the position of the first operation whose value could be either its argument or its
+    /// result, with a hint.
     pub(super) fn of(events: &[Event], has_keys: bool) -> Result<Self, (usize, String)> {
         let asked = Self { has_keys, has_tokens: are_tokens(events, has_keys)? };
         let has_one_value = |event: &Event| {
@@ -55,13 +56,13 @@ impl Asked {
         }
     }
 
-    /// What a client asked for, as far as that can be told from how it ended.
+    /// Reconstructs an invocation from its completion, as far as possible.
     pub(super) fn invocation(&self, event: &Event) -> Event {
         let inner = inner(event, self.has_keys);
         let steps = event.value.as_list().filter(|steps| steps.iter().all(is_step));
         let given = match steps {
             Some(steps) if !steps.is_empty() => None,
-            // Where the answer has a field of its own, the value is what was asked.
+            // If the result has its own field, the value is the argument.
             _ if answer_of(event).is_some() => Some(inner.clone()),
             _ if ASKING.contains(&&*event.f) || self.is_answer(&event.f, inner) => Some(Value::Nil),
             _ if returns_beside_argument(&event.f) => {
@@ -78,8 +79,7 @@ impl Asked {
         Event { kind: Kind::Invoke, value, error, exception, ..event.clone() }
     }
 
-    /// Whether a value can only be what was returned: whether there was something to delete, or a
-    /// lock to get.
+    /// Returns whether a value can only be a result, such as the success of a delete or an acquire.
     fn is_answer(&self, f: &str, value: &Value) -> bool {
         match value {
             Value::Bool(_) => ["acquire", "try-acquire", "delete"].contains(&f),
@@ -92,12 +92,13 @@ impl Asked {
 fn both_fields(event: &Event) -> String {
     let f = &event.f;
     format!(
-        "the value of `{f}` may be what it was given or what it returned; write both, as `input` \
-         and `output`"
+        "the value of `{f}` could be its argument or its result; write both, as `input` and \
+         `output`"
     )
 }
 
-/// Whether locks were acquired with tokens. Clients that keep one number have it as their name.
+/// Returns whether the numbers in `acquire` events are fencing tokens. A number that stays constant
+/// for each client is the client's name instead.
 fn are_tokens(events: &[Event], has_keys: bool) -> Result<bool, (usize, String)> {
     let inner = |event: &'_ Event| inner(event, has_keys).as_int();
     let acquired = events.iter().enumerate().filter(|(_, event)| {
@@ -120,20 +121,20 @@ fn are_tokens(events: &[Event], has_keys: bool) -> Result<bool, (usize, String)>
     if is_own || keeps && !changes {
         return Ok(false);
     }
-    // The lock may be named in a field of its own, which is read later.
+    // The lock's name may be in a separate field, which is read later.
     let has_name = has_keys || first.other.iter().any(|(name, _)| KEYS.contains(&&**name));
     let is_released = events.iter().any(|event| event.f == "release" && !event.value.is_nil());
     if has_name || is_released || !differs {
         return Ok(has_name);
     }
     let hint = format!(
-        "{number} may name the lock, or be the token that it was acquired with; write \
-         \"lock\":{number} or \"token\":{number}"
+        "{number} could be the lock's name or its token; write \"lock\":{number} or \
+         \"token\":{number}"
     );
     Err((place, hint))
 }
 
-/// A step of a transaction without what it found.
+/// Returns a transaction step without its result.
 fn without_answer(step: &Value) -> Value {
     let parts = step.as_list().unwrap_or_default();
     match (parts.first().and_then(Value::as_text), parts) {

@@ -1,26 +1,26 @@
-//! How a request ended, as words and fields of programs say it.
+//! Infers the outcome of a request from the status words and fields that programs log.
 //!
-//! Capital letters and signs between words do not matter: `timedOut` is `timed_out`.
+//! Case and separators are ignored, so `timedOut` matches `timed_out`.
 
 use super::asked::ASKING;
 use crate::event::{Event, Kind};
 use crate::value::Value;
 
-/// How a request ended.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It succeeded.
+    /// The request succeeded.
     Done,
-    /// It certainly did not happen.
+    /// The request definitely had no effect.
     Refused,
-    /// It failed, without saying more: the answer of a lock that somebody else has, or of a server
-    /// that may have done it before.
+    /// An unspecified failure. It may mean that a lock was taken, or that a server failed after
+    /// applying the request.
     Failed,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
-/// What the whole of a text says.
+/// Words that indicate an outcome when they make up the entire string.
 const WORDS: [(Ending, &[&str]); 4] = [
     (
         Ending::Done,
@@ -73,8 +73,8 @@ const WORDS: [(Ending, &[&str]); 4] = [
     ),
 ];
 
-/// What a part of a status or an error says, as gRPC, HTTP, operating systems and databases put it.
-/// The first one counts.
+/// Substrings of statuses and errors from gRPC, HTTP, operating systems and databases. The first
+/// match wins.
 const PARTS: [(Ending, &[&str]); 3] = [
     (
         Ending::Refused,
@@ -131,7 +131,7 @@ const PARTS: [(Ending, &[&str]); 3] = [
     (Ending::Failed, &["fail", "error", "exception", "internal", "unknown", "exhausted"]),
 ];
 
-/// Fields that say whether a request was successful.
+/// Fields that indicate whether a request succeeded.
 const SUCCESSES: [&str; 19] = [
     "success",
     "successful",
@@ -153,12 +153,12 @@ const SUCCESSES: [&str; 19] = [
     "updated",
     "acked",
 ];
-/// Fields that say that nothing was done if they are true.
+/// Fields that, if true, indicate that a request had no effect.
 const REFUSALS: [&str; 4] = ["aborted", "rolledback", "rejected", "refused"];
-/// Fields with a status as in HTTP, or a word for it.
+/// Fields that hold an HTTP-style status code or a status word.
 const STATUSES: [&str; 8] =
     ["status", "state", "statuscode", "httpstatus", "httpcode", "responsecode", "code", "outcome"];
-/// Fields with an error.
+/// Fields that hold an error.
 const ERRORS: [&str; 9] = [
     "error",
     "err",
@@ -170,29 +170,30 @@ const ERRORS: [&str; 9] = [
     "failure",
     "exception",
 ];
-/// Fields that may say why a request failed, and much else if it did not.
+/// Fields that may explain a failure, but can hold anything after a success.
 const REASONS: [&str; 10] = [
     "reason", "cause", "detail", "details", "message", "msg", "reply", "response", "result", "info",
 ];
-/// Fields that say something if they are true; a number in them is a limit.
+/// Fields that, if true, indicate an unknown outcome. A number in them is a configured limit
+/// instead.
 const FLAGS: [&str; 4] = ["failed", "timeout", "timedout", "iserror"];
-/// Characters of a text that are looked at.
+/// Maximum number of characters examined in a string.
 const CHARS_MAX: usize = 40;
 
-/// The letters and digits of a short text, all of them small: others put signs between them.
+/// Normalizes a short string to its letters and digits, in lower case.
 #[must_use]
 pub fn letters(text: &str) -> String {
     let all = text.chars().filter(|c| c.is_alphanumeric());
     all.take(CHARS_MAX).flat_map(char::to_lowercase).collect()
 }
 
-/// The longest name of a field that is known here.
+/// Maximum length of a known field name.
 const NAME_MAX: usize = 16;
 
-/// A field's name as [`letters`] gives it, without a copy on the heap: there may be millions.
+/// A field name normalized as by [`letters`]. It avoids allocating, since there may be millions.
 struct Called {
     letters: [u8; NAME_MAX],
-    /// 0 for a name that is too long or not ASCII, so that it is none of those that are known.
+    /// 0 if the name is too long or not ASCII, so that it matches no known name.
     length: usize,
 }
 
@@ -216,13 +217,14 @@ impl Called {
     }
 }
 
-/// Whether a field is called like one of these, which have small letters and digits only.
+/// Returns whether a normalized field name is in `names`, which must contain only lower-case
+/// letters and digits.
 pub(super) fn is_called(field: &str, names: &[&str]) -> bool {
     Called::new(field).is_one_of(names)
 }
 
-/// Whether what stands in a field for errors is one: many programs always write the field, with
-/// `""`, `0` or `[]` where nothing went wrong.
+/// Returns whether the value of an error field is an actual error. Many programs always write the
+/// field, and use `""`, `0` or `[]` on success.
 #[must_use]
 pub fn says_error(value: &Value) -> bool {
     // Go prints `<nil>`, and Python `None`.
@@ -236,10 +238,11 @@ pub fn says_error(value: &Value) -> bool {
 }
 
 impl Ending {
-    /// What a whole answer says: `"OK"`, `"timed out"`. `None`: it is a value as any other.
+    /// Interprets a whole response such as `"OK"` or `"timed out"`. Returns `None` for an ordinary
+    /// value.
     #[must_use]
     pub fn of_word(text: &str) -> Option<Self> {
-        // A sentence is no such word.
+        // A long string cannot be a status word.
         if text.len() > CHARS_MAX {
             return None;
         }
@@ -247,7 +250,7 @@ impl Ending {
         WORDS.iter().find(|(_, words)| words.contains(&&*word)).map(|(ending, _)| *ending)
     }
 
-    /// What a status says: `200`, `"DEADLINE_EXCEEDED"`, `"500 Internal Server Error"`.
+    /// Interprets a status such as `200`, `"DEADLINE_EXCEEDED"` or `"500 Internal Server Error"`.
     #[must_use]
     pub fn of_status(status: &Value) -> Option<Self> {
         let text = status.as_text().unwrap_or_default();
@@ -266,7 +269,7 @@ impl Ending {
         }
     }
 
-    /// What a field says, if it is about how a request ended: `"success":false`, `"status":409`.
+    /// Interprets a field that reports an outcome, such as `"success":false` or `"status":409`.
     #[must_use]
     pub fn of_field(field: &str, value: &Value) -> Option<Self> {
         let called = Called::new(field);
@@ -297,20 +300,20 @@ impl Ending {
         }
     }
 
-    /// Whether a field has a status, which may be a word that nobody here knows.
+    /// Returns whether a field holds a status, whether or not its value is recognized.
     #[must_use]
     pub fn is_status(field: &str) -> bool {
         is_called(field, &STATUSES)
     }
 
-    /// Whether a field says plainly whether a request succeeded. Many programs call every answer
-    /// `ok`, so this contradicts nothing.
+    /// Returns whether a field is a plain success flag. Many programs log every response as `ok`,
+    /// so a false flag does not contradict that type.
     fn is_plain(field: &str) -> bool {
         is_called(field, &SUCCESSES)
     }
 
-    /// How much it counts beside what other fields say: a time-out leaves open what a plain `false`
-    /// seems to settle, and a conflict settles what any error leaves open.
+    /// Returns the precedence of this outcome among an event's fields. A timeout overrides a plain
+    /// `false`, and a conflict overrides a generic error.
     fn weight(self, field: &str) -> u8 {
         match self {
             Self::Done => 0,
@@ -322,18 +325,18 @@ impl Ending {
     }
 }
 
-/// A field that speaks against a success.
+/// A field that indicates that a request did not succeed.
 #[derive(Clone, Copy, Debug)]
 pub struct Objection<'e> {
-    /// Its name.
+    /// The field's name.
     pub field: &'e str,
-    /// Its value.
+    /// The field's value.
     pub value: &'e Value,
     ending: Ending,
 }
 
 impl<'e> Objection<'e> {
-    /// The one that counts most of an event that is written as a success.
+    /// Returns the highest-precedence objection in an `ok` event, if any.
     #[must_use]
     pub fn of(event: &'e Event) -> Option<Self> {
         if event.kind != Kind::Ok {
@@ -350,7 +353,7 @@ impl<'e> Objection<'e> {
             Some(Self { field, value, ending })
         };
         let weight = |it: &Self| it.ending.weight(it.field);
-        // The first of several that count as much.
+        // On a tie, the first field wins.
         let heaviest = |a: Self, b: Self| if weight(&b) > weight(&a) { b } else { a };
         let own = fields().filter_map(objection).reduce(heaviest)?;
         let reasons = fields().filter(|(field, _)| is_called(field, &REASONS));
@@ -362,22 +365,22 @@ impl<'e> Objection<'e> {
         Some(reasons.fold(own, heaviest))
     }
 
-    /// Whether it contradicts a type that says `ok`.
+    /// Returns whether the field contradicts the type `ok`.
     #[must_use]
     pub fn contradicts(&self) -> bool {
         !Ending::is_plain(self.field)
     }
 }
 
-/// Whether a function changes nothing, so that one that did not succeed has not happened. What was
-/// taken out of a queue without an answer is gone.
+/// Returns whether a function is read-only, so that any failure is definite. `dequeue` is not: the
+/// item is gone even if the response is lost.
 fn only_looks(function: &str) -> bool {
     let asks = ASKING.contains(&function) && function != "dequeue";
     asks || ["contains", "history"].contains(&function)
 }
 
-/// Lets nobody rely on a request that succeeded with an error, or that says itself that it did not.
-/// Whether a write that ended with an error took effect is not known, so it may have.
+/// Downgrades an `ok` event whose fields report an error. It becomes `fail` for a refusal or a
+/// read, and otherwise `info`, since a write that returned an error may have taken effect.
 pub fn doubt_success(event: &mut Event) {
     let Some(Objection { field, value, ending }) = Objection::of(event) else { return };
     let is_refusal = ending == Ending::Refused;

@@ -1,29 +1,29 @@
-//! Fields that say whether there was something.
+//! Interprets fields that report whether a key or element exists.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `get` with `"value":"","found":false`, as in Go | refused: `key-does-not-exist` |
 //! | `dequeue` with `"found":false` | nil |
 //! | `delete` with `"deleted":true` | `true` |
-//! | `delete` with `"value":""` | no answer |
+//! | `delete` with `"value":""` | no result |
 
 use super::endings::is_called;
 use super::keys::{has_keys, inner, set_inner};
 use crate::event::{Event, History, Kind, Name};
 use crate::value::Value;
 
-/// Fields that say whether a key or an element was there.
+/// Fields that report whether a key or element existed.
 const FLAGS: [&str; 8] =
     ["found", "isfound", "exists", "existed", "present", "hit", "deleted", "removed"];
-/// Those that say whether something new was made.
+/// Fields that report whether a key or element was created.
 const MADE: [&str; 4] = ["created", "inserted", "added", "stored"];
 
-/// Whether a field is one of these.
+/// Returns whether a field reports existence or creation.
 pub(super) fn is_flag(field: &str) -> bool {
     is_called(field, &FLAGS) || is_called(field, &MADE)
 }
 
-/// Makes answers of them.
+/// Converts existence and creation flags into results.
 pub(super) fn take(history: &mut History) {
     let are_keyed = has_keys(history);
     let is_answer = |event: &&mut Event| event.kind == Kind::Ok && event.process.is_client();
@@ -46,7 +46,7 @@ fn take_one(event: &mut Event, are_keyed: bool) {
     let Some(at) = event.other.iter().position(is_it) else { return };
     match &*event.f {
         "read" | "r" | "get" | "peek" | "dequeue" => {
-            // Other values that come with `"hit":false` may be from behind a cache.
+            // A non-empty value with `"hit":false` may be the result of a cache miss.
             let is_empty = match inner(event, are_keyed) {
                 Value::Nil | Value::Int(0) | Value::Bool(false) => true,
                 value => value.as_text() == Some(""),

@@ -1,4 +1,4 @@
-//! Keys under other names than `key`.
+//! Recognizes keys under field names other than `key`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use crate::jsonl::pair_with;
 use crate::record::is_step;
 use crate::value::Value;
 
-/// Names of the field with the object that an operation is about.
+/// Field names for the key of an operation.
 pub(super) const KEYS: [&str; 11] = [
     "k", "object", "obj", "register", "account", "topic", "queue", "lock", "resource", "bucket",
     "name",
 ];
 
-/// Pairs values with the key in a field of another name, or in the value itself.
+/// Pairs each value with its key, taken from a nonstandard field or from the value itself.
 pub(super) fn take(history: &mut History) {
     if !history.header.check.is_nil() {
         return;
@@ -29,17 +29,17 @@ pub(super) fn take(history: &mut History) {
     }
 }
 
-/// Whether the first part of each value is the key that it is about.
+/// Returns whether each value is a pair that starts with its key.
 pub(super) fn has_keys(history: &History) -> bool {
     history.header.check.get("independent") == Some(&Value::Bool(true))
 }
 
-/// The value of an event without its key.
+/// Returns an event's value without its key.
 pub(super) fn inner(event: &Event, are_keyed: bool) -> &Value {
     event.value.as_pair().filter(|_| are_keyed).map_or(&event.value, |(_, inner)| inner)
 }
 
-/// Replaces that.
+/// Replaces an event's value, keeping its key.
 pub(super) fn set_inner(event: &mut Event, are_keyed: bool, inner: Value) {
     event.value = match event.value.as_pair().filter(|_| are_keyed) {
         Some((key, _)) => Value::list([key.clone(), inner]),
@@ -47,7 +47,7 @@ pub(super) fn set_inner(event: &mut Event, are_keyed: bool, inner: Value) {
     };
 }
 
-/// Names of fields that may say which object an operation is about, and may say other things.
+/// Field names that often, but not always, hold a key.
 const MAYBE_KEYS: [&str; 27] = [
     "element",
     "elem",
@@ -78,7 +78,7 @@ const MAYBE_KEYS: [&str; 27] = [
     "keyName",
 ];
 
-/// Names of fields that say something else.
+/// Field names that never hold a key.
 const NO_KEYS: [&str; 18] = [
     "host",
     "hostname",
@@ -100,14 +100,14 @@ const NO_KEYS: [&str; 18] = [
     "input",
 ];
 
-/// The history with an object for each value of a field that may name one, and the name of that
-/// field. `None` if there is no such field.
+/// Finds a field that may hold keys. Returns its name and a copy of the history keyed by it, or
+/// `None` if there is no such field.
 #[must_use]
 pub fn by_other_field(history: &History) -> Option<(Name, History)> {
     by_field(history, |_| true)
 }
 
-/// The same for fields whose names nearly always say which object an operation is about.
+/// Like [`by_other_field`], but considers only field names that usually hold keys.
 #[must_use]
 pub fn by_usual_field(history: &History) -> Option<(Name, History)> {
     by_field(history, |name| MAYBE_KEYS.contains(&name))
@@ -137,8 +137,8 @@ fn is_about_objects(events: &[Event], name: &str) -> bool {
     if MAYBE_KEYS.contains(&name) {
         return true;
     }
-    // Under another name, the same for each client is a fact about the client, and a number may
-    // count something.
+    // Be stricter with unknown names: a field that is constant per client describes the client, and
+    // a number may be a counter.
     let by_client: BTreeSet<_> = asked().map(|event| &event.process).zip(&objects).collect();
     let clients: BTreeSet<_> = asked().map(|event| &event.process).collect();
     let names = || different.iter().all(|object| object.as_text().is_some());
@@ -149,8 +149,8 @@ fn is_about_objects(events: &[Event], name: &str) -> bool {
         && Ending::of_field(name, &Value::Nil).is_none()
 }
 
-/// The field that says which object operations are about: several are about the same. A value that
-/// never comes again is the number of a request.
+/// Returns the field that holds the keys. Some value must repeat, since a field with unique values
+/// is a request ID.
 fn key_field(events: &[Event]) -> Option<&'static str> {
     let invocations =
         events.iter().filter(|event| event.kind == Kind::Invoke && event.process.is_client());
@@ -180,7 +180,7 @@ fn pair(events: &mut [Event], name: &str) {
     }
 }
 
-/// Makes pairs of values like `{"key":"x","value":1}`, if all that clients ask for looks so.
+/// Converts values such as `{"key":"x","value":1}` to pairs, if all invocations have that shape.
 fn unpack(events: &mut [Event]) -> bool {
     let parts = |value: &Value| -> Option<(Value, Value)> {
         let pairs: BTreeMap<&str, &Value> = value

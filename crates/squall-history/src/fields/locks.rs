@@ -1,12 +1,12 @@
-//! What locks are acquired and released with, as an object.
+//! Interprets lock operations whose value is an object.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `acquire {"lock":"L","client":"a"}` | `acquire ["L",null]` |
-//! | `acquire {"client":"a"}` | `acquire`, of the one lock there is |
+//! | `acquire {"client":"a"}` | `acquire` of the only lock |
 //! | `ok` with `{"lock":"L","token":7}` | `acquire ["L",7]` |
 //!
-//! The client is the `process`; where that is missing, the object says it.
+//! The client is taken from `process`, or from the object if `process` is missing.
 
 use super::answers::TOKENS;
 use super::keys::KEYS;
@@ -15,10 +15,10 @@ use crate::jsonl::pair_with;
 use crate::record::{self, CLIENTS};
 use crate::value::Value;
 
-/// Names of what says for how long a lock is wanted.
+/// Field names for the duration of a lease.
 const TIMES: [&str; 6] = ["ttl", "ttl_ms", "lease", "lease_ms", "timeout", "timeout_ms"];
 
-/// The members of such an object.
+/// The fields of a lock operation's object.
 #[derive(Default)]
 struct Given {
     lock: Option<Value>,
@@ -27,7 +27,7 @@ struct Given {
 }
 
 impl Given {
-    /// `None` if there is something else in it.
+    /// Parses the object. Returns `None` if it has any other field.
     fn of(value: &Value) -> Option<Self> {
         let Value::Map(members) = value else { return None };
         let mut given = Self::default();
@@ -52,7 +52,7 @@ impl Given {
     }
 }
 
-/// Makes the name of the lock the value, or the token that it was given with.
+/// Replaces each object with the lock's name and token.
 pub(super) fn take(history: &mut History) {
     let is_lock = |event: &Event| {
         event.process.is_client() && matches!(&*event.f, "acquire" | "release" | "try-acquire")

@@ -1,6 +1,6 @@
-//! What people write into fields of their own, and where they leave fields out.
+//! Normalizes histories that use nonstandard fields or omit standard ones.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | an `ok` without `f` | the function of its invocation |
 //! | `"register":"x"`, `"k":"x"` | `"key":"x"` |
@@ -32,16 +32,16 @@ use crate::jsonl::Read;
 use crate::problem::{Problem, ProblemCode};
 
 impl Read {
-    /// Gives events what their other fields say.
+    /// Fills in each event from its nonstandard fields.
     ///
     /// # Errors
-    /// The first line that is a whole operation without clear times.
+    /// Fails on the first operation whose times or argument cannot be determined.
     pub(crate) fn take_fields(mut self) -> Result<Self, Problem> {
         objects::take(&mut self.history);
         if let Err(place) = arguments::take(&mut self.history) {
             let (event, position) = (&self.history.events[place], self.lines.of(place));
             let f = &event.f;
-            let hint = format!("this `{f}` has no `value`: write what it was given");
+            let hint = format!("this `{f}` has no `value`: add its argument");
             let code = ProblemCode::E02;
             let text = event.text();
             return Err(Problem::new(code, position.unwrap_or_default(), text.as_bytes(), &hint));
@@ -65,7 +65,7 @@ impl Read {
     }
 }
 
-/// Gives completions without a function that of what their process has begun.
+/// Copies a missing function name from each completion's invocation.
 fn name_completions(events: &mut [Event]) {
     let is_unnamed = |event: &Event| event.f.is_empty() && event.kind != Kind::Invoke;
     if !events.iter().any(is_unnamed) || events.iter().all(|event| event.f.is_empty()) {

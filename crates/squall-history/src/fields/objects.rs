@@ -1,12 +1,12 @@
-//! Requests and answers that are objects with fields of their own.
+//! Flattens requests and responses that are nested objects.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `"params":{"key":"x","value":1}` | `"key":"x","input":1` |
 //! | `"result":{"ok":true,"value":5}` | `"ok":true,"output":5` |
 //! | `"response":{"acquired":false}` | `"acquired":false` |
 //!
-//! An object with any other member is left as it is: it may be the value itself.
+//! An object with any other field is left unchanged, since it may be the value itself.
 
 use super::answers::{ANSWERS, ARGUMENTS, TOKENS};
 use super::arguments::is_compared;
@@ -18,15 +18,15 @@ use crate::event::{self, Event, History, Name};
 use crate::jsonl::pair_with;
 use crate::value::Value;
 
-/// Names of a field with a request, if that is an object. A number under such a name is its own.
+/// Field names for a request object. A number in such a field is a request ID instead.
 const REQUESTS: [&str; 5] = ["request", "req", "params", "parameters", "payload"];
-/// Names of the member with the value proper.
+/// Field names for the value inside an object.
 const VALUES: [&str; 5] = ["value", "val", "v", "data", "result"];
 
-/// The same for an id that was given.
+/// Field names for a generated ID inside an object.
 const IDS: [&str; 3] = ["id", "uuid", "uid"];
 
-/// What the members of an object are.
+/// The fields of an object, sorted by role.
 #[derive(Default)]
 struct Members {
     key: Option<Value>,
@@ -35,8 +35,8 @@ struct Members {
 }
 
 impl Members {
-    /// `None` if one of them is something else. An answer may have such beside its value, unless
-    /// values are objects themselves.
+    /// Classifies an object's fields, or returns `None` if one is unrecognized. A response may have
+    /// unrecognized fields next to its value, unless the history's values are themselves objects.
     fn of(object: &Value, (f, is_answer, are_maps): (&str, bool, bool)) -> Option<Self> {
         let Value::Map(pairs) = object else { return None };
         let gives_id = is_answer && ["generate", "next"].contains(&f);
@@ -71,7 +71,7 @@ impl Members {
     }
 }
 
-/// Takes such objects apart.
+/// Flattens the request and response objects of all events.
 pub(super) fn take(history: &mut History) {
     let mut are_keyed = has_keys(history);
     let writes_map = |event: &Event| {
@@ -87,7 +87,7 @@ pub(super) fn take(history: &mut History) {
     }
 }
 
-/// Returns whether the key of an event was in an object.
+/// Flattens the objects of one event. Returns whether one of them contained the key.
 fn take_one(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
     let mut has_key = false;
     for at in (0..event.other.len()).rev() {
@@ -100,7 +100,7 @@ fn take_one(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
         let Some(Members { key, value, others }) = members else { continue };
         let name = if is_answer { "output" } else { "input" };
         let value = value.map(|value| (Name::from(name), value));
-        // The last field may be a mark: see `spans::mark_untyped`.
+        // Splice in place, since the last field may be a marker; see `spans::mark_untyped`.
         event.other.splice(at..=at, others.into_iter().chain(value));
         let is_paired = are_keyed && event.value.as_pair().is_some();
         if let Some(key) = key.filter(|_| !is_answer && !is_paired && !has_key) {

@@ -1,10 +1,10 @@
-//! Transactions that were answered with less than all of their steps.
+//! Completes transactions whose responses omit some of their steps.
 //!
-//! | asked | answered | as it is read |
+//! | request | response | interpretation |
 //! |---|---|---|
 //! | `[["w","x",1]]` | `[]`, or nothing | `[["w","x",1]]` |
 //! | `[["r","x",null],["w","y",1]]` | `[["r","x",1]]` | `[["r","x",1],["w","y",1]]` |
-//! | `[["r","x",null]]` | `[]` | no value: what was read is not known |
+//! | `[["r","x",null]]` | `[]` | no value: the read's result is unknown |
 
 use std::collections::BTreeMap;
 
@@ -12,19 +12,19 @@ use crate::event::{Event, History, Kind, Process};
 use crate::record::is_step;
 use crate::value::Value;
 
-/// Invocations that are looked at to see whether there are transactions that write.
+/// Number of invocations sampled to detect write transactions.
 const EVENTS_LOOKED_AT: usize = 200;
 
-/// Gives answers the steps that only the invocation has.
+/// Copies the steps that a response omits from its invocation.
 pub(super) fn take(history: &mut History) {
     let has_steps =
         |event: &Event| event.value.as_list().is_some_and(|steps| steps.iter().any(writes));
     let first = history.events.iter().filter(|event| event.kind == Kind::Invoke);
-    // All transactions of a history look alike.
+    // A sample is enough, since all transactions in a history have the same shape.
     if !first.take(EVENTS_LOOKED_AT).any(has_steps) {
         return;
     }
-    // By process: the place of what it asked for last.
+    // The position of each process's last invocation.
     let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
     let mut found = Vec::new();
     for (place, event) in history.events.iter().enumerate() {
@@ -52,9 +52,10 @@ fn writes(step: &Value) -> bool {
     is_step(step) && matches!(function(step), Some("w" | "write" | "append"))
 }
 
-/// All steps, with what was told of the reads. `None`: that is no answer to these.
+/// Merges the read results in `told` into the steps in `asked`. Returns `None` if they do not
+/// match.
 fn whole(asked: &[Value], told: &[Value]) -> Option<Value> {
-    // Whoever repeats one write repeats all.
+    // A response that echoes one write is expected to echo all of them.
     if !asked.iter().all(is_step) || told.iter().any(writes) {
         return None;
     }

@@ -1,19 +1,18 @@
-//! Whole operations on one line each, with the times at which they began and ended.
+//! Reads histories that have one line per operation, with its start and end times.
 //!
 //! ```json
 //! {"process":0,"f":"write","value":1,"start":10,"end":25}
 //! {"process":1,"f":"read","value":1,"start":30,"end":32}
 //! ```
 //!
-//! | fields | as they are read |
+//! | fields | interpretation |
 //! |---|---|
 //! | `start` and `end`, `call` and `return`, … | an `invoke` and a completion, in this order |
-//! | no `type` | `ok`; with an `error` `info`, or `fail` if it only reads |
-//! | an end that is null, -1 or the largest 64-bit integer | it was never answered |
+//! | no `type` | `ok`; with an `error`, `info` (or `fail` for a read) |
+//! | an end of null, -1 or the largest 64-bit integer | no response was received |
 //!
-//! Only the order of the times counts, so their unit does not matter as long as it is the same
-//! everywhere. Of two things at one moment the beginning comes first: they count as concurrent,
-//! unless one client did both.
+//! Only the order of the times matters, so any consistent unit works. At equal times, starts are
+//! ordered before ends, so the operations count as concurrent unless they belong to one client.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +27,7 @@ use crate::value::Value;
 use super::asked::Asked;
 use super::endings::doubt_success;
 
-/// What the field with the beginning is called, without words for the time and its unit.
+/// Field names for the start time, without suffixes such as `time` or a unit.
 const BEGINS: [&str; 10] = [
     "start",
     "started",
@@ -41,7 +40,7 @@ const BEGINS: [&str; 10] = [
     "call",
     "called",
 ];
-/// What the field with the end is called.
+/// Field names for the end time.
 const ENDS: [&str; 14] = [
     "done",
     "end",
@@ -58,9 +57,9 @@ const ENDS: [&str; 14] = [
     "response",
     "respond",
 ];
-/// Those of both that may be the function or its answer as well.
+/// Start and end names that may instead hold the function or its result.
 const UNCLEAR: [&str; 7] = ["done", "call", "called", "return", "returned", "response", "respond"];
-/// Words beside these that say only that it is a time.
+/// Words in a field name that merely indicate a time.
 const OF_TIME: [&str; 6] = ["time", "timestamp", "ts", "at", "real", "clock"];
 const UNITS: [&str; 12] = [
     "ns",
@@ -76,12 +75,12 @@ const UNITS: [&str; 12] = [
     "sec",
     "seconds",
 ];
-/// An end from here on stands for a timeout: Porcupine's users write the largest `int64`.
+/// An end time at or above this value means a timeout. Porcupine's users write the largest `int64`.
 const NEVER: i64 = 9_000_000_000_000_000_000;
-/// Functions for which it matters which client calls them.
+/// Functions for which the caller's identity matters.
 const OWNED: [&str; 3] = ["acquire", "release", "try-acquire"];
 
-/// Which side of an operation a field tells, with its unit if the name has one.
+/// Classifies a field name as a start (`true`) or end (`false`) time, with its unit if it has one.
 fn side(name: &str) -> Option<(bool, Option<String>)> {
     let mut words: Vec<String> = vec![String::new()];
     for c in name.chars() {
@@ -100,7 +99,7 @@ fn side(name: &str) -> Option<(bool, Option<String>)> {
     (is_begin || ENDS.contains(&word.as_str())).then_some((is_begin, unit))
 }
 
-/// The names of the fields with the beginning and the end of an operation.
+/// The names of the fields that hold an operation's start and end times.
 #[derive(Clone, Debug, Default)]
 struct Names {
     begin: Name,
@@ -108,7 +107,8 @@ struct Names {
 }
 
 impl Names {
-    /// Those of a line; `None` if it has none, the reason if it is not clear which they are.
+    /// Finds the time fields of a line. Returns `None` if there are none, or an error if they are
+    /// ambiguous.
     fn of(fields: &[(Name, Value)]) -> Result<Option<Self>, String> {
         let (mut begins, mut ends) = (Vec::new(), Vec::new());
         for (name, value) in fields {
@@ -127,7 +127,7 @@ impl Names {
         match (&begins[..], &ends[..]) {
             ([], _) | (_, []) => Ok(None),
             ([(one, _), (other, _), ..], _) | (_, [(one, _), (other, _), ..]) => {
-                Err(format!("both `{one}` and `{other}` may be the time of an operation"))
+                Err(format!("both `{one}` and `{other}` could be the operation's time"))
             }
             ([(begin, begin_unit)], [(end, end_unit)]) if begin_unit != end_unit => {
                 Err(format!("`{begin}` and `{end}` have different units"))
@@ -139,38 +139,38 @@ impl Names {
     }
 }
 
-/// Whether a line without a `type` is a whole operation. If it has the time of one side only, or it
-/// is not clear which fields have them, the reason why it cannot be read.
+/// Returns whether a line without a `type` is a complete operation. Fails if it has only a start
+/// time, or if its time fields are ambiguous.
 pub(crate) fn is_whole_operation(fields: &[(Name, Value)]) -> Result<bool, String> {
     if Names::of(fields)?.is_some() {
         return Ok(true);
     }
     match fields.iter().find_map(|(name, _)| Some((name, side(name)?.0))) {
         Some((begin, true)) => Err(format!(
-            "`type` is missing; if this line is a whole operation, it needs the time of its end \
-             beside `{begin}`, or \"end\":null if it never ended"
+            "`type` is missing; if this line is a complete operation, it needs an end time as \
+             well as `{begin}`, or \"end\":null if it never ended"
         )),
         _ => Ok(false),
     }
 }
 
-/// What an event has that stands on a line without a `type`, until it is split.
+/// Marks an event whose line has no `type`. The marker is removed when the event is split.
 pub(crate) fn mark_untyped(event: &mut Event) {
     event.other.push(("type".into(), Value::Nil));
 }
 
-/// Whether an event stands on a line without a `type`.
+/// Returns whether an event's line had no `type`.
 pub(crate) fn is_untyped(event: &Event) -> bool {
     event.other.last().is_some_and(|(name, value)| name == "type" && value.is_nil())
 }
 
-/// That lines without a `type` are among others. It is taken back where all of them are whole
+/// Returns the problem for a line without a `type`. It is withdrawn if all lines are complete
 /// operations.
 pub(crate) fn untyped(position: Position, raw: &[u8]) -> Problem {
     Problem::new(ProblemCode::E02, position, raw, "`type` is missing, but other lines have it")
 }
 
-/// A time as a number, and whether it is one of a date: nanoseconds then, otherwise as it is.
+/// Returns a time as a number, and whether it was a date. Dates are converted to nanoseconds.
 fn moment(value: &Value) -> Option<(Value, bool)> {
     if let Value::Int(_) | Value::Number(_) = value {
         return Some((value.clone(), false));
@@ -181,14 +181,14 @@ fn moment(value: &Value) -> Option<(Value, bool)> {
 }
 
 impl Read {
-    /// Makes an invocation and a completion of each operation that stands on a line of its own.
+    /// Splits each single-line operation into an invocation and a completion.
     ///
     /// # Errors
-    /// The first line of which it is not known when the operation began and ended.
+    /// Fails on the first line whose start or end time cannot be determined.
     pub(crate) fn split_operations(mut self) -> Result<Self, Problem> {
         let untyped = self.problems.iter().position(|problem| problem.code == ProblemCode::E02);
         let mut clients = self.history.events.iter().filter(|event| event.process.is_client());
-        // Nearly always the first event says that lines are no whole operations.
+        // The first event is almost always enough to rule out single-line operations.
         let first = clients.next().filter(|event| event.kind != Kind::Invoke);
         let names = first.and_then(|event| Names::of(&event.other).ok().flatten());
         match (names, untyped) {
@@ -202,33 +202,33 @@ impl Read {
     }
 }
 
-/// An operation between its times.
+/// The time interval of an operation.
 struct Span {
     begin: Value,
-    /// `None`: it was never answered.
+    /// `None` if no response was received.
     end: Option<Value>,
-    /// Its place among the lines.
+    /// The operation's position in the input.
     place: usize,
 }
 
-/// What one client does, one thing after the other.
+/// The state of one sequential client.
 #[derive(Default)]
 struct Lane {
-    /// When it ended the last operation, and in which turn of that moment.
+    /// The end time of the last operation, and its tie-breaking rank at that time.
     last: Option<(Value, u32)>,
-    /// The number of that operation among all.
+    /// The index of the last operation's span.
     at: usize,
-    /// Whether nobody knows what became of that.
+    /// Whether the last operation's outcome is unknown.
     is_lost: bool,
 }
 
-/// All operations of a history.
+/// The state used while splitting a history's operations.
 #[derive(Default)]
 struct Spans {
     names: Names,
-    /// By process. Several threads may share a name; each of them is a client here.
+    /// The lanes of each process. Threads that share a name become separate clients.
     lanes: BTreeMap<Process, Vec<Lane>>,
-    /// Which operations ended in the moment in which their client began the next one.
+    /// Per operation: whether it ended at the same time as its client started the next one.
     followed: Vec<bool>,
 }
 
@@ -254,7 +254,8 @@ impl Spans {
         let has_keys = history.header.check.get("independent").is_some();
         let asked = Asked::of(&history.events, has_keys)
             .map_err(|(place, hint)| refused(place, &history.events[place], &hint))?;
-        // The moment, the turn in it, the span, and whether it ends there.
+        // Each entry holds a time, a tie-breaking rank, a span's index, and whether it is the
+        // span's end.
         let mut moments: Vec<(&Value, u32, usize, bool)> = Vec::with_capacity(2 * spans.len());
         for (at, span) in spans.iter().enumerate() {
             let (begin, end) = self.turns(at, span, &mut history.events[span.place]);
@@ -262,20 +263,20 @@ impl Spans {
             moments.extend(span.end.as_ref().map(|time| (time, end, at, true)));
             let event = &mut history.events[span.place];
             if span.end.is_none() && OWNED.contains(&&*event.f) {
-                // Its client goes on under the same name, and nobody knows what became of it.
+                // The client keeps its name, so end the operation with an unknown outcome.
                 event.kind = Kind::Info;
                 self.followed[at] = true;
                 moments.push((&span.begin, begin + 1, at, true));
             }
         }
-        // Whatever may have ended after all that began in its moment did so.
+        // Where possible, order an end after all starts at the same time.
         for (_, turn, at, is_end) in &mut moments {
             if *is_end && !self.followed[*at] {
                 *turn = u32::MAX;
             }
         }
         moments.sort_by(|a, b| (a.0, a.1).cmp(&(b.0, b.1)));
-        // Among seconds with a fraction some have none.
+        // If any time has a fraction, whole numbers are in seconds too.
         let are_seconds = moments.iter().any(|(time, ..)| matches!(time, Value::Number(_)));
         let mut split = Read { problems, lines_skipped, ..Read::default() };
         split.history.header = history.header;
@@ -294,15 +295,15 @@ impl Spans {
         Ok(split)
     }
 
-    /// In which turn of its moments an operation begins and ends. If its process does something
-    /// else then, it gets another name.
+    /// Returns the tie-breaking ranks of an operation's start and end. Renames the process if it
+    /// already has an operation in progress.
     fn turns(&mut self, at: usize, span: &Span, event: &mut Event) -> (u32, u32) {
         let lanes = self.lanes.entry(event.process.clone()).or_default();
         let is_free = |lane: &Lane| {
             !lane.is_lost && lane.last.as_ref().is_none_or(|(end, _)| *end <= span.begin)
         };
         let free = lanes.iter().position(is_free).unwrap_or(lanes.len());
-        // The owner of a lock keeps its name, whatever else it does.
+        // A lock's owner keeps its name, even if its operations overlap.
         let number = if OWNED.contains(&&*event.f) { 0 } else { free };
         if number == lanes.len() {
             lanes.push(Lane::default());
@@ -333,8 +334,8 @@ impl Spans {
 }
 
 impl Names {
-    /// Takes the times of an operation out of its event, and settles how it ended if it has no
-    /// type. `is_date`: what the times before it were.
+    /// Removes and returns an event's start and end times, and infers its outcome if it has no
+    /// type. `is_date` tracks whether earlier times were dates.
     fn take_span(
         &self,
         event: &mut Event,
@@ -347,9 +348,9 @@ impl Names {
             let told = at.map(|at| event.other.remove(at).1).filter(|told| !told.is_nil());
             let Some(told) = told else { return Ok(None) };
             let (time, of_date) = moment(&told)
-                .ok_or_else(|| format!("`{name}` is neither a number nor a date with a time"))?;
+                .ok_or_else(|| format!("`{name}` is neither a number nor a timestamp"))?;
             if *is_date.get_or_insert(of_date) != of_date {
-                return Err(format!("`{name}` is a date where others are numbers, or the reverse"));
+                return Err(format!("`{name}` mixes dates and numbers"));
             }
             Ok(Some(time))
         };
@@ -369,12 +370,12 @@ impl Names {
         Ok((begin, end))
     }
 
-    /// What speaks against times that are in order one by one: all operations would have ended in
-    /// another age than they began.
+    /// Returns a hint if all end times are orders of magnitude larger than all start times, which
+    /// suggests different units.
     fn complaint(&self, spans: &[Span]) -> Option<String> {
-        /// Smaller numbers may be anything.
+        /// Start times below this value are too small to judge.
         const LARGE: i64 = 1_000_000;
-        /// Between seconds, milli-, micro- and nanoseconds lies more.
+        /// The ratio that counts as suspicious. Time units differ by at least 1,000.
         const FACTOR: i64 = 100;
         let begin = spans.iter().map(|span| &span.begin).max()?;
         let end = spans.iter().filter_map(|span| span.end.as_ref()).min()?;

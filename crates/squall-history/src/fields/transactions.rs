@@ -1,36 +1,36 @@
-//! Transactions written as objects.
+//! Normalizes transactions that are written as objects.
 //!
-//! | as it was written | as it is read |
+//! | input | interpretation |
 //! |---|---|
 //! | `[{"op":"r","key":"x","value":1},{"op":"put","k":"y","v":2}]` | `[["r","x",1],["w","y",2]]` |
 //! | `[{"read":{"x":1}},{"write":["y",2]}]` | the same |
 //! | `{"reads":{"x":1},"writes":{"y":2}}`, also as fields of the event | the same |
 //! | `{"ops":[["r","x",1],["w","y",2]]}` | the same |
 //!
-//! What was read and what was written, each in an object of its own, has no order: the reads come
-//! first, except those that return what the transaction wrote itself.
+//! Reads and writes in separate objects are unordered. The reads are placed first, except those
+//! that return the transaction's own writes.
 //!
-//! Either all transactions of a history are read so, or none is touched.
+//! Either all transactions in a history are converted, or none are.
 
 use std::collections::BTreeMap;
 
 use crate::event::{Event, History, Kind, Name, Process};
 use crate::value::Value;
 
-/// What a step does, with the words for it. Capital letters do not matter.
+/// The functions of a step, with their case-insensitive aliases.
 const FUNCTIONS: [(&str, &[&str]); 3] = [
     ("r", &["r", "read", "reads", "get", "gets", "read_set", "readset"]),
     ("w", &["w", "write", "writes", "put", "puts", "set", "sets", "write_set", "writeset"]),
     ("append", &["append", "appends"]),
 ];
-/// Names of the members of a step.
+/// Field names for a step's function, key and value.
 const DOES: [&str; 8] = ["op", "f", "type", "action", "fn", "func", "kind", "operation"];
 const KEYS: [&str; 7] = ["key", "k", "register", "variable", "var", "object", "obj"];
 const VALUES: [&str; 4] = ["value", "v", "val", "result"];
-/// Names of what has all steps.
+/// Field names for the list of steps.
 const STEPS: [&str; 6] = ["ops", "operations", "steps", "mops", "txn", "transaction"];
-/// Events that are looked at to see whether there are objects. A program writes all transactions in
-/// one way.
+/// Number of events sampled to detect objects. A program writes all its transactions in the same
+/// format.
 const EVENTS_LOOKED_AT: usize = 100;
 
 fn function(word: &str) -> Option<&'static str> {
@@ -43,9 +43,9 @@ fn function(word: &str) -> Option<&'static str> {
 struct Step {
     f: &'static str,
     key: Value,
-    /// `None` if there is no place for it.
+    /// `None` if the step has no value field.
     value: Option<Value>,
-    /// Whether the key is a name in an object, which is always a text.
+    /// Whether the key came from an object's field name, and is therefore a string.
     is_name: bool,
 }
 
@@ -58,7 +58,7 @@ impl Step {
         self.f == other.f && self.key == other.key
     }
 
-    /// Whether a read returned what this step wrote.
+    /// Returns whether `read` returned the value that this step wrote.
     fn is_met_by(&self, read: &Self) -> bool {
         let met = read.value.as_ref().map(|value| match (self.f, value.as_list()) {
             ("append", Some(list)) => list.last(),
@@ -73,13 +73,14 @@ impl Step {
     }
 }
 
-/// Makes every transaction a list of steps, if there are objects among them.
+/// Converts every transaction to a list of steps, if any is written with objects.
 pub(super) fn take(history: &mut History) {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
     if !clients().take(EVENTS_LOOKED_AT).any(has_object) {
         return;
     }
-    // A list of two is a key with its value if it is one for writes, and otherwise two keys.
+    // A two-element list in a read is a key and value if writes use that shape, and otherwise two
+    // keys.
     let has_pairs = clients().any(|event| writes_pair(&event.value));
     let steps = |event: &Event| match given(event) {
         Value::Nil => Some(Vec::new()),
@@ -87,7 +88,7 @@ pub(super) fn take(history: &mut History) {
     };
     let Some(mut all) = clients().map(steps).collect::<Option<Vec<_>>>() else { return };
     name_as_numbers(&mut all);
-    // By process: the place of what it asked for last.
+    // The position of each process's last invocation.
     let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
     for (at, event) in clients().enumerate() {
         if event.kind == Kind::Invoke {
@@ -119,7 +120,7 @@ fn has_object(event: &Event) -> bool {
     }
 }
 
-/// The fields with steps, of a transaction that has no value.
+/// Returns the fields that hold the steps of a transaction without a value.
 fn fields_with_steps(event: &Event) -> impl Iterator<Item = &(Name, Value)> {
     let is_transaction = event.value.is_nil() && matches!(&*event.f, "txn" | "transaction");
     event.other.iter().filter(move |(name, _)| is_transaction && is_of_steps(name))
@@ -129,14 +130,14 @@ fn is_of_steps(name: &str) -> bool {
     STEPS.contains(&name) || function(name).is_some()
 }
 
-/// The value of an event, or an object of the fields that stand in its place.
+/// Returns an event's value, or an object made of its step fields.
 fn given(event: &Event) -> Value {
     let fields = fields_with_steps(event);
     let fields: Vec<_> = fields.map(|(name, value)| (Value::str(&**name), value.clone())).collect();
     if fields.is_empty() { event.value.clone() } else { Value::map(fields) }
 }
 
-/// Whether a write is `{"w":["x",1]}`.
+/// Returns whether `value` contains a write of the shape `{"w":["x",1]}`.
 fn writes_pair(value: &Value) -> bool {
     match value {
         Value::List(steps) => steps.iter().any(writes_pair),
@@ -149,7 +150,7 @@ fn writes_pair(value: &Value) -> bool {
     }
 }
 
-/// Reads steps; `None` if something is none.
+/// A parser for steps. Its methods return `None` for anything that is not a step.
 struct Reader {
     has_pairs: bool,
 }
@@ -171,7 +172,7 @@ impl Reader {
         }
     }
 
-    /// A step, or several of which nobody knows the order.
+    /// Parses one step, or an unordered group of steps.
     fn one(&self, value: &Value) -> Option<Vec<Step>> {
         if let Some([f, key, rest @ ..]) = value.as_list() {
             let f =
@@ -191,7 +192,7 @@ impl Reader {
         Some(steps)
     }
 
-    /// What one function was given: `{"x":1}`, `["x",1]`, `[["x",1]]`, or keys alone.
+    /// Parses the arguments of one function: `{"x":1}`, `["x",1]`, `[["x",1]]`, or only keys.
     fn of_function(&self, f: &'static str, given: &Value) -> Option<Vec<Step>> {
         let step = |(key, value): (&Value, &Value), is_name| Step {
             f,
@@ -223,7 +224,7 @@ impl Reader {
     }
 }
 
-/// The step of an object that names its function, key and value.
+/// Parses an object with separate fields for the function, key and value.
 fn described(members: &[(Value, Value)]) -> Option<Step> {
     let (mut f, mut key, mut value) = (None, None, None);
     for (name, told) in members {
@@ -246,7 +247,7 @@ fn described(members: &[(Value, Value)]) -> Option<Step> {
     is_whole.then_some(Step { f, key: key?, value, is_name: false })
 }
 
-/// Keys that are names in objects become numbers, if keys are numbers elsewhere.
+/// Converts keys that came from field names to numbers, if other keys are numbers.
 fn name_as_numbers(all: &mut [Vec<Step>]) {
     let others = || all.iter().flatten().filter(|step| !step.is_name);
     if !others().any(|step| step.key.as_int().is_some()) {
@@ -259,7 +260,7 @@ fn name_as_numbers(all: &mut [Vec<Step>]) {
     }
 }
 
-/// Gives the answer to a transaction the steps that were asked for, in one order.
+/// Aligns the steps of a transaction's request and response, so that both have the same order.
 fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     if answered.is_empty() {
         return;
@@ -267,7 +268,7 @@ fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     let is_same = asked.len() == answered.len()
         && asked.iter().zip(answered.iter()).all(|(asked, told)| asked.is_of(told));
     if !is_same {
-        // An answer may have nothing but what was read.
+        // A response may contain only the reads.
         let told = |step: &Step| answered.iter().find(|told| told.is_of(step)).cloned();
         let is_asked = |told: &Step| asked.iter().any(|step| step.is_of(told));
         let steps = asked.iter().map(|step| match told(step) {
@@ -279,7 +280,7 @@ fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
             None => return,
         }
     }
-    // Only objects have no order.
+    // Reorder only reads that came from objects, since lists are already ordered.
     let is_own = |step: &Step| {
         step.is_name && step.reads() && answered.iter().any(|other| other.is_met_by(step))
     };

@@ -1,4 +1,4 @@
-//! The test form of AWDIT: sessions separated by lines of `=`, their transactions by lines of `-`.
+//! AWDIT's test format. Lines of `=` separate sessions, and lines of `-` separate transactions.
 //!
 //! ```text
 //! w 1 7
@@ -9,8 +9,8 @@
 //! w 2 5
 //! ```
 //!
-//! Keys and values are unsigned integers, and 0 is the value that every key has at first; it
-//! becomes nil. There is no real time.
+//! Keys and values are unsigned integers. The initial value of every key is 0, which is read as
+//! nil. There is no real-time order.
 
 use super::sessions::Sessions;
 use crate::jsonl::Read;
@@ -18,17 +18,17 @@ use crate::lines::{RawLine, behind_comments, has_open_end, is_comment, raw_lines
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
-/// Whether a text looks like this.
+/// Returns whether `text` appears to be in this format.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let first = raw_lines(behind_comments(text)).next().map(|line| line.text.trim_ascii());
     first.is_some_and(|line| is_run_of(line, b'=') || is_run_of(line, b'-') || op(line).is_ok())
 }
 
-/// Reads a whole text. A last line that is cut off is left out (E09).
+/// Parses a history. A truncated last line is skipped (E09).
 ///
 /// # Errors
-/// The first line that is none of this form (E01).
+/// Fails on the first invalid line (E01).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let mut sessions = Sessions::default();
     let (mut session, mut transaction) = (0, 0);
@@ -67,7 +67,7 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     Ok(sessions.into_read())
 }
 
-/// Whether a line is none, and more of it could make it one.
+/// Returns whether a line is an incomplete prefix of a valid one.
 fn is_cut_off(line: &[u8]) -> bool {
     let is_op_with = |rest: &&[u8]| op(&[line, rest].concat()).is_ok();
     op(line).is_err() && [&b"0"[..], b" 0", b" 0 0"].iter().any(is_op_with)
@@ -77,7 +77,7 @@ fn is_run_of(line: &[u8], byte: u8) -> bool {
     !line.is_empty() && line.iter().all(|&b| b == byte)
 }
 
-/// `r 1 7`; else the column and what is wrong there.
+/// Parses a line such as `r 1 7`. An error holds the column and a hint.
 fn op(line: &[u8]) -> Result<(bool, u64, u64), (usize, &'static str)> {
     const HINT: &str = "expected r KEY VALUE, w KEY VALUE, or a line of - or =";
     let line = std::str::from_utf8(line).map_err(|error| (error.valid_up_to() + 1, HINT))?;

@@ -1,12 +1,12 @@
-//! The JSON of dbcop: sessions of transactions.
+//! dbcop's JSON format: sessions of transactions.
 //!
 //! ```json
 //! {"params":{}, "data":[[{"events":[{"Write":{"variable":0,"version":1}},
 //!                                   {"Read":{"variable":1,"version":null}}],"committed":true}]]}
 //! ```
 //!
-//! The array of sessions may stand alone. A version of null is what every variable has at first. A
-//! transaction that was not committed has failed. There is no real time.
+//! The array of sessions may also be the top-level value. A null version is the initial value of a
+//! variable. An uncommitted transaction counts as failed. There is no real-time order.
 
 use super::json_array::not_json;
 use super::sessions::Sessions;
@@ -16,7 +16,7 @@ use crate::lines::{LineCount, behind_comments};
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
-/// Whether a text looks like this.
+/// Returns whether `text` appears to be in this format.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let text = behind_comments(text);
@@ -31,7 +31,7 @@ pub fn looks_like(text: &[u8]) -> bool {
             rest.trim_ascii_start().strip_prefix(*word)
         })
     };
-    // Somebody else's event may have such a field, but no list of lists in it.
+    // Events in other formats may have a `data` field too, but not with a list of lists.
     let has_sessions = behind(&[b"\"data\"", b":", b"[", b"["]).is_some();
     let inside = text.strip_prefix(b"{").unwrap_or_default().trim_ascii_start();
     let has_params =
@@ -39,10 +39,10 @@ pub fn looks_like(text: &[u8]) -> bool {
     text.starts_with(b"{") && behind(&[b"\"type\""]).is_none() && (has_sessions || has_params)
 }
 
-/// Reads a whole text.
+/// Parses a history.
 ///
 /// # Errors
-/// The place where it is not JSON (E01), or a session, transaction or event that is none (E02).
+/// Fails on invalid JSON (E01), or on a malformed session, transaction or event (E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let file = File(text);
     let whole = Exact::whole(text).map_err(|error| not_json(text, &error))?;
@@ -71,7 +71,8 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
                 let key = key.ok_or_else(|| file.wrong(&event, "an integer as \"variable\""))?;
                 let version = file.value(&inner, "version")?.unwrap_or_default();
                 if version.as_int().is_none() && !(is_read && version.is_nil()) {
-                    let hint = "an integer as \"version\"; null is for reads of what nobody wrote";
+                    let hint =
+                        "an integer as \"version\"; null is only for reads of the initial value";
                     return Err(file.wrong(&event, hint));
                 }
                 if is_read {
@@ -85,12 +86,12 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     Ok(sessions.into_read())
 }
 
-/// The text, to say where in it something is wrong.
+/// The whole input, used to locate errors.
 #[derive(Clone, Copy)]
 struct File<'t>(&'t [u8]);
 
 impl File<'_> {
-    /// What an object has under a name; nothing if it has none or is no object.
+    /// Returns an object's field, or `None` if it is missing or `part` is not an object.
     fn field<'t>(self, part: &Exact<'t>, name: &str) -> Result<Option<Exact<'t>>, Problem> {
         if !part.text().starts_with('{') {
             return Ok(None);

@@ -1,5 +1,5 @@
-//! Histories in EDN, as Jepsen, Knossos and Maelstrom write them: maps in sequence, one a line or
-//! not; or one vector or list of maps; with or without `#jepsen.history.Op`.
+//! EDN histories, as written by Jepsen, Knossos and Maelstrom. The events are maps, optionally
+//! tagged `#jepsen.history.Op`, either at the top level or in one vector or list.
 //!
 //! ```edn
 //! [{:process 0, :type :invoke, :f :cas, :value [1 2]}   ; a comment
@@ -15,7 +15,7 @@ use crate::lines::{LineCount, Position, is_edn, raw_lines, without_mark};
 use crate::problem::{ParseError, Problem, ProblemCode};
 use crate::record::event_of_map;
 
-/// Whether a text looks like this: behind comments it begins with a map, a sequence or a tag.
+/// Returns whether `text` starts with a map, a sequence or a tag, after any comments.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let mut lines = raw_lines(text).map(|line| line.text.trim_ascii());
@@ -23,13 +23,13 @@ pub fn looks_like(text: &[u8]) -> bool {
     first.is_some_and(|line| b"{[(".contains(&line[0]) || (line[0] == b'#' && is_edn(line)))
 }
 
-/// Reads a whole file. Of maps in sequence the last one is left out if its line is cut off (E09).
+/// Parses a history. If the maps are at the top level, a truncated last one is skipped (E09).
 ///
 /// # Errors
-/// The first place that is not EDN (E01) or a form that is not an event (E02).
+/// Fails on invalid EDN (E01), or on a form that is not an event (E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     read_whole(text).and_then(Read::take_fields).map(Read::compare_times).map_err(|problem| {
-        // An event that is not closed is noticed far behind it.
+        // An unclosed event causes an error much later, so look for an earlier one line by line.
         let apart = read_apart(text).map(|read| read.problems).unwrap_or_default();
         let is_earlier =
             |other: &Problem| other.line < problem.line && other.code != ProblemCode::E09;
@@ -77,23 +77,23 @@ fn read_whole(text: &[u8]) -> Result<Read, Problem> {
     match reader.next_form() {
         Ok(None) => Ok(read),
         Ok(Some(_)) => {
-            Err(not_an_event(text, reader.offset(), "there is more text behind the last event"))
+            Err(not_an_event(text, reader.offset(), "unexpected text after the last event"))
         }
         Err(error) => Err(not_edn(text, &error)),
     }
 }
 
-/// Whether the rest of a text is an event that ends in the middle, with an error at this place.
+/// Returns whether `rest` is a truncated event, given a parse error at `error_at`.
 fn is_cut_off(rest: &[u8], error_at: usize) -> bool {
     let is_closed = rest.trim_ascii_end().ends_with(b"}") && error_at < rest.len();
     !rest.contains(&b'\n') && !is_closed
 }
 
-/// Reads events one by one, so that one that is not closed does not swallow the others. An event
-/// begins where a line does, no further to the right than the first one. Those that cannot be read
-/// are left out with their lines, and are among the problems.
+/// Parses events one at a time, so that an unclosed one does not swallow the rest. An event starts
+/// on a new line, indented no further than the first. Invalid events are skipped and reported as
+/// problems.
 ///
-/// Takes time in proportion to the text, however many there are.
+/// Takes linear time, however many events are invalid.
 pub(super) fn read_apart(text: &[u8]) -> Option<Read> {
     let mut read = Read::default();
     let (mut rest, mut lines_before) = (text, 0);
@@ -139,7 +139,7 @@ pub(super) fn read_apart(text: &[u8]) -> Option<Read> {
     read.take_fields().map(Read::compare_times).ok()
 }
 
-/// Adds an event that begins at this position with this text.
+/// Adds an event, given its position and source text.
 fn add(read: &mut Read, position: Position, event: Event, raw: &[u8]) {
     if spans::is_untyped(&event) {
         note(&mut read.problems, spans::untyped(position, raw));
@@ -148,7 +148,8 @@ fn add(read: &mut Read, position: Position, event: Event, raw: &[u8]) {
     push(&mut read.history, event);
 }
 
-/// Where an event begins in a line, if one does; a bracket around all events may stand before it.
+/// Returns the column at which an event starts on this line, skipping any opening bracket of the
+/// event list.
 fn event_column(line: &[u8]) -> Option<usize> {
     let is_before = |b: &u8| b.is_ascii_whitespace() || b",[(".contains(b);
     let column = without_mark(line).iter().position(|b| !is_before(b))?;
@@ -157,10 +158,10 @@ fn event_column(line: &[u8]) -> Option<usize> {
     (rest.starts_with(b"{") || is_tag).then_some(column)
 }
 
-/// The events of a part of a text, each with its line and column there. The bracket that begins or
-/// ends all events may be among them.
+/// Parses the events in a fragment, with their positions in it. The fragment may include the
+/// brackets of the event list.
 fn events_of(text: &[u8]) -> Result<Vec<(Position, Event)>, Problem> {
-    // What is missing at the end is missing on the last line, not behind it.
+    // Trim the end, so that an unexpected end of input is reported on the last line.
     let text = text.trim_ascii_end();
     let mut reader = EdnReader::new(text);
     let mut lines = LineCount::of(text);
@@ -184,7 +185,7 @@ fn not_edn(text: &[u8], error: &ParseError) -> Problem {
     Problem::new(ProblemCode::E01, (error.line, error.column), raw, &error.message)
 }
 
-/// What an event looks like.
+/// A sample event for error messages.
 const EXAMPLE: &str = "{:type :invoke, :process 0, :f :write, :value 3}";
 
 fn not_an_event(text: &[u8], offset: usize, hint: &str) -> Problem {
@@ -193,7 +194,7 @@ fn not_an_event(text: &[u8], offset: usize, hint: &str) -> Problem {
     Problem::new(ProblemCode::E02, (error.line, error.column), &text[error.offset..], hint)
 }
 
-/// Writes a history as `history.edn`: one map a line.
+/// Formats a history as `history.edn`, with one map per line.
 #[must_use]
 pub fn write(history: &History) -> String {
     let mut out = String::new();
@@ -203,7 +204,7 @@ pub fn write(history: &History) -> String {
     out
 }
 
-/// Appends the line of an event: `{:index 0, :time 0, :type :invoke, :process 0, :f :read, :value
+/// Appends an event as one line: `{:index 0, :time 0, :type :invoke, :process 0, :f :read, :value
 /// nil}`.
 pub fn write_event(event: &Event, out: &mut String) {
     let mut before = "{:";

@@ -1,14 +1,14 @@
-//! The etcd logs of Jepsen that Porcupine is tested with: one event a line, one register, initially
-//! nil.
+//! The Jepsen etcd logs in Porcupine's tests: one event per line, on a single register that starts
+//! as nil.
 //!
 //! ```text
 //! INFO  jepsen.util - 0   :invoke :cas   [1 2]
 //! INFO  jepsen.util - 0   :info   :cas   :timed-out
 //! ```
 //!
-//! A time may stand before each. `:timed-out` becomes the error, and the argument of the invocation
-//! stays the value. A nil read means that nothing was written yet; a failed cas was compared and
-//! found something else.
+//! Each line may start with a timestamp. `:timed-out` becomes the error, and the value is copied
+//! from the invocation. A nil read means that nothing has been written yet, and a failed cas means
+//! that the comparison failed.
 
 use std::collections::BTreeMap;
 
@@ -18,18 +18,18 @@ use crate::jsonl::Read;
 use crate::problem::Problem;
 use crate::value::Value;
 
-/// Whether a text looks like this: one of its first lines is an event.
+/// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     jepsen_log::has_event(text, place_of_event)
 }
 
-/// What stands before the words of an event.
+/// The words that precede an event.
 const MARK: [&str; 3] = ["INFO", "jepsen.util", "-"];
-/// Words of a time before that, at most.
+/// Maximum number of words in a leading timestamp.
 const TIME_WORDS_MAX: usize = 3;
 
-/// Where the event of a line begins, if there is one.
+/// Returns the offset of the event in a line, if it has one.
 fn place_of_event(line: &str) -> Option<usize> {
     let mut words = line.split_ascii_whitespace().enumerate().skip_while(|(at, word)| {
         *at < TIME_WORDS_MAX && word.starts_with(|c: char| c.is_ascii_digit())
@@ -38,10 +38,10 @@ fn place_of_event(line: &str) -> Option<usize> {
     is_marked.then(|| jepsen_log::place_of_event(line)).flatten()
 }
 
-/// Reads a log. Lines that do not begin like an event are skipped and counted.
+/// Parses a log. Lines that do not start like an event are skipped and counted.
 ///
 /// # Errors
-/// A line that begins like an event and is none (E01, E02).
+/// Fails on a line that starts like an event but is invalid (E01, E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let mut read = jepsen_log::read_lines(text, place_of_event)?;
     // The argument of the last invocation of each process.

@@ -1,6 +1,6 @@
-//! Events as one JSON array, with the keys of our own form: what tools write that keep Elle's
-//! histories in JSON. The same without the brackets is read, too: objects that are spread over
-//! several lines, as `jq` prints them.
+//! A JSON array of events with the same keys as `history.jsonl`, as written by tools that store
+//! Elle's histories as JSON. A plain sequence of multi-line objects, as `jq` prints them, is also
+//! accepted.
 //!
 //! ```json
 //! [{"index":0,"type":"invoke","process":0,"value":[["append",253,1]]},
@@ -13,10 +13,10 @@ use crate::jsonl::{Objects, Read, is_object};
 use crate::lines::{LineCount, behind_comments, without_mark};
 use crate::problem::{ParseError, Problem, ProblemCode};
 
-/// Whether a text looks like this.
+/// Returns whether `text` appears to be in this format.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
-    // JSON has no comments, which is said where one is found.
+    // Skip comments here, so that the parser can report them as errors.
     let text = behind_comments(text);
     let Some(rest) = text.strip_prefix(b"[") else {
         return text.starts_with(b"{") && is_object(text) && !dbcop::looks_like(text);
@@ -25,10 +25,10 @@ pub fn looks_like(text: &[u8]) -> bool {
     rest.trim_ascii_start().starts_with(b"\"")
 }
 
-/// Reads a whole text.
+/// Parses a history.
 ///
 /// # Errors
-/// The place where it is not JSON (E01), or an element that is not an event (E02).
+/// Fails on invalid JSON (E01), or on an element that is not an event (E02).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let is_array = without_mark(text).trim_ascii_start().starts_with(b"[");
     let parts = if is_array {
@@ -47,8 +47,8 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     read.take_fields().map(Read::compare_times)
 }
 
-/// Reads an array whose events are on lines of their own: but for brackets and commas these are
-/// JSON lines. Those that cannot be read are among the problems.
+/// Parses an array with one event per line as JSON lines, ignoring the brackets and commas. Invalid
+/// lines are reported as problems.
 pub(super) fn read_apart(text: &[u8]) -> Option<Read> {
     let mut lines = without_mark(text).to_vec();
     let first = lines.iter_mut().find(|b| !b.is_ascii_whitespace());

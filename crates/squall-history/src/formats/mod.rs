@@ -1,8 +1,8 @@
-//! The forms in which histories are kept, ours and those of other tools.
+//! The history file formats of squall and of other tools.
 //!
-//! A form is one file and one line in [`FORMATS`]. It can tell whether a text looks like it, and
-//! reads one. Whatever the form, the events and values are the same in the end, so that a checker
-//! need not know where a history came from; what a form leaves open is in its [`Facts`].
+//! Each format is one module and one entry in [`FORMATS`], with a detector and a parser. All
+//! formats produce the same events and values, so checkers need not know where a history came from.
+//! A format's implicit conventions are in its [`Facts`].
 
 pub mod awdit;
 pub mod dbcop;
@@ -19,44 +19,44 @@ use crate::jsonl::{self, Read};
 use crate::problem::Problem;
 use crate::text;
 
-/// A form of history files.
+/// A history file format.
 #[derive(Debug)]
 pub struct Format {
-    /// Its name on the command line.
+    /// The format's name on the command line.
     pub name: &'static str,
-    /// What a file of it is, in words: `Porcupine's etcd log`.
+    /// A human-readable description, such as `Porcupine's etcd log`.
     pub title: &'static str,
-    /// Whether a text looks like it. The text is not empty.
+    /// Returns whether a non-empty input appears to be in this format.
     pub looks_like: fn(&[u8]) -> bool,
-    /// Reads a whole text.
+    /// Parses a history.
     pub read: fn(&[u8]) -> Result<Read, Problem>,
-    /// What its texts leave open.
+    /// The format's implicit conventions.
     pub facts: Facts,
-    /// How it is read without what is wrong in it.
+    /// The strategy for skipping invalid lines.
     bad_lines: BadLines,
 }
 
-/// How the lines that cannot be read are told from the others.
+/// A strategy for isolating the invalid lines of a file.
 #[derive(Clone, Copy, Debug)]
 enum BadLines {
-    /// Each line is right or wrong by itself.
+    /// Each line can be validated independently.
     Alone,
-    /// Events may be spread over lines. This function reads them one by one, and has the bad ones
-    /// among the problems; `None`: they are not on lines of their own.
+    /// Events may span lines. The function parses them one at a time and reports invalid ones as
+    /// problems. It returns `None` if events do not start on their own lines.
     Apart(fn(&[u8]) -> Option<Read>),
-    /// A line that is wrong may be told only at the end of the text.
+    /// An invalid line may be detected only at the end of the input.
     Together,
 }
 
-/// Bad lines of one file that are left out.
+/// Maximum number of invalid lines skipped in one file.
 const BAD_LINES_MAX: usize = 1_000;
 
 impl Format {
-    /// Reads a text as if the lines that cannot be read were not there. They are among the problems
-    /// of what was read, and no history without them can be said to have held.
+    /// Parses a history, skipping invalid lines. They are reported as problems, which prevent a
+    /// verdict of *held*.
     ///
     /// # Errors
-    /// There are more than a thousand of them, or it is not lines that are wrong.
+    /// Fails if more than 1,000 lines are invalid, or if skipping lines does not resolve the error.
     pub fn read_without_bad_lines(&self, text: &[u8]) -> Result<Read, Problem> {
         if let BadLines::Apart(read) = self.bad_lines
             && let Some(mut read) = read(text)
@@ -70,7 +70,7 @@ impl Format {
         let is_by_line = matches!(self.bad_lines, BadLines::Alone);
         let mut text = text.to_vec();
         let mut bad = Vec::new();
-        // Before this place, behind so many lines, nothing is wrong any more.
+        // The offset and line count of the prefix that is known to be valid.
         let (mut start, mut lines_before) = (0, 0);
         loop {
             match (self.read)(&text[start..]) {
@@ -98,14 +98,14 @@ impl Format {
     }
 }
 
-/// A line that is left out.
+/// A line that was blanked out.
 struct Emptied {
-    /// Where it begins.
+    /// The offset of the line.
     place: usize,
     may_be_event: bool,
 }
 
-/// Empties a line, from 1; `None` if there was nothing in it.
+/// Overwrites a line (1-based) with spaces. Returns `None` if it was already blank.
 fn blank(text: &mut [u8], line: usize) -> Option<Emptied> {
     let before = text.split_inclusive(|&b| b == b'\n').take(line - 1);
     let place = before.map(<[u8]>::len).sum();
@@ -116,39 +116,39 @@ fn blank(text: &mut [u8], line: usize) -> Option<Emptied> {
     (!is_blank).then_some(Emptied { place, may_be_event })
 }
 
-/// Whether a line that cannot be read may have been an event, which some other would miss. An event
-/// has a number in it, such as a process or a time; or else several fields, each with a colon.
+/// Returns whether an invalid line may have been an event that others depend on. An event contains
+/// a number, such as a process or a time, or else several colons.
 fn may_be_event(line: &[u8]) -> bool {
     let colons = line.iter().filter(|&&b| b == b':');
     line.iter().any(u8::is_ascii_digit) || colons.count() > 1
 }
 
-/// What a form says about every history in it.
+/// The conventions that apply to every history in a format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Facts {
-    /// Whether a read of nil says that nothing was written yet. Otherwise its result is unknown.
+    /// Whether a nil read means that nothing has been written yet. Otherwise its result is unknown.
     pub is_nil_initial: bool,
-    /// Whether a failed compare-and-set was compared and found another value.
+    /// Whether a failed compare-and-set is known to have found a different value.
     pub is_failed_cas_observed: bool,
-    /// Whether the order of the events is that of real time. Otherwise only the order within each
-    /// process means something.
+    /// Whether the events are in real-time order. Otherwise only the order within each process is
+    /// meaningful.
     pub has_real_time: bool,
 }
 
 impl Facts {
-    /// Those of Jepsen's histories.
+    /// The conventions of Jepsen's histories.
     const JEPSEN: Self =
         Self { is_nil_initial: false, is_failed_cas_observed: false, has_real_time: true };
-    /// Those of forms that know sessions only.
+    /// The conventions of formats that record only session order.
     const SESSIONS: Self =
         Self { is_nil_initial: true, is_failed_cas_observed: false, has_real_time: false };
 }
 
-/// Every form there is; where a text looks like several, the first one is meant.
+/// All supported formats. If an input matches several, the first one wins.
 pub static FORMATS: &[Format] = &[
     Format {
         name: "jsonl",
-        title: "squall's own history, JSON lines",
+        title: "squall's own history format (JSON lines)",
         looks_like: jsonl::looks_like,
         read: jsonl::read,
         facts: Facts::JEPSEN,
@@ -172,7 +172,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "porcupine-kv",
-        title: "Porcupine's log of a key-value store",
+        title: "Porcupine's key-value log",
         looks_like: porcupine_kv::looks_like,
         read: edn::read,
         facts: Facts { is_nil_initial: true, ..Facts::JEPSEN },
@@ -180,7 +180,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "edn",
-        title: "a history in EDN, as of Jepsen, Knossos or Elle",
+        title: "an EDN history, as used by Jepsen, Knossos or Elle",
         looks_like: edn::looks_like,
         read: edn::read,
         facts: Facts::JEPSEN,
@@ -188,7 +188,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "etcd-log",
-        title: "Porcupine's log of an etcd register",
+        title: "Porcupine's etcd register log",
         looks_like: etcd_log::looks_like,
         read: etcd_log::read,
         facts: Facts { is_nil_initial: true, is_failed_cas_observed: true, ..Facts::JEPSEN },
@@ -196,7 +196,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "jepsen-log",
-        title: "a log of Jepsen or Maelstrom",
+        title: "a Jepsen or Maelstrom log",
         looks_like: jepsen_log::looks_like,
         read: jepsen_log::read,
         facts: Facts::JEPSEN,
@@ -204,7 +204,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "plume",
-        title: "Plume's text of transactions",
+        title: "Plume's transaction format",
         looks_like: plume::looks_like,
         read: plume::read,
         facts: Facts::SESSIONS,
@@ -212,7 +212,7 @@ pub static FORMATS: &[Format] = &[
     },
     Format {
         name: "awdit",
-        title: "AWDIT's test form of transactions",
+        title: "AWDIT's transaction test format",
         looks_like: awdit::looks_like,
         read: awdit::read,
         facts: Facts::SESSIONS,
@@ -228,18 +228,17 @@ pub static FORMATS: &[Format] = &[
     },
 ];
 
-/// The form that a text has, if it looks like one.
+/// Detects the format of `text`.
 #[must_use]
 pub fn detect(text: &[u8]) -> Option<&'static Format> {
     let is_empty = text.trim_ascii().is_empty();
     FORMATS.iter().find(|format| !is_empty && (format.looks_like)(text))
 }
 
-/// The form that a text has behind lines that are of none: that of the first line from which on
-/// events can be read.
+/// Detects the format of `text`, skipping leading lines until events can be parsed.
 #[must_use]
 pub fn detect_behind_bad_lines(text: &[u8]) -> Option<&'static Format> {
-    /// The first lines that may be bad, and those that are read to see whether they are.
+    /// Maximum number of lines to skip, and the number parsed to confirm a format.
     const LINES_MAX: usize = 100;
     let mut seen = None;
     let mut rest = text;
@@ -261,12 +260,12 @@ pub fn detect_behind_bad_lines(text: &[u8]) -> Option<&'static Format> {
     seen
 }
 
-/// Bytes of the first lines of a text.
+/// Returns the size in bytes of the first `count` lines.
 fn size_of_lines(text: &[u8], count: usize) -> usize {
     text.split_inclusive(|&b| b == b'\n').take(count).map(<[u8]>::len).sum()
 }
 
-/// The form of this name.
+/// Looks up a format by name.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Format> {
     FORMATS.iter().find(|format| format.name == name)

@@ -1,5 +1,5 @@
-//! The text of Plume, which PolySI and AWDIT read too: one read or write a line, of a key, a value,
-//! a session and a transaction. All are unsigned integers.
+//! Plume's text format, which PolySI and AWDIT also read. Each line is a read or write with a key,
+//! a value, a session and a transaction, all unsigned integers.
 //!
 //! ```text
 //! w(1,7,0,0)      key 1, value 7, session 0, transaction 0
@@ -7,9 +7,8 @@
 //! w(2,7,0,-1)     an aborted write of session 0
 //! ```
 //!
-//! 0 is the value that every key has at first; it becomes nil. What a session did in transaction -1
-//! did not happen. There is no real time: transactions
-//! of a session follow each other in the order in which they turn up.
+//! The initial value of every key is 0, which is read as nil. Operations in transaction -1 were
+//! aborted. There is no real-time order; a session's transactions are ordered by first appearance.
 
 use std::borrow::Cow;
 
@@ -19,10 +18,10 @@ use crate::lines::{RawLine, behind_comments, is_comment, raw_lines, trimmed};
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
-/// Stands in the place of the transaction where that was aborted.
+/// The transaction number of aborted operations.
 const ABORTED: i64 = -1;
 
-/// Whether a text looks like this.
+/// Returns whether `text` appears to be in this format.
 #[must_use]
 pub fn looks_like(text: &[u8]) -> bool {
     let line = behind_comments(text);
@@ -30,10 +29,10 @@ pub fn looks_like(text: &[u8]) -> bool {
     is_op && line.get(2).is_some_and(|b| b.is_ascii_digit())
 }
 
-/// Reads a whole text. A last line that is cut off is left out (E09).
+/// Parses a history. A truncated last line is skipped (E09).
 ///
 /// # Errors
-/// The first line that is no read or write of four integers (E01).
+/// Fails on the first line that is not a read or write with four integers (E01).
 pub fn read(text: &[u8]) -> Result<Read, Problem> {
     let mut sessions = Sessions::default();
     for RawLine { number, text: line, may_be_cut } in raw_lines(text) {
@@ -63,7 +62,7 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     Ok(sessions.into_read())
 }
 
-/// `r(1,7,1,3)`; else the column and what is wrong there.
+/// Parses a line such as `r(1,7,1,3)`. An error holds the column and a hint.
 fn op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)> {
     let is_read = match line.first() {
         Some(b'r') => true,
@@ -85,6 +84,6 @@ fn op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)> {
     }
     match parts.next() {
         None => Ok((is_read, numbers)),
-        Some(_) => Err((column, "expected four integers, and here are more".into())),
+        Some(_) => Err((column, "expected four integers, found more".into())),
     }
 }

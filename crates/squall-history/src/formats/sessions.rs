@@ -1,4 +1,4 @@
-//! Histories of sessions: transactions in the order of each session, without real time.
+//! Builds histories whose transactions are ordered only within each session, not in real time.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use crate::lines::Position;
 use crate::problem::Problem;
 use crate::value::Value;
 
-/// A transaction of a session, as it is read.
+/// A transaction that is being parsed.
 #[derive(Default)]
 pub(super) struct Transaction {
     /// Its reads and writes: `["r", key, value]`, `["w", key, value]`.
     pub(super) ops: Vec<Value>,
     pub(super) is_aborted: bool,
-    /// Where the first of them is.
+    /// The position of the first operation.
     position: Position,
 }
 
@@ -28,7 +28,7 @@ impl Transaction {
     }
 }
 
-/// Transactions as they turn up, each with the session it is of.
+/// The transactions in order of first appearance, each with its session.
 #[derive(Default)]
 pub(super) struct Sessions {
     list: Vec<(i64, Transaction)>,
@@ -38,8 +38,7 @@ pub(super) struct Sessions {
 }
 
 impl Sessions {
-    /// The transaction with this number in this session; if there is none, a new one that begins
-    /// here.
+    /// Returns the given transaction of a session, creating it at `position` if it is new.
     pub(super) fn transaction(
         &mut self,
         session: i64,
@@ -54,18 +53,19 @@ impl Sessions {
         &mut list[place].1
     }
 
-    /// Leaves out the last line. Other sessions may have read what it wrote, as the order of the
-    /// lines is not that of time.
+    /// Reports a truncated last line. Other sessions may have read its write, since the lines are
+    /// not in time order.
     pub(super) fn cut_off(&mut self, position: Position, line: &[u8]) {
         self.problems.push(Problem { hides_operations: true, ..Problem::cut_off(position, line) });
     }
 
-    /// Says that the last line counts as it stands.
+    /// Reports that the last line has no newline and was used as is.
     pub(super) fn without_newline(&mut self, position: Position, line: &[u8]) {
         self.problems.push(Problem::without_newline(position, line));
     }
 
-    /// One after the other, in the order in which they turned up. That order is no order of time.
+    /// Converts the transactions to a history in order of first appearance, which does not imply a
+    /// real-time order.
     pub(super) fn into_read(self) -> Read {
         let (problems, lines_skipped) = (self.problems, self.comments_count);
         let mut read = Read { problems, lines_skipped, ..Read::default() };
@@ -83,7 +83,7 @@ impl Sessions {
     }
 }
 
-/// What was asked: a read without its result.
+/// Returns an operation as it was invoked, without a read's result.
 fn asked(op: &Value) -> Value {
     match op.as_list() {
         Some([f, key, _]) if f.as_text() == Some("r") => {
