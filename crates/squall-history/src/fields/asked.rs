@@ -5,7 +5,9 @@
 //! | `read 1`, `dequeue 1` | nothing |
 //! | `acquire true`, `acquire 7` of the lock in a field `key` | nothing, or the lock |
 //! | `contains [1,true]` | `1` |
-//! | `[["r","x",1]]`, `[["send","k",[0,7]]]`, `[["poll",{"k":[[0,7]]}]]` | `[["r","x",null]]`, `[["send","k",7]]`, `[["poll"]]` |
+//! | `[["r","x",1]]` | `[["r","x",null]]` |
+//! | `[["send","k",[0,7]]]` | `[["send","k",7]]` |
+//! | `[["poll",{"k":[[0,7]]}]]` | `[["poll"]]` |
 
 use std::collections::BTreeMap;
 
