@@ -26,7 +26,7 @@ const TOGETHER: [usize; 3] = [1, 16, 256];
 /// A group member in either implementation. The first member is the leader.
 trait Member {
     /// The type of a message between members.
-    type Letter;
+    type Packet;
 
     fn new(me: usize) -> Self;
     /// Starts an election.
@@ -34,17 +34,17 @@ trait Member {
     /// Sends a heartbeat, which carries the commit index.
     fn beat(&mut self);
     fn propose(&mut self, count: usize);
-    fn hear(&mut self, from: usize, letter: &Self::Letter);
+    fn receive(&mut self, from: usize, letter: &Self::Packet);
     /// Ends the turn: persists all writes and collects the outgoing messages.
-    fn finish(&mut self, out: &mut Vec<(usize, Self::Letter)>);
+    fn finish(&mut self, out: &mut Vec<(usize, Self::Packet)>);
     /// Returns the number of commands applied.
     fn applied(&self) -> usize;
 }
 
 struct Group<M: Member> {
     members: [M; MEMBERS],
-    inboxes: [VecDeque<(usize, M::Letter)>; MEMBERS],
-    out: Vec<(usize, M::Letter)>,
+    inboxes: [VecDeque<(usize, M::Packet)>; MEMBERS],
+    out: Vec<(usize, M::Packet)>,
 }
 
 impl<M: Member> Group<M> {
@@ -64,7 +64,7 @@ impl<M: Member> Group<M> {
             is_first = false;
             for me in 0..MEMBERS {
                 while let Some((from, letter)) = self.inboxes[me].pop_front() {
-                    self.members[me].hear(from, &letter);
+                    self.members[me].receive(from, &letter);
                 }
                 self.members[me].finish(&mut self.out);
                 for (to, letter) in self.out.drain(..) {
@@ -97,7 +97,7 @@ fn cost<M: Member>(together: usize) -> f64 {
 pub(crate) fn run() -> ExitCode {
     let mut all = Vec::new();
     for together in TOGETHER {
-        let pair = |_| (cost::<ours::Seat>(together), cost::<theirs::Seat>(together));
+        let pair = |_| (cost::<ours::Replica>(together), cost::<theirs::Replica>(together));
         let mut pairs: Vec<_> = (0..PAIRS).map(pair).collect();
         pairs.sort_by(|a, b| (a.0 / a.1).total_cmp(&(b.0 / b.1)));
         let (ours, theirs) = pairs[PAIRS / 2];

@@ -11,11 +11,11 @@ pub(crate) struct Tally {
     /// The number of comparisons in which both checkers found a violation.
     broken: u64,
     /// The count, an example and any known reason for each kind of disagreement.
-    apart: BTreeMap<String, Apart>,
+    apart: BTreeMap<String, Disagreement>,
 }
 
 #[derive(Debug)]
-struct Apart {
+struct Disagreement {
     count: u64,
     example: String,
     reason: Option<&'static str>,
@@ -31,7 +31,7 @@ impl Tally {
     /// Records a disagreement with its kind, an example and the reason, if known.
     pub(crate) fn differ(&mut self, kind: String, example: String, reason: Option<&'static str>) {
         self.judgements += 1;
-        let apart = self.apart.entry(kind).or_insert(Apart { count: 0, example, reason });
+        let apart = self.apart.entry(kind).or_insert(Disagreement { count: 0, example, reason });
         apart.count += 1;
     }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::measure::{Program, Ran, Scratch, number_at, squall};
+use crate::measure::{Program, Finished, Scratch, number_at, squall};
 use crate::{Error, root, tell};
 
 /// A challenge's published command, without `--bin`, and its target.
@@ -83,7 +83,7 @@ impl Challenge {
 
     /// Runs the challenge once. In real time, this takes the time limit plus ten seconds of
     /// recovery.
-    fn run(&self, squall: &Path, is_real: bool) -> Result<(Ran, Value), Error> {
+    fn run(&self, squall: &Path, is_real: bool) -> Result<(Finished, Value), Error> {
         let (line, scratch) = (self.line(), Scratch::new("challenge")?);
         // Total availability requires a node that responds without contacting any other.
         let node = match line.split_whitespace().nth(1).unwrap_or_default() {
@@ -110,7 +110,7 @@ impl Challenge {
 }
 
 /// Formats a result as a table cell.
-fn cell((ran, verdict): &(Ran, Value)) -> String {
+fn cell((ran, verdict): &(Finished, Value)) -> String {
     let word = verdict["verdict"].as_str().unwrap_or("no verdict");
     let figure = |pointer: &str| number_at(verdict, &format!("/results{pointer}")).ok();
     let mut parts = vec![word.to_owned()];

@@ -60,6 +60,6 @@ fn build(scratch: &Scratch) -> Result<PathBuf, Error> {
     }
     let target = to.join("target");
     let cargo = Program::new("cargo").args(["build", "--quiet", "--release"]).in_folder(&to);
-    cargo.env("CARGO_TARGET_DIR", &target).run_well()?;
+    cargo.env("CARGO_TARGET_DIR", &target).run_checked()?;
     Ok(target.join("release/control"))
 }

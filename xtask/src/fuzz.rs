@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-use crate::measure::{Program, Ran, Scratch};
+use crate::measure::{Program, Finished, Scratch};
 use crate::{Error, root, say, tell};
 
 /// Compiler flags that instrument branches and comparisons to guide the fuzzer.
@@ -105,7 +105,7 @@ fn run_target(folder: &Path, host: &str, target: &str, budget: Budget) -> Result
 }
 
 /// Summarizes a target's result from libFuzzer's output.
-fn ending(ran: &Ran) -> String {
+fn ending(ran: &Finished) -> String {
     let after = |words| ran.stderr.lines().find_map(|line| Some(line.split_once(words)?.1));
     if ran.code == Some(0) {
         return after("Done ").unwrap_or("done").to_owned();

@@ -25,7 +25,7 @@ pub fn soak(seeds: u64) -> Result<bool, Error> {
     #[allow(clippy::cast_precision_loss, reason = "seed counts are small enough to be exact")]
     let pace = seeds as f64 / minutes / cores as f64;
     tell(&format!("{seeds} seeds in {minutes:.1} min on {cores} cores: {pace:.0}/min/core"));
-    let ran_alone = Program::new(example("squall-workbench", "pace")?).run_well()?;
+    let ran_alone = Program::new(example("squall-workbench", "pace")?).run_checked()?;
     let said = ran_alone.json_lines()?.pop().unwrap_or_default();
     let (with, without) = (&said["with"], &said["without"]);
     tell(&format!("single core: {with}/min, or {without}/min without cross-checking the members"));

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
-use xtask::scorecard::{self, Effort, Order};
+use xtask::scorecard::{self, Effort, Options};
 use xtask::{Error, cases, challenges, checks, control, fuzz, long, mutants, tell};
 
 /// Development tasks for the squall workspace.
@@ -209,13 +209,13 @@ fn run(verb: Verb) -> Result<bool, Error> {
                 _ => Part::Mistakes,
             });
             let squall = bin.and_then(|bin| std::path::absolute(bin).ok());
-            let order = lessons::Order { lesson, part, is_quick: quick, squall, is_piece: piece };
+            let order = lessons::Options { lesson, part, is_quick: quick, squall, is_piece: piece };
             lessons::run(&order)
         }
         Verb::Challenges { real, out } => challenges::run(real, out.as_deref()),
         Verb::Scorecard { topic, quick, out } => {
             let effort = if quick { Effort::Quick } else { Effort::Full };
-            scorecard::run(scorecard::ROWS, &Order { topic, effort, out })
+            scorecard::run(scorecard::ROWS, &Options { topic, effort, out })
         }
     }
 }

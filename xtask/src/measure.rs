@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::{Error, root};
 
 /// The interval at which a program's memory usage is sampled.
-const MEMORY_LOOK_EVERY: Duration = Duration::from_millis(2);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A builder for a child process with an empty standard input.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub struct Program {
 
 /// The output and resource usage of a finished program.
 #[derive(Clone, Debug)]
-pub struct Ran {
+pub struct Finished {
     /// The wall-clock time from start to exit.
     pub wall: Duration,
     /// The peak resident memory, excluding child processes. `None` if `/proc` is unavailable or the
@@ -89,14 +89,14 @@ impl Program {
     ///
     /// # Errors
     /// Fails if the program cannot be started.
-    pub fn run(mut self) -> Result<Ran, Error> {
+    pub fn run(mut self) -> Result<Finished, Error> {
         self.command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let failed = |error| Error::Io(self.name.clone(), error);
         let started = Instant::now();
         let child = self.command.spawn().map_err(failed)?;
         let (id, ended) = (child.id(), AtomicBool::new(false));
         let (output, wall, [resident_bytes_max, threads_max]) = thread::scope(|scope| {
-            let looking = scope.spawn(|| looked_until(id, &ended));
+            let looking = scope.spawn(|| sample_until(id, &ended));
             let output = child.wait_with_output();
             let wall = started.elapsed();
             ended.store(true, Ordering::Relaxed);
@@ -106,14 +106,14 @@ impl Program {
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
         let (stdout, stderr) = (text(stdout), text(stderr));
         let code = status.code();
-        Ok(Ran { wall, resident_bytes_max, threads_max, code, stdout, stderr })
+        Ok(Finished { wall, resident_bytes_max, threads_max, code, stdout, stderr })
     }
 
     /// Runs the program to completion and requires it to succeed.
     ///
     /// # Errors
     /// Fails if the program cannot be started or does not exit with 0.
-    pub fn run_well(self) -> Result<Ran, Error> {
+    pub fn run_checked(self) -> Result<Finished, Error> {
         let name = self.name.clone();
         let ran = self.run()?;
         if ran.code == Some(0) {
@@ -126,7 +126,7 @@ impl Program {
     }
 }
 
-impl Ran {
+impl Finished {
     /// Parses standard output as JSON lines, the format of `squall --json`.
     ///
     /// # Errors
@@ -190,7 +190,7 @@ impl Median {
 /// # Errors
 /// Fails if any run fails.
 pub fn median_wall(times: usize, program: impl Fn() -> Program) -> Result<Median, Error> {
-    let walls = (0..times).map(|_| Ok(program().run_well()?.wall.as_secs_f64()));
+    let walls = (0..times).map(|_| Ok(program().run_checked()?.wall.as_secs_f64()));
     Median::of(walls.collect::<Result<_, Error>>()?)
 }
 
@@ -231,7 +231,7 @@ pub fn example(package: &str, name: &str) -> Result<PathBuf, Error> {
 /// Runs `cargo build` and returns the path of the resulting executable.
 fn build(what: &[&str]) -> Result<PathBuf, Error> {
     let build = Program::new("cargo").args(["build", "--message-format=json", "--locked"]);
-    let built = build.args(what).run_well()?;
+    let built = build.args(what).run_checked()?;
     let artifacts = built.json_lines()?;
     let mut binaries = artifacts.iter().filter_map(|line| line.get("executable")?.as_str());
     let binary = binaries.next_back().map(PathBuf::from);
@@ -250,7 +250,7 @@ pub fn instructions(program: &Path, arguments: &[&str]) -> Result<Option<u64>, E
     let scratch = Scratch::new("callgrind")?;
     let options = ["--tool=callgrind", "--callgrind-out-file=/dev/null"];
     let counted = Program::new("valgrind").args(options).args([program]).args(arguments);
-    let counted = counted.in_folder(scratch.path()).run_well()?;
+    let counted = counted.in_folder(scratch.path()).run_checked()?;
     match collected(&counted.stderr) {
         Some(count) => Ok(Some(count)),
         None => Err(Error::Answer("callgrind did not print an instruction count".into())),
@@ -305,7 +305,7 @@ impl Drop for Scratch {
 
 /// Samples a process until it exits, and returns its peak memory in bytes and its peak thread
 /// count.
-fn looked_until(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
+fn sample_until(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
     let path = format!("/proc/{process}/status");
     let (mut memory, mut threads) = (None, None);
     while !ended.load(Ordering::Relaxed) {
@@ -313,7 +313,7 @@ fn looked_until(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
             memory = memory.max(number_of(&status, "VmHWM:").map(|kilobytes| kilobytes * 1024));
             threads = threads.max(number_of(&status, "Threads:"));
         }
-        thread::sleep(MEMORY_LOOK_EVERY);
+        thread::sleep(SAMPLE_INTERVAL);
     }
     [memory, threads]
 }

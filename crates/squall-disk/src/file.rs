@@ -22,9 +22,9 @@ const BLOCK_BYTES: u64 = 4 << 10;
 pub(crate) const SPARE: &str = "SPARE";
 const SPARE_BYTES: u64 = 4 << 20;
 /// The share of the spare space that goes to the file whose write released it.
-const UNDER_WAY_BYTES: u64 = 1 << 20;
+const IN_FLIGHT_BYTES: u64 = 1 << 20;
 /// The file written by [`Device::leave`]: `crc32c u32 · length u32 · text`.
-const REMARK: &str = "DURABLE";
+const HINT_FILE: &str = "DURABLE";
 /// The temporary suffix of a file while its directory entry is being rewritten.
 const RENEWED: &str = ".renewed";
 /// Maximum size of a write that may use the spare space.
@@ -191,7 +191,7 @@ impl FileDevice {
             self.has_spare = false;
             // Writes already in flight also need space, until the other members learn that the disk
             // is nearly full.
-            outcome = to(UNDER_WAY_BYTES);
+            outcome = to(IN_FLIGHT_BYTES);
             if outcome.as_ref().is_err_and(is_full) {
                 outcome = to(BLOCK_BYTES);
             }
@@ -294,7 +294,7 @@ impl Device for FileDevice {
                 let entry = entry?;
                 if let (true, Ok(name)) =
                     (entry.file_type()?.is_file(), entry.file_name().into_string())
-                    && ![crate::lock::NAME, SPARE, REMARK, journal::NAME].contains(&&*name)
+                    && ![crate::lock::NAME, SPARE, HINT_FILE, journal::NAME].contains(&&*name)
                     && !removed.contains(&name)
                 {
                     names.push(name);
@@ -433,7 +433,7 @@ impl Device for FileDevice {
         if self.remark.is_none() {
             let mut options = OpenOptions::new();
             let options = options.write(true).create(true).truncate(false);
-            self.remark = options.open(self.directory.join(REMARK)).ok();
+            self.remark = options.open(self.directory.join(HINT_FILE)).ok();
         }
         let text = remark();
         let length = u32::try_from(text.len()).unwrap_or(0);
@@ -444,7 +444,7 @@ impl Device for FileDevice {
     }
 
     fn left(&mut self) -> Option<String> {
-        let bytes = fs::read(self.directory.join(REMARK)).ok()?;
+        let bytes = fs::read(self.directory.join(HINT_FILE)).ok()?;
         let (crc, said) = bytes.split_first_chunk()?;
         let (length, text) = said.split_first_chunk()?;
         let length = u32::from_le_bytes(*length) as usize;

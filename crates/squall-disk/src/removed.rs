@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 /// Maximum number of files removed per sync, since the next sync waits for them.
-const AT_ONCE: usize = 2;
+const REMOVALS_PER_SYNC: usize = 2;
 
 /// A file that is deleted on drop. If the process is killed first, the next incarnation deletes it.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl Removals {
 
     /// Takes the files to remove with the next sync.
     pub(crate) fn next(&mut self) -> Vec<Arc<Removed>> {
-        self.waiting.drain(..self.waiting.len().min(AT_ONCE)).collect()
+        self.waiting.drain(..self.waiting.len().min(REMOVALS_PER_SYNC)).collect()
     }
 
     /// Immediately removes the files that no sync has taken yet.

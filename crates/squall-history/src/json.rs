@@ -18,7 +18,7 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::lines::without_mark;
-use crate::odd::odd_json;
+use crate::lookalikes::common_json_mistake;
 use crate::problem::ParseError;
 use crate::value::Value;
 
@@ -569,7 +569,7 @@ fn located(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
     let message = if rest.starts_with(['}', ']']) && before.trim_ascii_end().ends_with(',') {
         Cow::Borrowed(TRAILING_COMMA)
     } else {
-        odd_json(rest).map_or_else(|| message(error), Cow::Borrowed)
+        common_json_mistake(rest).map_or_else(|| message(error), Cow::Borrowed)
     };
     ParseError::at(whole.as_bytes(), at, message)
 }

@@ -36,7 +36,7 @@ mod clocks;
 
 mod fields;
 
-mod odd;
+mod lookalikes;
 
 mod printed;
 

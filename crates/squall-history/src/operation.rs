@@ -234,12 +234,12 @@ struct Pairing<'h> {
 impl<'h> Pairing<'h> {
     fn begin(&mut self, client: &mut Client, place: usize, event: &Event) {
         let list = &mut self.paired.list;
-        let before = std::mem::replace(&mut client.doing, Doing::Open(list.len()));
+        let before = std::mem::replace(&mut client.doing, Activity::Open(list.len()));
         let invocation = packed(place);
         list.push(Packed { invocation, completion: NONE, start: invocation, end: NONE });
         match before {
-            Doing::Idle => {}
-            Doing::Open(at) => {
+            Activity::Idle => {}
+            Activity::Open(at) => {
                 client.left_open.push(at);
                 client.may_overlap = true;
                 let hint = if event.process == Process::Missing {
@@ -250,7 +250,7 @@ impl<'h> Pairing<'h> {
                 };
                 self.paired.problem(ProblemCode::E04, (place, event), hint);
             }
-            Doing::Retired => {
+            Activity::Retired => {
                 client.may_overlap = true;
                 let hint = "the process continued after `info`";
                 self.paired.problem(ProblemCode::E07, (place, event), hint);
@@ -265,12 +265,12 @@ impl<'h> Pairing<'h> {
                 let operation = &mut self.paired.list[at];
                 operation.completion = packed(place);
                 operation.end = if is_over { operation.completion } else { NONE };
-                client.doing = if is_over { Doing::Idle } else { Doing::Retired };
+                client.doing = if is_over { Activity::Idle } else { Activity::Retired };
             }
             Ended::Stray => self.stray(client, place, event),
             Ended::Unclear => {}
         }
-        if is_over && client.doing == Doing::Idle {
+        if is_over && client.doing == Activity::Idle {
             client.idle_since = place + 1;
         }
     }
@@ -278,8 +278,8 @@ impl<'h> Pairing<'h> {
     /// Determines which of a process's operations a completion ends.
     fn ended(&mut self, client: &mut Client, event: &Event) -> Ended {
         let open = match client.doing {
-            Doing::Open(at) => Some(at),
-            Doing::Idle | Doing::Retired => None,
+            Activity::Open(at) => Some(at),
+            Activity::Idle | Activity::Retired => None,
         };
         if client.left_open.is_empty() {
             return match open {
@@ -299,7 +299,7 @@ impl<'h> Pairing<'h> {
             (None, Some(_), Some(_)) => {}
             (Some(own), Some(_), _) => {
                 client.left_open.push(own);
-                client.doing = Doing::Idle;
+                client.doing = Activity::Idle;
             }
         }
         Ended::Unclear
@@ -331,8 +331,8 @@ impl<'h> Pairing<'h> {
         let end = if event.kind == Kind::Ok { completion } else { NONE };
         self.strays.push(self.paired.list.len());
         self.paired.list.push(Packed { invocation, completion, start, end });
-        if event.kind == Kind::Info && client.doing == Doing::Idle {
-            client.doing = Doing::Retired;
+        if event.kind == Kind::Info && client.doing == Activity::Idle {
+            client.doing = Activity::Retired;
         }
     }
 
@@ -401,7 +401,7 @@ impl History {
 /// The state of a process during pairing.
 #[derive(Clone, Default)]
 struct Client {
-    doing: Doing,
+    doing: Activity,
     /// The position just after the process's last completion.
     idle_since: usize,
     /// Whether the process ever invoked an operation while an earlier one could still take effect.
@@ -422,7 +422,7 @@ enum Ended {
 
 /// The current activity of a process.
 #[derive(Clone, Copy, Default, PartialEq)]
-enum Doing {
+enum Activity {
     #[default]
     Idle,
     /// The operation at this list index is open.

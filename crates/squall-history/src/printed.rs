@@ -16,14 +16,14 @@ use crate::record;
 use crate::value::Value;
 
 /// A parse error in an event.
-pub(crate) struct Misprint {
+pub(crate) struct LineError {
     pub code: ProblemCode,
     /// The byte offset of the error.
     pub offset: usize,
     pub hint: Cow<'static, str>,
 }
 
-impl From<ParseError> for Misprint {
+impl From<ParseError> for LineError {
     fn from(error: ParseError) -> Self {
         Self { code: ProblemCode::E01, offset: error.offset, hint: error.message }
     }
@@ -45,14 +45,14 @@ pub(crate) fn kind(word: &str) -> Option<Kind> {
 }
 
 /// Parses one event.
-pub(crate) fn event(text: &str) -> Result<Event, Misprint> {
+pub(crate) fn event(text: &str) -> Result<Event, LineError> {
     let mut reader = EdnReader::new(text.as_bytes());
-    let wrong = |offset: usize, hint: &'static str| Misprint {
+    let wrong = |offset: usize, hint: &'static str| LineError {
         code: ProblemCode::E02,
         offset,
         hint: hint.into(),
     };
-    let mut next = |missing: &'static str| -> Result<(usize, Value), Misprint> {
+    let mut next = |missing: &'static str| -> Result<(usize, Value), LineError> {
         let form = reader.next_form()?;
         let form = form.ok_or_else(|| wrong(text.len().saturating_sub(1), missing))?;
         Ok((reader.form_offset(), form))

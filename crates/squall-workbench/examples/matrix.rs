@@ -17,12 +17,12 @@ use squall_world::faults::{self, FAULTS, Fault};
 /// The faults that are also injected in combination.
 const MIX: [&str; 3] = ["partition", "kill", "pause"];
 /// Faults that a node cannot recover from alone, because lost data must come from its peers.
-const CHARGED: [&str; 4] = ["disk-latent", "disk-rot", "disk-misdirect", "disk-meta"];
+const DATA_LOSS_FAULTS: [&str; 4] = ["disk-latent", "disk-rot", "disk-misdirect", "disk-meta"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut counts = std::env::args().skip(1).map(|count| count.parse::<u64>());
     let (single, mixed) = (counts.next().unwrap_or(Ok(200))?, counts.next().unwrap_or(Ok(1_000))?);
-    let alone = FAULTS.iter().filter(|fault| !CHARGED.contains(&fault.name));
+    let alone = FAULTS.iter().filter(|fault| !DATA_LOSS_FAULTS.contains(&fault.name));
     let mut columns: Vec<(String, Vec<&Fault>, u64)> =
         alone.map(|fault| (fault.name.to_owned(), vec![fault], single)).collect();
     columns.push((

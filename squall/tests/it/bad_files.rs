@@ -111,7 +111,7 @@ fn lines_before_a_history_can_be_skipped() {
     let ended = shell.run("check begun.edn");
     assert!(ended.assert_code(65).err.contains("--skip-bad-lines"), "{ended:#?}");
     let ended = shell.run("check begun.edn --skip-bad-lines");
-    ended.assert_code(2).assert_says("a history in EDN").assert_says("E02 at line 1");
+    ended.assert_code(2).assert_says("an EDN history").assert_says("E02 at line 1");
 }
 
 #[test]
@@ -182,6 +182,6 @@ fn last_line_needs_no_newline() {
     {
         let text = lines.map(|line| format!("{before}{line}")).join("\n");
         fs::write(shell.path("history"), text).unwrap();
-        shell.run("check history").assert_code(1).assert_says("it counts as it stands");
+        shell.run("check history").assert_code(1).assert_says("it was used as is");
     }
 }

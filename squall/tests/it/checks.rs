@@ -38,7 +38,9 @@ fn file_is_detected_checked_and_explained() {
     let shell = shell();
     let ended = shell.run("check good.jsonl");
     ended.assert_code(0).assert_says("✓ held  good.jsonl  each key is a linearizable register");
-    ended.assert_says("squall's own history, JSON lines, checked as register: 2 operations from 2");
+    ended.assert_says(
+        "squall's own history format (JSON lines), checked as register: 2 operations from 2",
+    );
     let ended = shell.run("check bad.jsonl");
     ended.assert_code(1).assert_says("✗ broken  bad.jsonl");
     ended.assert_says("thin-air-read: client 1 read 3, but no client wrote it");
@@ -243,11 +245,11 @@ fn uncheckable_input_is_reported_with_its_location() {
         ("check page.html", 65, &["page.html is not a history", "etcd-log"]),
         ("check cut.jsonl", 65, &["cut.jsonl", "JSON lines", "E01 at line 1", "column"]),
         ("check dance.jsonl", 65, &["no model supports the function dance", "squall check --help"]),
-        ("check good.jsonl --format edn", 65, &["good.jsonl, read as a history in EDN", "line 1"]),
+        ("check good.jsonl --format edn", 65, &["good.jsonl, read as an EDN history", "line 1"]),
         (
             "check good.jsonl --format edn",
             65,
-            &["it looks like squall's own history, JSON lines, so try --format jsonl"],
+            &["it looks like squall's own history format (JSON lines), so try --format jsonl"],
         ),
         (
             "check reads.jsonl",

@@ -146,7 +146,7 @@ fn pipelined_requests_get_complete_responses() {
         let long =
             [b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9000000\r\n", &vec![b'x'; 9_000_000][..]].concat();
         let heard = talk(address, &long, false);
-        let says = "-ERR Protocol error: a value has at most 8388608 bytes, not 9000000\r\n";
+        let says = "-ERR Protocol error: a value of 9000000 bytes exceeds the limit of 8388608\r\n";
         assert_eq!(String::from_utf8_lossy(&heard), says);
     }
 }

@@ -18,7 +18,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const PAIRS: usize = 5;
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of waiting jobs, and the batch size used to insert them.
 const MANY: usize = 1_000_000;
 const BATCH: usize = 1_000;
@@ -70,7 +70,7 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
     let begin = Instant::now();
     // Identify the leader as the member that responds fastest.
     let address = loop {
-        assert!(begin.elapsed() < PATIENCE, "timed out waiting for the members to start");
+        assert!(begin.elapsed() < TIMEOUT, "timed out waiting for the members to start");
         let took = |at: usize| {
             let address = doors[2 * at + 1];
             let mut client = Client::connect(address)?;
@@ -96,7 +96,7 @@ fn beanstalkd(data: &Path, sync_ms: &str) -> Servers {
     let child = start(command.arg(data));
     let begin = Instant::now();
     while TcpStream::connect(address).is_err() {
-        assert!(begin.elapsed() < PATIENCE, "timed out waiting for beanstalkd to start");
+        assert!(begin.elapsed() < TIMEOUT, "timed out waiting for beanstalkd to start");
         thread::sleep(Duration::from_millis(1));
     }
     Servers { children: vec![child], address }
@@ -108,7 +108,7 @@ impl Client {
     fn connect(address: SocketAddr) -> Option<Self> {
         let stream = TcpStream::connect(address).ok()?;
         stream.set_nodelay(true).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
+        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         Some(Self(BufReader::new(stream)))
     }
 

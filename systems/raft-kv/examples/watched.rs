@@ -19,9 +19,9 @@ use squall_raft_kv::client::Client;
 
 const CLIENTS: usize = 50;
 const PAIRS: usize = 15;
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The page draws 30 frames per second.
-const LOOK_EVERY: Duration = Duration::from_millis(33);
+const POLL_INTERVAL: Duration = Duration::from_millis(33);
 
 /// A running cluster that is killed on drop.
 struct Cluster {
@@ -87,7 +87,7 @@ fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
     thread::scope(|scope| {
         let write = |number: usize| {
             let address = cluster.clients[number % cluster.clients.len()];
-            let mut client = Client::connect(address, PATIENCE).expect("the server is running");
+            let mut client = Client::connect(address, TIMEOUT).expect("the server is running");
             let key = format!("key:{number}");
             let mut count = 0_u32;
             while !is_over() {
@@ -101,7 +101,7 @@ fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
             while is_watched && !is_over() {
                 rows = cluster.look(rows);
                 looks += 1;
-                thread::sleep(LOOK_EVERY);
+                thread::sleep(POLL_INTERVAL);
             }
             looks
         };

@@ -14,7 +14,7 @@ use super::{COMMAND, MEMBERS, Member};
 
 /// An input message, from either another member or the client.
 #[derive(Clone)]
-enum Word {
+enum Request {
     Member(Message),
     Propose(usize),
 }
@@ -22,13 +22,13 @@ enum Word {
 /// The name of the client's message, which no Raft message uses.
 const PROPOSE: &str = "propose";
 
-impl From<Message> for Word {
+impl From<Message> for Request {
     fn from(message: Message) -> Self {
         Self::Member(message)
     }
 }
 
-impl Wire for Word {
+impl Wire for Request {
     fn name(&self) -> Cow<'static, str> {
         match self {
             Self::Member(message) => message.name(),
@@ -81,7 +81,7 @@ impl Counter {
 }
 
 impl Node for Counter {
-    type Message = Word;
+    type Message = Request;
     type Timer = Timer;
     type Pending = Never;
 
@@ -94,10 +94,10 @@ impl Node for Counter {
             return;
         };
         match input {
-            Input::Message { from, body: Word::Member(message) } => {
+            Input::Message { from, body: Request::Member(message) } => {
                 raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }
-            Input::Message { body: Word::Propose(count), .. } => {
+            Input::Message { body: Request::Propose(count), .. } => {
                 for _ in 0..count {
                     raft.propose(ctx, &COMMAND).expect("this member is the leader");
                 }
@@ -159,7 +159,7 @@ impl Disk for Nothing {
     }
 }
 
-pub(super) struct Seat {
+pub(super) struct Replica {
     driver: Driver<Counter>,
     disk: Nothing,
     fx: Effects,
@@ -168,7 +168,7 @@ pub(super) struct Seat {
     steps: u64,
 }
 
-impl Seat {
+impl Replica {
     fn step(&mut self, input: DriverInput<'_>) {
         self.steps += 1;
         let (event, lineage) = (EventNo(self.steps), Lineage(self.steps));
@@ -185,8 +185,8 @@ impl Seat {
     }
 }
 
-impl Member for Seat {
-    type Letter = Outgoing;
+impl Member for Replica {
+    type Packet = Outgoing;
 
     fn new(me: usize) -> Self {
         let id = |me: usize| ActorId(u32::try_from(me).expect("there are only three members"));
@@ -237,7 +237,7 @@ impl Member for Seat {
         self.step(DriverInput::Message(arrival));
     }
 
-    fn hear(&mut self, from: usize, letter: &Outgoing) {
+    fn receive(&mut self, from: usize, letter: &Outgoing) {
         let arrival = Arrival {
             from: ActorId(u32::try_from(from).expect("there are only three members")),
             msg_id: None,

@@ -8,7 +8,7 @@ use slog::{Discard, Logger, o};
 
 use super::{COMMAND, MEMBERS, Member};
 
-pub(super) struct Seat {
+pub(super) struct Replica {
     raft: RawNode<MemStorage>,
     applied: usize,
 }
@@ -18,7 +18,7 @@ const fn id(me: usize) -> u64 {
     me as u64 + 1
 }
 
-impl Seat {
+impl Replica {
     fn apply(&mut self, entries: &[Entry]) {
         let is_command = |entry: &&Entry| {
             entry.get_entry_type() == EntryType::EntryNormal && !entry.data.is_empty()
@@ -27,8 +27,8 @@ impl Seat {
     }
 }
 
-impl Member for Seat {
-    type Letter = Vec<u8>;
+impl Member for Replica {
+    type Packet = Vec<u8>;
 
     fn new(me: usize) -> Self {
         let voters: Vec<_> = (0..MEMBERS).map(id).collect();
@@ -64,7 +64,7 @@ impl Member for Seat {
         self.raft.step(message).expect("this member is the leader");
     }
 
-    fn hear(&mut self, _from: usize, letter: &Vec<u8>) {
+    fn receive(&mut self, _from: usize, letter: &Vec<u8>) {
         let message = Message::parse_from_bytes(letter).expect("a peer encoded the message");
         self.raft.step(message).expect("the message is from a member");
     }

@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Case, Place};
+use super::{Case, Sandbox};
 use crate::Error;
-use crate::measure::{Program, Ran};
+use crate::measure::{Program, Finished};
 
 /// How long to wait for a member to start accepting connections.
 const START_MAX: Duration = Duration::from_secs(20);
 /// The interval between connection attempts while a member starts.
-const START_LOOK: Duration = Duration::from_millis(50);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 const fn script(
     line: &'static str,
@@ -40,7 +40,7 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// Runs a script in a copy of its directory, because some scripts write files there.
-pub(super) fn run(place: &Place, case: &Case) -> Result<Ran, Error> {
+pub(super) fn run(place: &Sandbox, case: &Case) -> Result<Finished, Error> {
     let folder = copied(&place.cases.join("raft-kv"), place.path())?;
     let port = free_port()?;
     let member = match case.line.contains("PORT") {
@@ -86,7 +86,7 @@ fn copied(from: &Path, scratch: &Path) -> Result<PathBuf, Error> {
          cc -shared -fPIC -o {to}/eio.so {to}/eio.c -ldl && echo \"$JOIN_CALLS\" >{to}/join.sh && \
          sed -i 's/^python3 - <</sh join.sh; &/' {to}/failed_sync.sh"
     );
-    Program::new("sh").args(["-c", &copy]).env("JOIN_CALLS", JOIN_CALLS).run_well()?;
+    Program::new("sh").args(["-c", &copy]).env("JOIN_CALLS", JOIN_CALLS).run_checked()?;
     Ok(folder)
 }
 
@@ -112,7 +112,7 @@ impl Running {
                     "timed out waiting for squall run raft-kv to start".into(),
                 ));
             }
-            thread::sleep(START_LOOK);
+            thread::sleep(START_POLL_INTERVAL);
         }
         Ok(running)
     }

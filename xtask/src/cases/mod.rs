@@ -10,7 +10,7 @@ mod programs;
 
 use std::path::{Path, PathBuf};
 
-use crate::measure::{Program, Ran, Scratch, squall, squall_for_debugging};
+use crate::measure::{Program, Finished, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say};
 
 /// A command and its expected result.
@@ -30,13 +30,13 @@ struct Case {
 struct Topic {
     name: &'static str,
     cases: &'static [Case],
-    run: fn(&Place, &Case) -> Result<Ran, Error>,
+    run: fn(&Sandbox, &Case) -> Result<Finished, Error>,
 }
 
 const TOPICS: &[Topic] = &[
-    Topic { name: "check", cases: files::CASES, run: Place::squall },
-    Topic { name: "nodes", cases: programs::CASES, run: Place::squall },
-    Topic { name: "new", cases: programs::SHELL, run: Place::shell },
+    Topic { name: "check", cases: files::CASES, run: Sandbox::squall },
+    Topic { name: "nodes", cases: programs::CASES, run: Sandbox::squall },
+    Topic { name: "new", cases: programs::SHELL, run: Sandbox::shell },
     Topic { name: "raft-kv", cases: members::CASES, run: members::run },
 ];
 
@@ -44,13 +44,13 @@ const TOPICS: &[Topic] = &[
 pub const NAMES: &[&str] = &["check", "nodes", "new", "raft-kv"];
 
 /// The binary and directories that the cases use.
-struct Place {
+struct Sandbox {
     squall: PathBuf,
     cases: PathBuf,
     scratch: Scratch,
 }
 
-impl Place {
+impl Sandbox {
     /// Splits a command line into arguments and replaces `{}` with the cases directory. Text in
     /// single quotes is one argument.
     fn words(&self, line: &str) -> Vec<String> {
@@ -63,13 +63,13 @@ impl Place {
         words.map(|word| word.replace("{}", &folder)).collect()
     }
 
-    fn squall(&self, case: &Case) -> Result<Ran, Error> {
+    fn squall(&self, case: &Case) -> Result<Finished, Error> {
         let program = Program::new(&self.squall).args(self.words(case.line));
         program.in_folder(self.scratch.path()).run()
     }
 
     /// Runs a shell command with `squall` on the `PATH`.
-    fn shell(&self, case: &Case) -> Result<Ran, Error> {
+    fn shell(&self, case: &Case) -> Result<Finished, Error> {
         let folder = self.squall.parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
         let program = Program::new("sh").args(["-c", case.line]).in_folder(self.scratch.path());
@@ -83,7 +83,7 @@ impl Place {
 
 impl Case {
     /// Describes how the result differs from the expected one, or returns `None` if it matches.
-    fn complaint(&self, ran: &Ran) -> Option<String> {
+    fn complaint(&self, ran: &Finished) -> Option<String> {
         let (code, all) = (ran.code.unwrap_or(-1), format!("{}{}", ran.stdout, ran.stderr));
         // Normalize whitespace, because the output may be wrapped anywhere.
         let all = all.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -122,7 +122,7 @@ pub fn run(topic: Option<&str>, is_quick: bool) -> Result<bool, Error> {
         Error::Io(format!("{} (set CASES_DIR to use another directory)", cases.display()), error)
     })?;
     let squall = if is_quick { squall_for_debugging()? } else { squall()? };
-    let place = Place { squall, cases, scratch: Scratch::new("cases")? };
+    let place = Sandbox { squall, cases, scratch: Scratch::new("cases")? };
     let (mut count, mut right) = (0, 0);
     for topic in TOPICS.iter().filter(|it| topic.is_none_or(|name| name == it.name)) {
         for case in topic.cases {

@@ -18,7 +18,7 @@ use std::thread;
 
 use toml::Table;
 
-use crate::measure::{Program, Ran, Scratch, squall, squall_for_debugging};
+use crate::measure::{Program, Finished, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say, tell};
 
 /// A part of a lesson to test.
@@ -34,7 +34,7 @@ pub enum Part {
 
 /// The options of `cargo xtask lessons`.
 #[derive(Clone, Debug, Default)]
-pub struct Order {
+pub struct Options {
     /// If set, only the lesson with this number is tested.
     pub lesson: Option<u32>,
     /// If set, only this part of each lesson is tested.
@@ -70,7 +70,7 @@ struct Check<'a> {
 const FOLDER_VARIABLE: &str = "SQUALL_LESSONS_DIR";
 
 /// The binary and scratch directory used to test lessons.
-struct Place {
+struct Sandbox {
     squall: PathBuf,
     scratch: Scratch,
 }
@@ -79,13 +79,13 @@ struct Place {
 ///
 /// # Errors
 /// Fails if squall cannot be built or started, or if a lesson cannot be read.
-pub fn run(order: &Order) -> Result<bool, Error> {
+pub fn run(order: &Options) -> Result<bool, Error> {
     let squall = match &order.squall {
         Some(squall) => squall.clone(),
         None if order.is_quick => squall_for_debugging()?,
         None => squall()?,
     };
-    let place = Place { squall, scratch: Scratch::new("lessons")? };
+    let place = Sandbox { squall, scratch: Scratch::new("lessons")? };
     let mut lessons = lessons()?;
     lessons.retain(|lesson| order.lesson.is_none_or(|number| number == lesson.number()));
     if lessons.is_empty() {
@@ -175,7 +175,7 @@ impl Lesson {
     }
 }
 
-impl Place {
+impl Sandbox {
     /// Returns `PATH` with squall's directory prepended.
     fn path(&self) -> String {
         let folder = self.squall.parent().unwrap_or(Path::new("."));
@@ -184,7 +184,7 @@ impl Place {
     }
 
     /// Runs squall in the given directory.
-    fn squall(&self, words: &[&str], folder: &Path) -> Result<Ran, Error> {
+    fn squall(&self, words: &[&str], folder: &Path) -> Result<Finished, Error> {
         let lessons = root().join("lessons");
         let program = Program::new(&self.squall).args(words).in_folder(folder);
         // Clear `PYTHONUNBUFFERED`: learners do not set it, so their output is buffered until it is

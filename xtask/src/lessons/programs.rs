@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use serde_json::Value;
 use toml::Table;
 
-use super::{Check, Complaint, Lesson, Place, read, skipped};
+use super::{Check, Complaint, Lesson, Sandbox, read, skipped};
 use crate::measure::Program;
 use crate::{Error, root};
 
@@ -27,7 +27,7 @@ pub(super) fn solution(lesson: &Lesson, language: &str) -> Result<String, Error>
 }
 
 /// Returns the checks that run a lesson's starters and solutions at every star.
-pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -> Vec<Check<'a>> {
+pub(super) fn checks<'a>(place: &'a Sandbox, lesson: &'a Lesson, is_piece: bool) -> Vec<Check<'a>> {
     let mut checks = Vec::new();
     for (language, file) in LANGUAGES {
         let has_it = lesson.folder.join("starter").join(language).is_dir();
@@ -35,7 +35,7 @@ pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -
             continue;
         }
         for part in ["starter", "solution"] {
-            let tried = Tried { place, lesson, language, name: part };
+            let tried = Candidate { place, lesson, language, name: part };
             let run = move || {
                 let source = lesson.folder.join(part).join(language).join(base(file));
                 let stars = lesson.list("star").into_iter().zip(1..);
@@ -55,15 +55,15 @@ pub(super) fn checks<'a>(place: &'a Place, lesson: &'a Lesson, is_piece: bool) -
 }
 
 /// A program under test.
-pub(super) struct Tried<'a> {
-    pub(super) place: &'a Place,
+pub(super) struct Candidate<'a> {
+    pub(super) place: &'a Sandbox,
     pub(super) lesson: &'a Lesson,
     pub(super) language: &'a str,
     /// The program's name, used for its scratch directory.
     pub(super) name: &'a str,
 }
 
-impl Tried<'_> {
+impl Candidate<'_> {
     /// Checks `program` as the learner's solution at the given stars. Each star expects `held`,
     /// [`REFUSED`], or the symptom for which the learner must get a hint.
     pub(super) fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
@@ -173,7 +173,7 @@ impl NotBuilt {
 }
 
 /// Type-checks and compiles the TypeScript program in `folder`.
-fn compile(place: &Place, folder: &Path) -> Result<Option<NotBuilt>, Error> {
+fn compile(place: &Sandbox, folder: &Path) -> Result<Option<NotBuilt>, Error> {
     let Some(modules) = modules(place)? else {
         skipped("TypeScript programs, because npm could not install the compiler");
         return Ok(Some(NotBuilt::NoCompiler));
@@ -186,7 +186,7 @@ fn compile(place: &Place, folder: &Path) -> Result<Option<NotBuilt>, Error> {
 }
 
 /// Installs the dependencies in `package.json` once for all runs and returns their directory.
-fn modules(place: &Place) -> Result<Option<PathBuf>, Error> {
+fn modules(place: &Sandbox) -> Result<Option<PathBuf>, Error> {
     static MODULES: OnceLock<Option<PathBuf>> = OnceLock::new();
     let home = root().join("target/lessons");
     fs::create_dir_all(&home).map_err(|error| Error::Io(home.display().to_string(), error))?;

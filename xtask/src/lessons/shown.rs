@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Complaint, Lesson, Place, read};
+use super::{Complaint, Lesson, Sandbox, read};
 use crate::measure::Program;
 use crate::{Error, root};
 
@@ -11,7 +11,7 @@ const LEFT_OUT: &str = "…";
 
 /// Runs a lesson's commands in order, in a directory that contains its starter. `is_piece` skips
 /// commands that run external programs, which take most of the time.
-pub(super) fn prove(place: &Place, lesson: &Lesson, is_piece: bool) -> Result<Complaint, Error> {
+pub(super) fn prove(place: &Sandbox, lesson: &Lesson, is_piece: bool) -> Result<Complaint, Error> {
     let home = place.folder(&format!("{}-text", lesson.name))?;
     let number = lesson.number().to_string();
     let mut folder = home.clone();

@@ -2,8 +2,8 @@
 
 use toml::{Table, Value};
 
-use super::programs::{REFUSED, Tried, solution, text};
-use super::{Check, Complaint, Lesson, Place, read, table};
+use super::programs::{REFUSED, Candidate, solution, text};
+use super::{Check, Complaint, Lesson, Sandbox, read, table};
 use crate::{Error, root};
 
 /// The lazy nodes in `testscripts/lazy`. Every lesson must reject each one or explain why it may
@@ -14,7 +14,7 @@ const RUN: &str = "node.run()";
 
 /// Returns one check per program. The subset for CI includes only the first mistake.
 pub(super) fn checks<'a>(
-    place: &'a Place,
+    place: &'a Sandbox,
     lesson: &'a Lesson,
     is_piece: bool,
 ) -> Result<Vec<Check<'a>>, Error> {
@@ -47,7 +47,7 @@ pub(super) fn checks<'a>(
 
 /// A mistake must miss its star and get its hint. An alternative solution must earn every star.
 fn prove(
-    place: &Place,
+    place: &Sandbox,
     lesson: &Lesson,
     entry: &Table,
     is_correct: bool,
@@ -71,11 +71,11 @@ fn prove(
         let star = entry.get("star").and_then(Value::as_integer);
         vec![(star.and_then(|star| usize::try_from(star).ok()).unwrap_or(1), text(entry, "hint"))]
     };
-    Tried { place, lesson, language, name: text(entry, "name") }.prove(&program, &stars)
+    Candidate { place, lesson, language, name: text(entry, "name") }.prove(&program, &stars)
 }
 
 fn prove_lazy(
-    place: &Place,
+    place: &Sandbox,
     lesson: &Lesson,
     kind: &str,
     star: Option<i64>,
@@ -88,5 +88,5 @@ fn prove_lazy(
         return Ok(Some(format!("the solution does not contain {RUN}")));
     };
     program.insert_str(end, &read(&root().join(format!("testscripts/lazy/{kind}.py")))?);
-    Tried { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])
+    Candidate { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])
 }

@@ -45,7 +45,7 @@ pub(super) fn shuffled(seed: u64) -> Result<Vec<Drawn>, Error> {
     let list = ["mutants", "--list", "--json", "--package"];
     let package = Path::new(CRATE).file_name().unwrap_or_default();
     let cargo = Program::new("cargo").in_folder(&root()).args(list).args([package]);
-    let ran = cargo.run_well().map_err(|error| {
+    let ran = cargo.run_checked().map_err(|error| {
         Error::Program(format!("{error}; `cargo install --locked cargo-mutants` installs it"))
     })?;
     let all: Vec<Value> = serde_json::from_str(&ran.stdout)

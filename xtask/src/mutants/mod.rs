@@ -202,7 +202,7 @@ fn write(path: &Path, text: &str) -> Result<(), Error> {
 fn copy_sources(to: &Path) -> Result<(), Error> {
     let files = Program::new("git")
         .args(["ls-files", "-z", "-co", "--exclude-standard"])
-        .run_well()?
+        .run_checked()?
         .stdout;
     for file in files.split_terminator('\0') {
         let (from, to) = (root().join(file), to.join(file));
@@ -238,7 +238,7 @@ impl Tests {
         let cargo = Program::new("cargo").in_folder(copy).args(["test", "--locked", "--no-run"]);
         let cargo = cargo.args(["--lib", "--test=it", "--message-format=json", "--package"]);
         let cargo = cargo.args([package]).env("CARGO_TARGET_DIR", root().join("target/mutants"));
-        let built = cargo.env("RUSTFLAGS", "-Awarnings").run_well()?.json_lines()?;
+        let built = cargo.env("RUSTFLAGS", "-Awarnings").run_checked()?.json_lines()?;
         let programs = built.iter().filter_map(|line| line["executable"].as_str());
         let folder = copy.join(CRATE);
         let (mut quick, mut slow) = (Vec::new(), Vec::new());

@@ -10,7 +10,7 @@ use crate::Error;
 use crate::measure::{Program, example, load, squall};
 
 /// A benchmark example that takes the path of the squall binary and one more argument.
-pub(super) struct Beside {
+pub(super) struct Benchmark {
     package: &'static str,
     example: &'static str,
     /// The extra argument for a quick run and for a full run.
@@ -19,7 +19,7 @@ pub(super) struct Beside {
     said: Mutex<Option<(Value, String)>>,
 }
 
-impl Beside {
+impl Benchmark {
     pub(super) const fn new(
         package: &'static str,
         example: &'static str,
@@ -39,7 +39,7 @@ impl Beside {
         }
         let argument = self.arguments[usize::from(effort != Effort::Quick)];
         let program = Program::new(example(self.package, self.example)?);
-        let ran = program.args([squall()?.as_os_str(), argument.as_ref()]).run_well()?;
+        let ran = program.args([squall()?.as_os_str(), argument.as_ref()]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         Ok(said.insert((value, load())).clone())
     }

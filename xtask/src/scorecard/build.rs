@@ -21,11 +21,11 @@ fn cold(arguments: &[&str]) -> Result<Figure, Error> {
     let scratch = Scratch::new(arguments[0])?;
     let (clone, target) = (scratch.path().join("clone"), scratch.path().join("target"));
     let from_here = [root().as_os_str(), clone.as_os_str()].map(ToOwned::to_owned);
-    Program::new("git").args(["clone", "--quiet"]).args(from_here).run_well()?;
+    Program::new("git").args(["clone", "--quiet"]).args(from_here).run_checked()?;
     let cargo = || Program::new("cargo").in_folder(&clone).env("CARGO_TARGET_DIR", &target);
-    cargo().args(["fetch", "--locked"]).run_well()?;
+    cargo().args(["fetch", "--locked"]).run_checked()?;
     // The histories are next to the original workspace, not next to the clone.
-    let ran = cargo().args(arguments).env("HISTORIES_DIR", histories()).run_well()?;
+    let ran = cargo().args(arguments).env("HISTORIES_DIR", histories()).run_checked()?;
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let note = format!("`cargo {}`, {cores} cores, crates already downloaded", arguments.join(" "));
     Ok(Figure { value: ran.wall.as_secs_f64() / 60.0, note })

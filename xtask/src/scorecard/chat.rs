@@ -1,11 +1,11 @@
 //! Compares the chat server with ngircd and nats-server, using squall-chat's `crowd` example.
 
-use super::beside::Beside;
+use super::beside::Benchmark;
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
 
-static BESIDE: Beside = Beside::new("squall-chat", "crowd", ["1", "2"]);
+static BENCHMARK: Benchmark = Benchmark::new("squall-chat", "crowd", ["1", "2"]);
 
 /// Returns the throughput relative to ngircd in a room of 100 clients.
 pub(super) fn beside_ngircd(effort: Effort) -> Result<Figure, Error> {
@@ -24,7 +24,7 @@ pub(super) fn thousand_beside_ngircd(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the p99 delivery latency with 1,000 readers.
 pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let irc = number_at(&said, "/thousand/p99_ms/1")?;
     let nats = number_at(&said, "/thousand/p99_ms/2")?;
     let note = format!("20 messages/s; ngircd {irc:.1} ms, nats-server {nats:.1} ms; {load}");
@@ -33,7 +33,7 @@ pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the p99 delivery latency with 10,000 readers.
 pub(super) fn delay_in_crowd(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let nats = number_at(&said, "/crowd/p99_ms/1")?;
     let note = format!("4 messages/s; nats-server {nats:.1} ms; {load}");
     Ok(Figure { value: number_at(&said, "/crowd/p99_ms/0")?, note })
@@ -41,7 +41,7 @@ pub(super) fn delay_in_crowd(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the memory per idle connection.
 pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let few = number_at(&said, "/idle/hundred")? / 1e3;
     let note = format!("with 10,000 clients in one room; {few:.1} kB with 1,000; {load}");
     Ok(Figure { value: number_at(&said, "/idle/thousand")? / 1e3, note })
@@ -49,7 +49,7 @@ pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
 
 /// How long the slowest client of a killed member waits for its next message.
 pub(super) fn resume(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let [few, many] = ["hundred", "thousand"].map(|name| &said["resume"][name]);
     for report in [few, many] {
         let is_whole = report["gaps"] == 0 && report["repeats"] == 0;
@@ -63,7 +63,7 @@ pub(super) fn resume(effort: Effort) -> Result<Figure, Error> {
 }
 
 fn room(effort: Effort, size: &str, peer: &str) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let ours = number_at(&said, &format!("/{size}/deliveries/0"))?;
     let irc = number_at(&said, &format!("/{size}/deliveries/1"))?;
     let nats = number_at(&said, &format!("/{size}/deliveries/2"))?;

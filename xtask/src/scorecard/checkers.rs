@@ -36,7 +36,7 @@ const LARGE: [usize; 3] = [0, 1, 8];
 
 /// Checks a case's history in memory and returns the milliseconds, megabytes and verdict.
 fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
-    let ran = Program::new(example("squall-check", "cost")?).args(["case", name]).run_well()?;
+    let ran = Program::new(example("squall-check", "cost")?).args(["case", name]).run_checked()?;
     let wrong = || Error::Answer(format!("unexpected output for case {name}: {:?}", ran.stdout));
     let said: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
     let [ms, mb, verdict] = said[..] else { return Err(wrong()) };
@@ -74,7 +74,7 @@ pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
 /// Returns the slowest checker's time for 1,000 operations, in milliseconds.
 pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
     let cost = example("squall-check", "cost")?;
-    let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_well());
+    let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_checked());
     let said: String = all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?;
     let names: BTreeSet<&str> =
         said.lines().filter_map(|line| line.split_whitespace().next()).collect();
@@ -117,7 +117,7 @@ fn cost_from_file(case: &str) -> Result<(f64, u64), Error> {
     let mut found = (f64::INFINITY, 0);
     for _ in 0..RUNS {
         let squall = Program::new(measure::squall()?);
-        let ran = squall.args(["check"]).args([&path]).run_well()?;
+        let ran = squall.args(["check"]).args([&path]).run_checked()?;
         found.0 = ran.wall.as_secs_f64().min(found.0);
         found.1 = ran.resident_bytes_max.unwrap_or(0).max(found.1);
     }
@@ -131,7 +131,7 @@ pub(super) fn write_transactions(path: &Path) -> Result<(), Error> {
 
 fn write_case(case: &str, path: &Path) -> Result<(), Error> {
     let write = Program::new(example("squall-check", "cost")?).args(["write", case]);
-    write.args([path]).run_well().map(drop)
+    write.args([path]).run_checked().map(drop)
 }
 
 /// Returns the peak memory of `squall check` on a file of a million register operations, in
@@ -199,7 +199,7 @@ pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
 /// The number of runs. Only the fastest counts, because the others include noise.
 const RUNS: usize = 2;
 /// The cached output of all runs of the example, concatenated.
-static SAID: Mutex<Option<String>> = Mutex::new(None);
+static CACHED_OUTPUT: Mutex<Option<String>> = Mutex::new(None);
 
 /// A checker's time for a history, and its verdict.
 struct Cost {
@@ -231,14 +231,14 @@ pub(super) fn patience<const CHECKER: usize>(effort: Effort) -> Result<Figure, E
 /// Returns a checker's cost at each history size, and a note for the report.
 fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
     let mut said =
-        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let sizes = match effort {
         Effort::Quick => "10000 40000",
         Effort::Full => "10000 100000 1000000",
     };
     if said.is_none() {
         let cost = example("squall-check", "cost")?;
-        let all = (0..RUNS).map(|_| Program::new(&cost).args(sizes.split(' ')).run_well());
+        let all = (0..RUNS).map(|_| Program::new(&cost).args(sizes.split(' ')).run_checked());
         *said = Some(all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?);
     }
     let costs = costs(said.as_deref().unwrap_or_default(), checker);

@@ -9,7 +9,7 @@ use crate::Error;
 use crate::measure::{Program, example, load, number_at};
 
 /// The example's cached output, with the machine's load at the time.
-static SAID: Mutex<Option<(Value, String)>> = Mutex::new(None);
+static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
 /// Returns the engine's throughput relative to a bare event heap that moves the same bytes.
 pub(super) fn ratio(effort: Effort) -> Result<Figure, Error> {
@@ -40,10 +40,10 @@ pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
 
 fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
     let mut said =
-        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
     if said.is_none() {
-        let ran = Program::new(example("squall-world", "engine")?).args(quick).run_well()?;
+        let ran = Program::new(example("squall-world", "engine")?).args(quick).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         *said = Some((value, load()));
     }

@@ -28,10 +28,10 @@ pub(super) fn wall(_effort: Effort) -> Result<Figure, Error> {
 pub(super) fn different_files(effort: Effort) -> Result<Figure, Error> {
     let squall = measure::squall()?;
     let (here, there) = (Scratch::new("here")?, Scratch::new("there")?);
-    first(&squall, here.path()).run_well()?;
+    first(&squall, here.path()).run_checked()?;
     let elsewhere = |squall: &PathBuf| {
         let program = first(squall, there.path()).env("HOME", there.path());
-        program.env("TZ", "Asia/Kathmandu").run_well()
+        program.env("TZ", "Asia/Kathmandu").run_checked()
     };
     elsewhere(&squall)?;
     let mut different = differing(here.path(), there.path())?;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::trial::number;
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, Ran, Scratch, load, squall};
+use crate::measure::{Program, Finished, Scratch, load, squall};
 
 /// A language's starter, and the patch that makes it forward values.
 struct Language {
@@ -109,7 +109,7 @@ pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
     let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
     let (mut all, mut notes) = (0, Vec::new());
     for language in LANGUAGES {
-        let node = Written::new(language)?;
+        let node = BuiltNode::new(language)?;
         let [(_, first), (_, second)] = [node.sweep(&flags)?, node.sweep(&flags)?];
         let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
         let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
@@ -128,7 +128,7 @@ pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
     const FLAGS: &str = "--nemesis partition --seeds 0..50";
     let (mut slowest, mut notes) = (0.0_f64, Vec::new());
     for language in LANGUAGES {
-        let node = Written::new(language)?;
+        let node = BuiltNode::new(language)?;
         let (seconds, seeds) = node.sweep(FLAGS)?;
         let broken = seeds.iter().filter(|seed| seed["verdict"] == "broken").count();
         let again = node.run("replay latest")?;
@@ -141,12 +141,12 @@ pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
 }
 
 /// A language's test program, built in its own temporary directory.
-struct Written {
+struct BuiltNode {
     program: &'static str,
     scratch: Scratch,
 }
 
-impl Written {
+impl BuiltNode {
     fn new(language: &Language) -> Result<Self, Error> {
         let written = Self { program: language.program, scratch: Scratch::new("languages")? };
         write(language, &squall()?, &written.folder())?;
@@ -157,7 +157,7 @@ impl Written {
         self.scratch.path().join("node")
     }
 
-    fn run(&self, line: &str) -> Result<Ran, Error> {
+    fn run(&self, line: &str) -> Result<Finished, Error> {
         Program::new(squall()?).args(line.split(' ')).in_folder(&self.folder()).run()
     }
 
@@ -171,7 +171,7 @@ impl Written {
 /// Generates, patches and builds the program.
 fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error> {
     let new = Program::new(squall).args(["new", language.name, "broadcast", "--dir"]);
-    new.args([folder]).run_well()?;
+    new.args([folder]).run_checked()?;
     let path = folder.join(language.source);
     let failed = |error| Error::Io(path.display().to_string(), error);
     let mut source = fs::read_to_string(&path).map_err(failed)?;
@@ -182,11 +182,11 @@ fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error>
         source = source.replace(old, new);
     }
     fs::write(&path, source).map_err(failed)?;
-    Program::new("sh").args(["-c", language.build]).in_folder(folder).run_well().map(drop)
+    Program::new("sh").args(["-c", language.build]).in_folder(folder).run_checked().map(drop)
 }
 
 /// Returns the lines of the `sweep.jsonl` file that a sweep wrote in `folder`.
-fn seeds_of(ran: &Ran, folder: &Path) -> Result<Vec<Value>, Error> {
+fn seeds_of(ran: &Finished, folder: &Path) -> Result<Vec<Value>, Error> {
     let verdict = ran.json_lines()?.pop().unwrap_or_default();
     let path = verdict.pointer("/paths/sweep").and_then(Value::as_str);
     let path = path

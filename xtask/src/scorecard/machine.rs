@@ -32,6 +32,6 @@ pub(super) fn description() -> String {
 
 /// Returns the first line of a program's output, or an empty string if it fails.
 fn line_of(program: &str, arguments: &[&str]) -> String {
-    let ran = Program::new(program).args(arguments).run_well();
+    let ran = Program::new(program).args(arguments).run_checked();
     ran.ok().and_then(|ran| ran.stdout.lines().next().map(String::from)).unwrap_or_default()
 }

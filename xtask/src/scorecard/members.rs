@@ -3,13 +3,13 @@
 
 use serde_json::Value;
 
-use super::beside::Beside;
+use super::beside::Benchmark;
 use super::peers::versus;
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, example, load, number_at, squall};
 
-static BESIDE: Beside = Beside::new("squall-raft-kv", "members", ["1", "3"]);
+static BENCHMARK: Benchmark = Benchmark::new("squall-raft-kv", "members", ["1", "3"]);
 
 /// Returns the write throughput relative to Redis.
 pub(super) fn beside_redis(effort: Effort) -> Result<Figure, Error> {
@@ -36,7 +36,7 @@ pub(super) fn fail_over(effort: Effort) -> Result<Figure, Error> {
 pub(super) fn watched(effort: Effort) -> Result<Figure, Error> {
     let seconds = if effort == Effort::Quick { "1" } else { "3" };
     let program = Program::new(example("squall-raft-kv", "watched")?);
-    let ran = program.args([squall()?.as_os_str(), seconds.as_ref()]).run_well()?;
+    let ran = program.args([squall()?.as_os_str(), seconds.as_ref()]).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (alone, looks) = (&said["alone"], &said["looks"]);
     let note = format!(
@@ -49,7 +49,7 @@ pub(super) fn watched(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the CPU time per entry relative to the `raft` crate, for the worst batch size.
 pub(super) fn beside_raft(_effort: Effort) -> Result<Figure, Error> {
-    let ran = Program::new(versus()?).args(["replication"]).run_well()?;
+    let ran = Program::new(versus()?).args(["replication"]).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let wrong = || Error::Answer(format!("the output contains no timings: {said}"));
     let (mut value, mut notes) = (0.0_f64, Vec::new());
@@ -62,7 +62,7 @@ pub(super) fn beside_raft(_effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the throughput of `squall-disk`'s log on real files, relative to plain writes.
 pub(super) fn append(_effort: Effort) -> Result<Figure, Error> {
-    let ran = Program::new(example("squall-disk", "append")?).run_well()?;
+    let ran = Program::new(example("squall-disk", "append")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (ours, files) = (&said["ours"], &said["files"]);
     let note = format!("{ours} syncs/s, plain file {files}; median of 15 pairs; {}", load());
@@ -70,7 +70,7 @@ pub(super) fn append(_effort: Effort) -> Result<Figure, Error> {
 }
 
 fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let note = format!("{}; {load}", note(&said));
     Ok(Figure { value: number_at(&said, &format!("/{name}"))?, note })
 }

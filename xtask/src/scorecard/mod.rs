@@ -157,7 +157,7 @@ impl fmt::Display for Target {
 
 /// The options of `cargo xtask scorecard`.
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct Options {
     /// If set, only the rows of this topic are measured.
     pub topic: Option<String>,
     /// How thoroughly to measure.
@@ -166,7 +166,7 @@ pub struct Order {
     pub out: Option<PathBuf>,
 }
 
-impl Order {
+impl Options {
     fn is_about(&self, row: &Row) -> bool {
         self.topic.as_ref().is_none_or(|topic| topic == row.topic)
     }
@@ -187,7 +187,7 @@ enum Outcome {
 ///
 /// # Errors
 /// Fails if the topic is unknown or the results cannot be written.
-pub fn run(rows: &[Row], order: &Order) -> Result<bool, Error> {
+pub fn run(rows: &[Row], order: &Options) -> Result<bool, Error> {
     if let Some(topic) = &order.topic {
         check_topic(rows, topic)?;
     }
@@ -215,7 +215,7 @@ fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {
     Err(Error::Usage(format!("unknown topic {topic:?}; the topics are {known}")))
 }
 
-fn outcome(row: &Row, order: &Order) -> Outcome {
+fn outcome(row: &Row, order: &Options) -> Outcome {
     if order.effort == Effort::Quick && row.quick.is_none() {
         return Outcome::NotRun;
     }

@@ -21,7 +21,7 @@ pub(super) fn versus() -> Result<PathBuf, Error> {
     let folder = root().join("versus");
     let target = folder.join("target");
     let build = Program::new("cargo").args(["build", "--release", "--locked"]);
-    build.in_folder(&folder).env("CARGO_TARGET_DIR", &target).run_well()?;
+    build.in_folder(&folder).env("CARGO_TARGET_DIR", &target).run_checked()?;
     Ok(target.join("release/versus"))
 }
 
@@ -44,10 +44,10 @@ fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     );
     fs::write(path("go.mod"), module).map_err(io(path("go.mod")))?;
     let go = Program::new("go").in_folder(scratch.path()).args(["build", "-o", "judge", "."]);
-    go.env("GOFLAGS", "-mod=mod").run_well()?;
-    let operations = Program::new(versus).args(["operations"]).args([&histories()]).run_well()?;
+    go.env("GOFLAGS", "-mod=mod").run_checked()?;
+    let operations = Program::new(versus).args(["operations"]).args([&histories()]).run_checked()?;
     fs::write(path("operations"), operations.stdout).map_err(io(path("operations")))?;
-    let ran = Program::new(path("judge")).args([path("operations")]).run_well()?;
+    let ran = Program::new(path("judge")).args([path("operations")]).run_checked()?;
     let time = |line: &Value| {
         let file = line.get("file").and_then(Value::as_str).unwrap_or_default();
         Ok((file.to_owned(), number_at(line, "/porcupine")?))
@@ -66,7 +66,7 @@ fn times() -> Result<Vec<(String, f64, f64)>, Error> {
     }
     let versus = versus()?;
     let porcupine = porcupine(&versus)?;
-    let ran = Program::new(versus).args(["files"]).args([&histories()]).run_well()?;
+    let ran = Program::new(versus).args(["files"]).args([&histories()]).run_checked()?;
     let mut times = ran.json_lines()?.iter().map(time).collect::<Result<Vec<_>, _>>()?;
     for (file, _, best) in &mut times {
         *best = porcupine.get(file).map_or(*best, |ms| ms.min(*best));
@@ -131,8 +131,8 @@ pub(super) fn large(_: Effort) -> Result<Figure, Error> {
     let scratch = Scratch::new("transactions")?;
     let path = scratch.path().join("history.jsonl");
     write_transactions(&path)?;
-    let ours = Program::new(measure::squall()?).args(["check"]).args([&path]).run_well()?;
-    let theirs = Program::new(versus()?).args(["large"]).args([&path]).run_well()?;
+    let ours = Program::new(measure::squall()?).args(["check"]).args([&path]).run_checked()?;
+    let theirs = Program::new(versus()?).args(["large"]).args([&path]).run_checked()?;
     let (seconds, other) = (ours.wall.as_secs_f64(), theirs.wall.as_secs_f64());
     let gigabytes = |bytes: Option<u64>| bytes.unwrap_or(0) as f64 / 1e9;
     let note = format!(

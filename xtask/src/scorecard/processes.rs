@@ -13,7 +13,7 @@ use crate::{Error, root};
 
 /// Runs squall-world's `processes` example with these arguments and returns its result.
 fn said(words: &[&str]) -> Result<Value, Error> {
-    let ran = Program::new(example("squall-world", "processes")?).args(words).run_well()?;
+    let ran = Program::new(example("squall-world", "processes")?).args(words).run_checked()?;
     let last = ran.stdout.lines().last().unwrap_or_default();
     serde_json::from_str(last).map_err(|error| Error::Answer(format!("{error}: {last:?}")))
 }
@@ -118,7 +118,7 @@ pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
     let squall = measure::squall()?;
     let target = squall.ancestors().nth(2).map_or_else(|| root().join("target"), PathBuf::from);
     let script = Program::new(root().join(".ci/foreign-node.sh")).args([target.join("foreign")]);
-    let installed = script.run_well()?.stdout;
+    let installed = script.run_checked()?.stdout;
     let path = |workload: &str| {
         let lines = installed.lines().filter_map(|line| line.split_once(' '));
         let mut found = lines.filter(|(name, _)| *name == workload);

@@ -1,11 +1,11 @@
 //! Compares the work queue with beanstalkd, using squall-queue's `cycles` example.
 
-use super::beside::Beside;
+use super::beside::Benchmark;
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
 
-static BESIDE: Beside = Beside::new("squall-queue", "cycles", ["1", "3"]);
+static BENCHMARK: Benchmark = Benchmark::new("squall-queue", "cycles", ["1", "3"]);
 
 /// Returns the throughput relative to beanstalkd with one member and 64 clients.
 pub(super) fn alone(effort: Effort) -> Result<Figure, Error> {
@@ -24,7 +24,7 @@ pub(super) fn three(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the memory for a million waiting jobs, relative to beanstalkd.
 pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let [ours, theirs] = [1, 2].map(|at| said["memory"][at].to_string());
     let note = format!("{ours} bytes per job, beanstalkd {theirs}; {load}");
     Ok(Figure { value: number_at(&said, "/memory/0")?, note })
@@ -32,14 +32,14 @@ pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the ratio of the throughput with a million waiting jobs to that with 100,000.
 pub(super) fn crowd(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let theirs = &said["crowd"][1];
     let note = format!("64 clients on one member; beanstalkd {theirs}; median of 5 pairs; {load}");
     Ok(Figure { value: number_at(&said, "/crowd/0")?, note })
 }
 
 fn figure(effort: Effort, name: &str) -> Result<Figure, Error> {
-    let (said, load) = BESIDE.said(effort)?;
+    let (said, load) = BENCHMARK.said(effort)?;
     let [ours, theirs] = [1, 2].map(|at| said[name][at].to_string());
     let note = format!("{ours} cycles/s, beanstalkd {theirs}; median of 5 pairs; {load}");
     Ok(Figure { value: number_at(&said, &format!("/{name}/0"))?, note })

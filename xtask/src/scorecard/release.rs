@@ -15,7 +15,7 @@ pub(super) fn reply(_effort: Effort) -> Result<Figure, Error> {
 }
 
 fn read(verb: &str) -> Result<Figure, Error> {
-    let ran = Program::new(example("squall-world", "release")?).run_well()?;
+    let ran = Program::new(example("squall-world", "release")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let value = number_at(&said, &format!("/{verb}_p99_ms"))?;
     let command = "`cargo run --release -p squall-world --example release`";

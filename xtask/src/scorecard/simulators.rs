@@ -10,7 +10,7 @@ use crate::Error;
 use crate::measure::{Program, load, number_at};
 
 /// The program's cached output, with the machine's load at the time.
-static SAID: Mutex<Option<(Value, String)>> = Mutex::new(None);
+static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
 /// Returns the message rate between two nodes with one request in flight, relative to the fastest
 /// other simulator.
@@ -31,9 +31,9 @@ pub(super) fn idle(_: Effort) -> Result<Figure, Error> {
 
 fn figure(name: &str, unit: &str) -> Result<Figure, Error> {
     let mut said =
-        SAID.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     if said.is_none() {
-        let ran = Program::new(versus()?).args(["simulators"]).run_well()?;
+        let ran = Program::new(versus()?).args(["simulators"]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         *said = Some((value, load()));
     }

@@ -1,17 +1,17 @@
 //! Compares the store with Redis and Redis Cluster, using squall-store's `beside` example.
 
-use super::beside::Beside;
+use super::beside::Benchmark;
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
 
-const fn beside(what: &'static str) -> Beside {
-    Beside::new("squall-store", "beside", [what; 2])
+const fn beside(what: &'static str) -> Benchmark {
+    Benchmark::new("squall-store", "beside", [what; 2])
 }
 
-static SPEED: Beside = beside("speed");
-static FAIL_OVER: Beside = beside("fail-over");
-static SIZES: [Beside; 2] = [beside("1000000"), beside("10000000")];
+static SPEED: Benchmark = beside("speed");
+static FAIL_OVER: Benchmark = beside("fail-over");
+static SIZES: [Benchmark; 2] = [beside("1000000"), beside("10000000")];
 
 /// Returns the `redis-benchmark` throughput relative to Redis.
 pub(super) fn speed<const WHICH: usize>(effort: Effort) -> Result<Figure, Error> {
@@ -58,7 +58,7 @@ pub(super) fn copy<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: backup + restore, note })
 }
 
-fn ratio(beside: &Beside, effort: Effort, name: &str, unit: &str) -> Result<Figure, Error> {
+fn ratio(beside: &Benchmark, effort: Effort, name: &str, unit: &str) -> Result<Figure, Error> {
     let (said, load) = beside.said(effort)?;
     let part = |part: &str| number_at(&said, &format!("/{name}/{part}"));
     let note = format!("{:.0} vs. {:.0} {unit}; {load}", part("ours")?, part("redis")?);

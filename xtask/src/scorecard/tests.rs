@@ -18,11 +18,11 @@ const SHORT: Row = row("short", Target::at_least(1_500_000.0, "messages/s"));
 const SLOW: Row = Row { quick: None, topic: "b", ..row("slow", Target::at_most(2.0, "s")) };
 const FAILS: Row = Row { measure: nothing, ..row("fails", Target::more(1.0, "")) };
 
-fn order(topic: Option<&str>, effort: Effort) -> Order {
-    Order { topic: topic.map(String::from), effort, out: None }
+fn order(topic: Option<&str>, effort: Effort) -> Options {
+    Options { topic: topic.map(String::from), effort, out: None }
 }
 
-fn outcomes(rows: &[Row], order: &Order) -> Vec<Outcome> {
+fn outcomes(rows: &[Row], order: &Options) -> Vec<Outcome> {
     rows.iter().map(|row| outcome(row, order)).collect()
 }
 

@@ -69,7 +69,7 @@ fn measured(effort: Effort) -> Result<Vec<Cost>, Error> {
     let path = |name: &str| scratch.path().join(name).with_extension("jsonl");
     for name in &names {
         let write = Program::new(example("squall-check", "cost")?).args(["write", name]);
-        write.args([path(name)]).args([operations]).run_well()?;
+        write.args([path(name)]).args([operations]).run_checked()?;
     }
     let mut costs = vec![Cost { seconds: f64::INFINITY, bytes: 0.0 }; names.len()];
     // Interleave the runs, so that changes in machine speed affect all histories equally.

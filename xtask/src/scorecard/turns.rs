@@ -64,15 +64,15 @@ const ECHO: &str = "-w echo --node-count 1 --concurrency 1 --recovery 0 --seed 1
 fn echoes(language: &str, build: &str, program: &str) -> Result<Figure, Error> {
     let (squall, scratch) = (squall()?, Scratch::new("turns")?);
     let folder = scratch.path().join("echo");
-    Program::new(&squall).args(["new", language, "echo", "--dir"]).args([&folder]).run_well()?;
+    Program::new(&squall).args(["new", language, "echo", "--dir"]).args([&folder]).run_checked()?;
     if !build.is_empty() {
-        Program::new("sh").args(["-c", build]).in_folder(&folder).run_well()?;
+        Program::new("sh").args(["-c", build]).in_folder(&folder).run_checked()?;
     }
     let turns = seconds(&squall, &folder, program, "--clock virtual --rate 10000 --time-limit 2")?;
     let idle = seconds(&squall, &folder, program, "--clock virtual --rate 1 --time-limit 2")?;
     let plain = Program::new(&squall).args(["test", "--json"]).in_folder(&folder);
     let plain = plain.args(ECHO.split(' ')).args(["--bin", program, "--clock", "wall"]);
-    let plain = plain.args(["--rate", "100000", "--time-limit", "2"]).run_well()?;
+    let plain = plain.args(["--rate", "100000", "--time-limit", "2"]).run_checked()?;
     let verdict = plain.json_lines()?.pop().unwrap_or_default();
     let answered = crate::measure::number_at(&verdict, "/results/stats/ok-count")? / 2.0;
     let value = REQUESTS / (turns - idle).max(0.001);
@@ -86,7 +86,7 @@ fn echoes(language: &str, build: &str, program: &str) -> Result<Figure, Error> {
 
 fn seconds(squall: &Path, folder: &Path, program: &str, load: &str) -> Result<f64, Error> {
     let test = Program::new(squall).args(["test"]).args(ECHO.split(' ')).args(load.split(' '));
-    Ok(test.args(["--bin", program]).in_folder(folder).run_well()?.wall.as_secs_f64())
+    Ok(test.args(["--bin", program]).in_folder(folder).run_checked()?.wall.as_secs_f64())
 }
 
 pub(super) fn echo_python(_effort: Effort) -> Result<Figure, Error> {

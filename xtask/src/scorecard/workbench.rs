@@ -39,7 +39,7 @@ pub(super) fn traced(_effort: Effort) -> Result<Figure, Error> {
     let took = |seed: u32| {
         let program = Program::new(&squall).args(["test"]).args(MANY.split(' '));
         let program = program.args([seed.to_string()]).args(["--store"]).args([scratch.path()]);
-        let said = program.run_well()?.stdout;
+        let said = program.run_checked()?.stdout;
         let row = said.lines().find_map(|line| line.trim().strip_prefix("took"));
         let seconds = row.and_then(|row| row.split_whitespace().next()?.parse::<f64>().ok());
         seconds.ok_or_else(|| {

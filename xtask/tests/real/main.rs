@@ -13,7 +13,7 @@ fn a_program_is_run_to_its_end() {
     let ran = shell("echo out; echo err >&2; exit 3").run().expect("sh starts");
     assert_eq!((ran.code, ran.stdout.as_str(), ran.stderr.as_str()), (Some(3), "out\n", "err\n"));
     let error =
-        shell("echo one >&2; echo two >&2; exit 3").run_well().expect_err("the exit code is 3");
+        shell("echo one >&2; echo two >&2; exit 3").run_checked().expect_err("the exit code is 3");
     assert_eq!(error.to_string(), "sh ended with exit code 3: one | two");
     assert!(Program::new("there-is-no-such-program").run().is_err());
 }
@@ -21,14 +21,14 @@ fn a_program_is_run_to_its_end() {
 /// The output exceeds the capacity of both pipes, and neither may block the other.
 #[test]
 fn a_program_may_say_much() {
-    let ran = shell("head -c 300000 /dev/zero >&2; head -c 300000 /dev/zero").run_well();
+    let ran = shell("head -c 300000 /dev/zero >&2; head -c 300000 /dev/zero").run_checked();
     let ran = ran.expect("the script succeeds");
     assert_eq!((ran.stdout.len(), ran.stderr.len()), (300_000, 300_000));
 }
 
 #[test]
 fn nothing_is_on_standard_input() {
-    let ran = shell("cat; echo end").run_well().expect("the script terminates");
+    let ran = shell("cat; echo end").run_checked().expect("the script terminates");
     assert_eq!(ran.stdout, "end\n");
 }
 
@@ -36,7 +36,7 @@ fn nothing_is_on_standard_input() {
 fn folder_and_environment_are_as_asked() {
     let scratch = Scratch::new("folder").expect("the scratch directory can be created");
     let ran = shell("pwd; echo $WORD").in_folder(scratch.path()).env("WORD", "said");
-    let ran = ran.run_well().expect("the script succeeds");
+    let ran = ran.run_checked().expect("the script succeeds");
     let lines = ran.stdout.lines().collect::<Vec<_>>();
     assert_eq!(Path::new(lines[0]).canonicalize().ok(), scratch.path().canonicalize().ok());
     assert_eq!(lines[1], "said");
@@ -59,7 +59,7 @@ fn wall_time_is_that_of_the_program() {
 fn memory_is_that_of_the_program() {
     let script = "exec awk 'BEGIN { s = \"x\"; for (i = 0; i < 25; i++) s = s s; \
                   system(\"sleep 0.1\"); print length(s) }'";
-    let ran = shell(script).run_well().expect("awk is installed");
+    let ran = shell(script).run_checked().expect("awk is installed");
     assert_eq!(ran.stdout, "33554432\n");
     let bytes = ran.resident_bytes_max.expect("/proc is available");
     assert!(bytes >= 32 << 20, "{bytes} bytes");
@@ -68,10 +68,10 @@ fn memory_is_that_of_the_program() {
 
 #[test]
 fn json_lines_are_read() {
-    let ran = shell("echo '{\"a\":1}'; echo; echo '[2]'").run_well().expect("the script succeeds");
+    let ran = shell("echo '{\"a\":1}'; echo; echo '[2]'").run_checked().expect("the script succeeds");
     let lines = ran.json_lines().expect("the output is JSON");
     assert_eq!(lines, [serde_json::json!({"a": 1}), serde_json::json!([2])]);
-    let ran = shell("echo no").run_well().expect("the script succeeds");
+    let ran = shell("echo no").run_checked().expect("the script succeeds");
     assert!(ran.json_lines().is_err());
 }
 
@@ -80,7 +80,7 @@ fn results_of_the_newest_run_are_read() {
     let scratch = Scratch::new("results").expect("the scratch directory can be created");
     assert!(latest_results(scratch.path()).is_err());
     let make = "mkdir -p store/latest; echo '{\"verdict\":\"held\"}' > store/latest/results.json";
-    shell(make).in_folder(scratch.path()).run_well().expect("the script succeeds");
+    shell(make).in_folder(scratch.path()).run_checked().expect("the script succeeds");
     let results = latest_results(scratch.path()).expect("the results exist");
     assert_eq!(results["verdict"], "held");
 }

@@ -3,9 +3,9 @@
 use squall_history::{Event, History, Kind, Process, Value};
 
 /// A pseudorandom number generator with a long period (Vigna's SplitMix64).
-pub(crate) struct Chance(pub(crate) u64);
+pub(crate) struct Rng(pub(crate) u64);
 
-impl Chance {
+impl Rng {
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -48,7 +48,7 @@ impl Registers {
 
 pub(crate) fn registers(operations: usize, shape: Registers) -> History {
     let Registers { clients, unknown, keys, is_unique, is_wrong } = shape;
-    let mut chance = Chance(1);
+    let mut chance = Rng(1);
     let mut history = History::default();
     let mut states = vec![Value::Nil; keys];
     let mut is_to_lie = is_wrong;
@@ -64,7 +64,7 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
         let process = Process::Client(ids[worker]);
         let Some(mut op) = pending[worker].take() else {
             let key = chance.below(keys);
-            let value = |chance: &mut Chance| match is_unique {
+            let value = |chance: &mut Rng| match is_unique {
                 true => Value::uint(begun as u64),
                 false => Value::uint(chance.below(5) as u64),
             };
@@ -164,7 +164,7 @@ pub(crate) fn ids(operations: usize) -> History {
 /// message, and the rest poll up to 20 messages from one key. At the end, every client polls the
 /// remaining messages.
 pub(crate) fn log(operations: usize) -> History {
-    let mut chance = Chance(4);
+    let mut chance = Rng(4);
     let mut history = History::default();
     let mut ends = [0_i64; 10];
     let mut positions = [[0_i64; 10]; 10];

@@ -2,7 +2,7 @@
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::histories::Chance;
+use crate::histories::Rng;
 
 /// The number of keys in use at any time.
 const KEYS: usize = 10;
@@ -46,7 +46,7 @@ struct Store {
 impl Store {
     /// Generates a transaction's micro-operations. `share` is the fraction of the history generated
     /// so far.
-    fn request(&mut self, chance: &mut Chance, share: f64) -> MicroOps {
+    fn request(&mut self, chance: &mut Rng, share: f64) -> MicroOps {
         let mut mops = Vec::new();
         if self.flaw == Flaw::StaleFromBegin && share > 0.9 && !self.has_struck {
             self.has_struck = true;
@@ -69,7 +69,7 @@ impl Store {
     }
 
     /// Executes a transaction atomically and returns its response.
-    fn run(&mut self, mops: &MicroOps, chance: &mut Chance, share: f64) -> Value {
+    fn run(&mut self, mops: &MicroOps, chance: &mut Rng, share: f64) -> Value {
         let is_next = share > 0.5 && !self.has_struck;
         let reads = mops.iter().filter(|(_, append)| append.is_none());
         let has_read = reads.clone().any(|(key, _)| !self.lists[*key].is_empty());
@@ -115,7 +115,7 @@ pub(crate) fn transactions(
     flaw: Flaw,
     is_register: bool,
 ) -> History {
-    let mut chance = Chance(1);
+    let mut chance = Rng(1);
     let mut history = History::default();
     let mut store = Store {
         flaw,

@@ -148,7 +148,7 @@ fn result_may_use_the_same_field_as_the_argument() {
     // The program omits fields whose value is zero.
     let lines = [job("a", "write", "'value':5"), job("a", "write", "'key':'y'")];
     let said = all(&lines.each_ref().map(String::as_str));
-    assert_eq!(said, "this `write` has no `value`: write what it was given");
+    assert_eq!(said, "this `write` has no `value`: add its argument");
 }
 
 #[test]

@@ -259,13 +259,13 @@ fn a_line_may_be_a_whole_operation() {
     assert_eq!(says(fields, [dates, [dates[1]; 2], [dates[1]; 2]]), "register broken");
     for (times, why) in [
         ([["1", "2"], ["4", "3"], ["5", "6"]], "`end` is before `start`"),
-        ([["1", "2"], ["3", dates[0]], ["5", "6"]], "`end` is a date where others are numbers"),
-        ([["1", "2"], ["3", "'10:00'"], ["5", "6"]], "`end` is neither a number nor a date"),
+        ([["1", "2"], ["3", dates[0]], ["5", "6"]], "`end` mixes dates and numbers"),
+        ([["1", "2"], ["3", "'10:00'"], ["5", "6"]], "`end` is neither a number nor a timestamp"),
         ([["1700000000000", "1700000000001000000"]; 3], "different units"),
     ] {
         let said = says(fields, times);
         assert!(said.contains(why), "{said}");
     }
     assert!(says(["start_ms", "end_ns"], apart).contains("different units"));
-    assert!(says(["start", "duration"], apart).contains("needs the time of its end"));
+    assert!(says(["start", "duration"], apart).contains("needs an end time"));
 }

@@ -85,7 +85,7 @@ fn value_of_a_single_line_operation_may_be_its_result() {
         &[(0, "'f':'put-if-absent','value':true"), (0, "'f':'get','value':5")],
     ] {
         let said = lines(told);
-        assert!(said.contains(" may "), "{told:?}: {said}");
+        assert!(said.contains(" could be "), "{told:?}: {said}");
     }
 }
 
@@ -186,7 +186,7 @@ fn response_may_indicate_an_unknown_outcome() {
         let lines = [write(",'value':1", ",'value':1"), write(",'value':2", told), read];
         assert_eq!(all(&lines), "register held", "{told}");
     }
-    // A dequeue that timed out may have removed an element.
+    // A dequeue that timed out could be have removed an element.
     let told = [
         "'process':0,'f':'enqueue','value':1,'start':0,'end':1",
         "'process':0,'f':'enqueue','value':2,'start':2,'end':3",

@@ -50,7 +50,7 @@ const SHORT_BYTES_MAX: usize = 100;
 
 /// The active faults of a device.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ills {
+pub(super) struct Faults {
     reads_fail: bool,
     writes_fail: bool,
     syncs_fail: bool,
@@ -84,7 +84,7 @@ fn failed(what: &str) -> DiskError {
     DiskError::Failed(format!("input/output error while {what}"))
 }
 
-impl Ills {
+impl Faults {
     /// Returns the part of a buffer that a read may fill.
     #[inline]
     pub(super) fn shorten<'b>(&self, into: &'b mut [u8]) -> Result<&'b mut [u8], DiskError> {
@@ -179,7 +179,7 @@ impl MemoryDevice {
 
     /// Ends all faults. Data lost by a failed sync stays lost.
     pub fn heal(&mut self) {
-        self.ills = Ills { has_failed: self.ills.has_failed, ..Ills::default() };
+        self.ills = Faults { has_failed: self.ills.has_failed, ..Faults::default() };
     }
 
     /// Corrupts a sector that holds durable data. The choice of sector depends on `key` and the

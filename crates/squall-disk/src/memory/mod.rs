@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use squall_node::DiskError;
 
 pub use self::harm::Harm;
-use self::harm::Ills;
+use self::harm::Faults;
 use self::loss::Kept;
 use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 
@@ -31,7 +31,7 @@ pub struct MemoryDevice {
     used: u64,
     capacity: Option<u64>,
     /// The active faults.
-    ills: Ills,
+    ills: Faults,
     /// See [`MemoryDevice::cache_lost`].
     caches_lost: bool,
     /// Whether the process has restarted and no sync has succeeded since.

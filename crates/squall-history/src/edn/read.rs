@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::literals;
 use super::write::is_keyword_name;
-use crate::odd::{odd_quote, odd_space};
+use crate::lookalikes::{typographic_quote, non_ascii_space};
 use crate::problem::ParseError;
 use crate::value::Value;
 
@@ -384,7 +384,7 @@ impl<'a> EdnReader<'a> {
             return literals::number(text)
                 .map_err(|message| ParseError::at(self.bytes, start, message));
         }
-        if let Some((at, message)) = odd_quote(text) {
+        if let Some((at, message)) = typographic_quote(text) {
             return Err(ParseError::at(self.bytes, start + at, message));
         }
         Ok(match text {
@@ -404,7 +404,7 @@ impl<'a> EdnReader<'a> {
         loop {
             size += rest[size..].iter().take_while(|&&b| b < 0x80 && is_symbol_byte(b)).count();
             match rest.get(size) {
-                Some(0x80..) if odd_space(&rest[size..]).is_none() => size += 1,
+                Some(0x80..) if non_ascii_space(&rest[size..]).is_none() => size += 1,
                 _ => break,
             }
         }
@@ -426,7 +426,7 @@ impl<'a> EdnReader<'a> {
         while let Some(&b) = self.bytes.get(self.at) {
             match b {
                 b' ' | b'\t' | b'\n' | b'\r' | b',' | 0x0c => self.at += 1,
-                0x80.. => match odd_space(&self.bytes[self.at..]) {
+                0x80.. => match non_ascii_space(&self.bytes[self.at..]) {
                     Some(size) => self.at += size,
                     None => return,
                 },

@@ -2,7 +2,7 @@
 
 use super::literals::is_tag;
 use crate::json::{push_display, push_integer};
-use crate::odd::odd_space;
+use crate::lookalikes::non_ascii_space;
 use crate::value::Value;
 
 /// Target line width of the pretty printer.
@@ -199,7 +199,7 @@ pub(crate) fn write_name(name: &str, out: &mut String) {
 pub(crate) fn is_keyword_name(name: &str) -> bool {
     let has_odd_space = || {
         !name.is_ascii()
-            && name.char_indices().any(|(at, _)| odd_space(&name.as_bytes()[at..]).is_some())
+            && name.char_indices().any(|(at, _)| non_ascii_space(&name.as_bytes()[at..]).is_some())
     };
     !name.is_empty()
         && !name.starts_with(':')

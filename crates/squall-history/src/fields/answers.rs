@@ -56,7 +56,7 @@ pub fn returns_beside_argument(function: &str) -> bool {
 
 /// Returns whether a result indicates failure, either by a known word or as an object with an
 /// error. A refused lock or compare-and-set is a normal result, and is left in the value.
-fn worries(function: &str, answer: &Value) -> bool {
+fn indicates_failure(function: &str, answer: &Value) -> bool {
     if let Value::Map(members) = answer {
         let is_no = |(name, value): &(Value, Value)| {
             let ending = name.as_text().and_then(|name| Ending::of_field(name, value));
@@ -138,7 +138,7 @@ fn place(event: &Event, names: &[&str]) -> Option<usize> {
 /// Makes the field at index `at` the event's value, paired with the key if there is one.
 fn move_to_value(event: &mut Event, at: usize, has_keys: bool, asked: &Value) {
     let changes = SILENT.contains(&&*event.f) || CHANGING.contains(&&*event.f);
-    if changes && worries(&event.f, &event.other[at].1) {
+    if changes && indicates_failure(&event.f, &event.other[at].1) {
         event.error = Some(event.other.remove(at).1);
         return;
     }

@@ -20,13 +20,13 @@ const TIMES: [&str; 6] = ["ttl", "ttl_ms", "lease", "lease_ms", "timeout", "time
 
 /// The fields of a lock operation's object.
 #[derive(Default)]
-struct Given {
+struct LockFields {
     lock: Option<Value>,
     client: Option<Value>,
     token: Option<Value>,
 }
 
-impl Given {
+impl LockFields {
     /// Parses the object. Returns `None` if it has any other field.
     fn of(value: &Value) -> Option<Self> {
         let Value::Map(members) = value else { return None };
@@ -63,12 +63,12 @@ pub(super) fn take(history: &mut History) {
         return;
     }
     let all = history.events.iter().filter(|event| is_lock(event) && has_object(event));
-    let Some(all) = all.map(|event| Given::of(&event.value)).collect::<Option<Vec<_>>>() else {
+    let Some(all) = all.map(|event| LockFields::of(&event.value)).collect::<Option<Vec<_>>>() else {
         return;
     };
     let has_names = all.iter().any(|given| given.lock.is_some());
     for event in history.events.iter_mut().filter(|event| is_lock(event)) {
-        let Some(Given { lock, client, token }) = Given::of(&event.value) else { continue };
+        let Some(LockFields { lock, client, token }) = LockFields::of(&event.value) else { continue };
         if event.process == Process::Missing
             && let Some(client) = client.as_ref().and_then(record::process)
         {

@@ -99,21 +99,21 @@ impl Format {
 }
 
 /// A line that was blanked out.
-struct Emptied {
+struct BlankedLine {
     /// The offset of the line.
     place: usize,
     may_be_event: bool,
 }
 
 /// Overwrites a line (1-based) with spaces. Returns `None` if it was already blank.
-fn blank(text: &mut [u8], line: usize) -> Option<Emptied> {
+fn blank(text: &mut [u8], line: usize) -> Option<BlankedLine> {
     let before = text.split_inclusive(|&b| b == b'\n').take(line - 1);
     let place = before.map(<[u8]>::len).sum();
     let line = text[place..].split_mut(|&b| b == b'\n').next()?;
     let is_blank = line.trim_ascii().is_empty();
     let may_be_event = may_be_event(line);
     line.fill(b' ');
-    (!is_blank).then_some(Emptied { place, may_be_event })
+    (!is_blank).then_some(BlankedLine { place, may_be_event })
 }
 
 /// Returns whether an invalid line may have been an event that others depend on. An event contains

@@ -80,10 +80,10 @@ fn equal_values_are_equal_in_every_spelling() {
 fn invalid_edn_is_rejected_with_a_reason() {
     for (text, reason) in [
         ("08", "octal"),
-        ("37r0", "from 2 to 36"),
-        ("2r12", "a digit that its base does not have"),
-        ("7/0", "denominator is 0"),
-        ("1x", "not one"),
+        ("37r0", "between 2 and 36"),
+        ("2r12", "invalid digit"),
+        ("7/0", "cannot be 0"),
+        ("1x", "invalid number"),
         ("\\u12", "character name"),
         ("\"\\ud83d\"", "surrogate"),
         ("\"\\ude00\\ud83d\"", "surrogate"),
@@ -92,8 +92,8 @@ fn invalid_edn_is_rejected_with_a_reason() {
         ("#inst \"12.4.1985\"", "#inst needs"),
         ("#inst 1985", "#inst needs"),
         ("#uuid \"f81d4fae\"", "#uuid needs"),
-        ("#<Object java.lang.Object@1f>", "cannot be read back"),
-        ("^:alone", "ends where a value"),
+        ("#<Object java.lang.Object@1f>", "cannot be parsed"),
+        ("^:alone", "found the end of the input"),
         ("[\u{201c}a\u{201d}]", "typographic"),
     ] {
         let error = Value::from_edn(text).expect_err(text);
@@ -109,7 +109,7 @@ fn duplicate_key_is_reported_once() {
     let text = [event("1"), event("{:a 1, :b 2, :a 3}"), event("{:a 1, :a 3}")].concat();
     let read = edn::read(text.as_bytes()).expect("a history");
     let told: Vec<_> = read.problems.iter().map(|p| (p.code, p.line, &*p.hint)).collect();
-    let hint = "`:a` occurs twice in one object; the last one counts";
+    let hint = "`:a` occurs twice in one object; the last value was used";
     assert_eq!(told, [(ProblemCode::E06, 2, hint)]);
     assert_eq!(read.history.events[1].value, value("{:b 2, :a 3}"));
 }

@@ -261,7 +261,7 @@ fn event_problems_point_to_the_start_of_the_event() {
     event.index = 5000;
     let history = History { events: vec![event], ..History::default() };
     let told = history.operations().problems[0].to_string();
-    assert_eq!(told, "E03 at event 5000: a completion without an invocation: read nil");
+    assert_eq!(told, "E03 at event 5000: this completion has no invocation: read nil");
 }
 
 #[test]

@@ -66,10 +66,10 @@ fn invalid_json_errors_name_the_cause() {
         ("{\u{201c}type\u{201d}: \u{201c}ok\u{201d}}", 2, "typographic"),
         ("{\"type\": \u{201c}ok\u{201d}}", 10, "typographic"),
         ("{\"type\":\u{a0}\"ok\"}", 9, "no-break space"),
-        ("{\"type\":\"ok\"}{\"type\":\"ok\"}", 14, "more text behind the end"),
-        ("{\"type\":\"ok\",}", 14, "a comma with nothing behind it"),
-        ("{\"type\":\"ok\" // done\n}", 14, "no comments"),
-        ("// by hand\n[{\"type\":\"ok\"}]", 1, "no comments"),
+        ("{\"type\":\"ok\"}{\"type\":\"ok\"}", 14, "unexpected text after the end"),
+        ("{\"type\":\"ok\",}", 14, "trailing comma"),
+        ("{\"type\":\"ok\" // done\n}", 14, "does not allow comments"),
+        ("// by hand\n[{\"type\":\"ok\"}]", 1, "does not allow comments"),
         ("{\"type\":7}", 1, "`type` must be invoke, ok, fail or info"),
         ("{\"type\":\"done\"}", 1, "`type` must be invoke, ok, fail or info"),
     ] {
@@ -94,7 +94,7 @@ fn duplicate_field_is_reported() {
         let text = [line("\"value\":{\"type\":0}"), line(rest), line(rest)].concat();
         let read = jsonl::read(text.as_bytes()).expect("a history");
         let told: Vec<_> = read.problems.iter().map(|p| (p.code, p.line, &*p.hint)).collect();
-        let hint = format!("`{name}` occurs twice in one object; the last one counts");
+        let hint = format!("`{name}` occurs twice in one object; the last value was used");
         assert_eq!(told, [(ProblemCode::E06, 2, &*hint)], "{rest}");
     }
 }

@@ -157,21 +157,18 @@ fn edn_becomes_json() {
 #[test]
 fn json_bounds_and_errors() {
     for (text, message) in [
-        ("[".repeat(100_000), "nested more than 128 deep"),
-        ("{\"a\":".repeat(100_000), "nested more than 128 deep"),
-        ("[0.5,]".to_owned(), "a comma with nothing behind it"),
+        ("[".repeat(100_000), "nested more than 128 levels deep"),
+        ("{\"a\":".repeat(100_000), "nested more than 128 levels deep"),
+        ("[0.5,]".to_owned(), "JSON does not allow a trailing comma"),
         ("01".to_owned(), "invalid number"),
         ("[1.]".to_owned(), "invalid number"),
         ("nu1".to_owned(), "expected true, false or null"),
-        ("\"\\ud800\"".to_owned(), "half of a surrogate pair is no character"),
-        ("{\"\\ud800\":0.5}".to_owned(), "half of a surrogate pair is no character"),
-        ("\"\\uzzzz\"".to_owned(), "an unknown escape in a string"),
-        (
-            "\"a\nb\"".to_owned(),
-            "a control character inside a string; an escape such as \\n can stand for it",
-        ),
-        ("{\"a\":1} x".to_owned(), "there is more text behind the end of the value"),
-        (String::new(), "the text ends where a value should be"),
+        ("\"\\ud800\"".to_owned(), "the escape is only half of a surrogate pair"),
+        ("{\"\\ud800\":0.5}".to_owned(), "the escape is only half of a surrogate pair"),
+        ("\"\\uzzzz\"".to_owned(), "unknown escape in a string"),
+        ("\"a\nb\"".to_owned(), "a string contains a control character; use an escape such as \\n"),
+        ("{\"a\":1} x".to_owned(), "unexpected text after the end of the value"),
+        (String::new(), "expected a value, found the end of the input"),
     ] {
         let error = Value::from_json(&text).expect_err("no JSON");
         assert_eq!(error.message, message, "{}", &text[..text.len().min(20)]);
@@ -267,7 +264,7 @@ fn edn_reads() {
     }
     for open in ["[", "{", "#{", "#a ", "#_ ", "#_ #a "] {
         let error = Value::from_edn(open.repeat(100_000)).expect_err("too deep");
-        assert_eq!(error.message, "nested more than 64 deep", "{open}");
+        assert_eq!(error.message, "nested more than 64 levels deep", "{open}");
     }
 }
 

@@ -529,18 +529,18 @@ impl<S: Spread> Node for Groups<S> {
                 self.look(ctx);
                 self.note_led_groups(ctx.now());
                 self.stir(ctx);
-                self.even_out(ctx);
+                self.rebalance(ctx);
                 self.let_go(ctx);
                 self.tell(ctx);
-                self.say_again(ctx, None);
-                self.hurry_quorums(ctx);
-                self.tend_pending(ctx);
+                self.retry_relayed(ctx, None);
+                self.retry_quorums(ctx);
+                self.flush_pending(ctx);
                 self.gather(ctx);
             }
             Input::Synced(_) => self.kept.values_mut().for_each(|group| ctx.sync_inner(group)),
             Input::PeerGone { peer, hint } => {
                 self.kept.values_mut().for_each(|group| ctx.miss_inner(group, peer, hint));
-                self.say_again(ctx, Some(peer));
+                self.retry_relayed(ctx, Some(peer));
             }
             Input::Stop => self.kept.values_mut().for_each(|group| ctx.stop_inner(group)),
             Input::Reply { .. } | Input::Quorum { .. } | Input::Disk(_) => {}

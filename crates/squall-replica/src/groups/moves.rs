@@ -17,13 +17,13 @@ use crate::node::{Replicated, SHUFFLES};
 /// The cell that stores the placement table.
 const CELL: &str = "places";
 /// Grace period in which a group that has left this member still responds to earlier requests.
-const FAREWELL: Duration = Duration::from_secs(2);
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// Retry interval for a failed leadership transfer. It is long because a group rejects commands
 /// during a transfer.
 const HAND_OVER_EVERY: Duration = Duration::from_secs(30);
 /// Added to a group's incarnation each time it returns to this member without a restart, so that
 /// old responses are not mistaken for new ones.
-const COMES_BACK: u32 = 1 << 20;
+const INCARNATION_STRIDE: u32 = 1 << 20;
 
 impl<S: Spread> Groups<S> {
     /// Loads the placement table from disk, or initializes it with the founders.
@@ -82,7 +82,7 @@ impl<S: Spread> Groups<S> {
         };
         let (me, members, roster) = (ctx.me(), ctx.members().into(), Arc::default());
         let opened = self.opened.entry(group).or_default();
-        let incarnation = ctx.incarnation() + *opened * COMES_BACK;
+        let incarnation = ctx.incarnation() + *opened * INCARNATION_STRIDE;
         *opened += 1;
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).founded_by(founders);
@@ -98,7 +98,7 @@ impl<S: Spread> Groups<S> {
 
     /// Stops the groups that have left this member, once their grace period has passed.
     pub(super) fn let_go(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let (now, most) = (ctx.now(), self.options.patience + FAREWELL);
+        let (now, most) = (ctx.now(), self.options.patience + GRACE_PERIOD);
         let is_over = |(_, since): &(&u16, &squall_node::Instant)| now.since(**since) >= most;
         let over: Vec<u16> = self.leaving.iter().filter(is_over).map(|(group, _)| *group).collect();
         for group in self.leaving.keys().copied().collect::<Vec<_>>() {
@@ -115,7 +115,7 @@ impl<S: Spread> Groups<S> {
 
     /// Rebalances the replicas and leadership of the groups that this member leads, one change at a
     /// time.
-    pub(super) fn even_out(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn rebalance(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (me, now) = (ctx.me(), ctx.now());
         let is_heard = |member: ActorId| {
             member == me || self.others.get(&member).is_some_and(|other| other.is_heard(now))

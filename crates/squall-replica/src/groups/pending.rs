@@ -31,9 +31,9 @@ const OVERHEAD_BYTES: u64 = 200;
 /// its first attempt immediately; the others wait one interval.
 const HAND_OVER_EVERY: Duration = Duration::from_millis(750);
 /// Maximum number of writes submitted at once. The rest wait for the next gossip round.
-const HANDED_MAX: usize = 5_000;
+const SUBMIT_MAX: usize = 5_000;
 /// Maximum bytes of submitted values in flight. Further writes wait.
-const HANDED_BYTES_MAX: u64 = 4 << 20;
+const IN_FLIGHT_BYTES_MAX: u64 = 4 << 20;
 
 /// This member's pending writes.
 ///
@@ -175,7 +175,7 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Drops the writes that have reached the state, and submits due ones to their groups.
-    pub(super) fn tend_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn flush_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.pending.bytes == self.pending.dropped_bytes && self.pending.outdated.is_none() {
             return;
         }
@@ -188,9 +188,9 @@ impl<S: Spread> Groups<S> {
         let under_way = writes.values().filter(|write| write.is_handed && !write.is_due(now));
         let mut bytes: u64 = under_way.map(Write::bytes).sum();
         let due = writes.iter().filter(|(place, it)| it.is_due(now) && self.may_merge(place.group));
-        let due = due.take(HANDED_MAX).take_while(|(_, write)| {
+        let due = due.take(SUBMIT_MAX).take_while(|(_, write)| {
             bytes += write.bytes();
-            bytes - write.bytes() < HANDED_BYTES_MAX
+            bytes - write.bytes() < IN_FLIGHT_BYTES_MAX
         });
         let due: Vec<Place> = due.map(|(place, _)| place.clone()).collect();
         self.pending.writes = writes;
@@ -229,7 +229,7 @@ impl<S: Spread> Groups<S> {
         ctx.reached("groups: a pending write follows its group to other members");
         self.pending.handed.insert(self.asked, (place.clone(), version));
         // Unanswered requests are retried under a new ID, so old entries can be dropped.
-        if self.pending.handed.len() > 4 * HANDED_MAX {
+        if self.pending.handed.len() > 4 * SUBMIT_MAX {
             self.pending.handed.pop_first();
         }
         self.relay(ctx, own, place.group, request);

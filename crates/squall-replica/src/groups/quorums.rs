@@ -16,13 +16,13 @@ use super::versions::{Access, Exchange, Place, Version, Versioned};
 use super::{Groups, Message, Mistake, Spread};
 
 /// Request timeout.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Retry interval for replicas that have not responded.
-const AGAIN_AFTER: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of open requests per member. Further requests are refused.
 const OPEN_MAX: usize = 100_000;
 /// The request ID of messages that expect no response.
-const NOBODY_WAITS: u64 = 0;
+const NO_RESPONSE: u64 = 0;
 
 /// The leaderless requests that this member coordinates.
 ///
@@ -175,7 +175,7 @@ impl<S: Spread> Groups<S> {
             Exchange::Keep(place, new) => self.keep(ctx, place, new).then_some(Exchange::Kept),
             answer => return self.count_answer(ctx, from, number, answer),
         };
-        match answer.filter(|_| number != NOBODY_WAITS) {
+        match answer.filter(|_| number != NO_RESPONSE) {
             Some(step) if from == self.me => {
                 self.quorums.own.push_back((ctx.position(), number, step));
                 ctx.tell_when_durable();
@@ -251,7 +251,7 @@ impl<S: Spread> Groups<S> {
         if !behind.is_empty() && writes_back {
             ctx.reached("groups: a read repairs a copy");
             let repair = Exchange::Keep(operation.place.clone(), operation.newest.clone());
-            self.tell_copies(ctx, &behind, NOBODY_WAITS, repair);
+            self.tell_copies(ctx, &behind, NO_RESPONSE, repair);
         }
         self.end_operation(ctx, number, None);
     }
@@ -278,14 +278,14 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Retries replicas that have not responded, and fails requests that have timed out.
-    pub(super) fn hurry_quorums(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn retry_quorums(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         let is_due = |(_, it): &(&u64, &Operation<S::Message>)| {
-            it.phase != Phase::Waits && now.since(it.sent) >= AGAIN_AFTER
+            it.phase != Phase::Waits && now.since(it.sent) >= RETRY_INTERVAL
         };
         let due: Vec<u64> = self.quorums.open.iter().filter(is_due).map(|(n, _)| *n).collect();
         for number in due {
-            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= PATIENCE) {
+            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= REQUEST_TIMEOUT) {
                 Some(operation) => self.end_operation(ctx, number, Some(self.missed(operation))),
                 None => self.ask_copies(ctx, number),
             }

@@ -19,7 +19,7 @@ use crate::state::Owner;
 
 /// How long to wait for a response before trying the next replica. If no replica is reachable by
 /// then, the request fails.
-const AGAIN_EVERY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A relayed request that is waiting for a response.
 #[derive(Clone, Debug)]
@@ -113,16 +113,16 @@ impl<S: Spread> Groups<S> {
 
     /// Retries unanswered requests, and fails those that have timed out. `gone` is a member whose
     /// connection was just lost.
-    pub(super) fn say_again(&mut self, ctx: &mut Ctx<'_, Self>, gone: Option<ActorId>) {
+    pub(super) fn retry_relayed(&mut self, ctx: &mut Ctx<'_, Self>, gone: Option<ActorId>) {
         if self.relayed.is_empty() {
             return;
         }
         let (now, mut over) = (ctx.now(), Vec::new());
         let mut relayed = core::mem::take(&mut self.relayed);
         for (number, it) in &mut relayed {
-            let is_in_vain = it.to.is_none() && now.since(it.since) >= AGAIN_EVERY;
+            let is_in_vain = it.to.is_none() && now.since(it.since) >= RETRY_INTERVAL;
             let is_lost = gone.is_some() && it.to == gone;
-            let is_due = is_lost || now.since(it.said) >= AGAIN_EVERY;
+            let is_due = is_lost || now.since(it.said) >= RETRY_INTERVAL;
             if is_in_vain || now.since(it.since) >= self.options.patience {
                 over.push(*number);
             } else if is_due && !self.lanes.forbids_retry((it.from.actor, it.group)) {

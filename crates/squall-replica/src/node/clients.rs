@@ -105,7 +105,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Reports departures to the leader, repeating each until it appears in the log.
-    pub(super) fn tell_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    pub(super) fn report_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         let first = self.state.presence.era_of(me);
         if first > self.clients.era {
@@ -132,18 +132,18 @@ impl<S: Service> Group<S> {
         }
         for departure in departures {
             if leader == me {
-                self.write_down(ctx, departure);
+                self.propose_departure(ctx, departure);
             } else {
                 ctx.send(leader, &Message::Departure(departure));
             }
         }
         if leader == me && now.since(self.clients.looked) >= REPEAT_AFTER {
-            self.let_silent_go(ctx);
+            self.expire_silent_members(ctx);
         }
     }
 
     /// Proposes a departure. If that fails, the reporting member sends it again.
-    pub(super) fn write_down(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, departure: Departure) {
+    pub(super) fn propose_departure(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, departure: Departure) {
         let (time_ms, event) = (self.time_ms(ctx.now()), Event::Departure(departure));
         let record: Record<<S::State as State>::Command> = Record { time_ms, event };
         self.raft.propose(ctx, &record.encode()).ok();
@@ -155,7 +155,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Proposes the departure of all clients of members that have been silent for too long.
-    fn let_silent_go(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    fn expire_silent_members(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         // A new leader restarts the silence timers, since it has not yet heard from anyone.
         let is_fresh = now.since(self.clients.looked) >= REPEAT_AFTER.times(3);
@@ -168,7 +168,7 @@ impl<S: Service> Group<S> {
             let heard = *self.clients.heard.entry(member).or_insert(now);
             if member != me && now.since(heard) >= SILENCE_MAX {
                 ctx.reached("replica: a leader lets the clients of a silent member go");
-                self.write_down(ctx, Departure::Era { member, era });
+                self.propose_departure(ctx, Departure::Era { member, era });
                 self.clients.heard.insert(member, now);
             }
         }

@@ -3,8 +3,8 @@
 mod clients;
 mod clock;
 mod contact;
-mod handed;
-mod keeping;
+mod forwarding;
+mod snapshots;
 mod memory;
 mod order;
 mod reads;
@@ -29,8 +29,8 @@ pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
 use self::clock::Clock;
 pub(crate) use self::contact::Contact;
-use self::handed::{NO_ANSWER, Waiting, try_again};
-use self::keeping::Keeping;
+use self::forwarding::{NO_ANSWER, Waiting, try_again};
+use self::snapshots::Snapshots;
 pub(crate) use self::memory::Limit;
 use self::memory::Memory;
 pub use self::memory::OUT_OF_MEMORY;
@@ -170,7 +170,7 @@ struct Group<S: Service> {
     name: String,
     /// The leader and its name, for display.
     shown: (Option<ActorId>, String),
-    keeping: Keeping<S>,
+    keeping: Snapshots<S>,
     /// When the leader's disk became full.
     full_since: Option<Instant>,
     /// When a command was last attempted despite a full disk.
@@ -283,7 +283,7 @@ impl<S: Service> Replicated<S> {
             group.shuffle(ctx, every);
         }
         let is_replaying = group.applied < group.replay_end;
-        group.go_on(ctx, &self.options);
+        group.make_progress(ctx, &self.options);
         if is_replaying {
             // A new leader may have removed entries that were never committed.
             group.replay_end = group.replay_end.min(group.raft.status().last.index);
@@ -328,7 +328,7 @@ impl<S: Service> Replicated<S> {
             waits_for_heirs: self.options.wait > Duration(0),
             name: ctx.name(me).unwrap_or_default().into(),
             shown: (None, String::new()),
-            keeping: Keeping::new(ctx.now()),
+            keeping: Snapshots::new(ctx.now()),
             full_since: None,
             tried: ctx.now(),
             probed: ctx.now(),
@@ -417,7 +417,7 @@ impl<S: Service> Node for Replicated<S> {
                 group.client_gone(ctx, peer, hint);
             }
             Input::Message { body: Message::Departure(departure), .. } => {
-                group.write_down(ctx, departure);
+                group.propose_departure(ctx, departure);
             }
             Input::Message { from, body: Message::Wish(wish) } => {
                 if from.actor == ctx.me() {
@@ -554,7 +554,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Applies committed entries, and advances all waiting requests and background work.
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
+    fn make_progress(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         if self.raft.take_replaced() {
             self.restore(ctx, options.raft.append_bytes);
         }
@@ -604,10 +604,10 @@ impl<S: Service> Group<S> {
         self.give_up_for_space(ctx);
         self.serve_waits(ctx, options);
         if S::State::KNOWS_OWNERS {
-            self.tell_departures(ctx);
+            self.report_departures(ctx);
         }
         self.set_alarm(ctx);
-        self.maybe_keep(ctx, options);
+        self.maybe_snapshot(ctx, options);
         self.raft.flush(ctx);
     }
 

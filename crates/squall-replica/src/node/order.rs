@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, hash_text};
 
-use super::handed::Waiting;
+use super::forwarding::Waiting;
 use super::{Group, Replicated};
 use crate::record::RequestId;
 use crate::service::Service;

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
 use squall_raft::Index;
 
-use super::handed::{NO_LEADER, Waiting, try_again};
+use super::forwarding::{NO_LEADER, Waiting, try_again};
 use super::{Group, Replicated};
 use crate::message::Message;
 use crate::record::Forward;

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, code};
 
-use super::handed::{Waiting, try_again};
+use super::forwarding::{Waiting, try_again};
 use super::{Group, Options, Replicated};
 use crate::message::Message;
 use crate::record::{Forward, Turn};
@@ -26,7 +26,7 @@ pub const TOPICS_MAX: usize = 1_000;
 /// Maximum time that a request blocks, regardless of the timeout it specifies.
 pub const WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// Delay before retrying a request after a transient error other than `not_yet`.
-const REST: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// A response to a client.
 type Answer<S> = Result<Message<<S as Service>::Message>, Refusal>;
@@ -389,7 +389,7 @@ impl<S: Service> Group<S> {
                     self.answer(ctx, from, answer);
                 }
                 Step::Park => self.waits.park(number, until, false),
-                Step::Rest => self.waits.park(number, now + REST, true),
+                Step::Rest => self.waits.park(number, now + RETRY_DELAY, true),
                 Step::Look | Step::Try => {}
             }
             if let Some(asked) = asked {

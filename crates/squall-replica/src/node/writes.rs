@@ -3,7 +3,7 @@
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
 use squall_raft::{Denied, EntryId, Index};
 
-use super::handed::{NO_LEADER, Waiting, try_again};
+use super::forwarding::{NO_LEADER, Waiting, try_again};
 use super::{Group, OUT_OF_MEMORY, Replicated, space};
 use crate::message::Message;
 use crate::record::{Event, Forward, Record, RequestId};

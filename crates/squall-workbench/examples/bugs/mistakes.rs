@@ -39,7 +39,7 @@ pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
     let raft =
         NODES.iter().find(|node| node.name == "raft").ok_or("the built-in raft node is missing")?;
     let of_raft = rules.into_iter().map(|rule| {
-        let tests = vec![storm(raft, &rule, &[]), storm(raft, &rule, &["--shuffle-ms", "150"])];
+        let tests = vec![raft_stress_test(raft, &rule, &[]), raft_stress_test(raft, &rule, &["--shuffle-ms", "150"])];
         Mistake { node: raft.name, rule, tests }
     });
     let of_node = |node: &'static Embedded| {
@@ -54,7 +54,7 @@ pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
 
 /// Returns a short, intense test of Raft with `rule` disabled. Passing `--shuffle-ms` in `more`
 /// adds membership changes.
-fn storm(raft: &'static Embedded, rule: &str, more: &[&str]) -> Settings {
+fn raft_stress_test(raft: &'static Embedded, rule: &str, more: &[&str]) -> Settings {
     let is_of_disk = rule == NO_CHECKSUMS;
     let faults = if is_of_disk { [&FAULTS[..], &ROT].concat() } else { FAULTS.to_vec() };
     let leaves_out: &[&str] = if is_of_disk { &[] } else { &["--without", rule] };

@@ -95,8 +95,8 @@ fn a_bad_line_is_located_and_the_next_one_is_read() {
 fn multiline_json_is_reported_once_per_message() {
     let pretty = r#"printf '{\n  "src": "n0",\n\n  "body": {\n    "a": [\n      -1,\n      "{"\n'
         printf '    ]\n  },\n  "dest": "c0"\n}\n'"#;
-    let what = "a piece of a JSON object";
-    one_bad_line(pretty, "SQ01", Some(1), what, "one message is one line");
+    let what = "an incomplete JSON object";
+    one_bad_line(pretty, "SQ01", Some(1), what, "on one line");
     let node = sh("", INIT, &format!("{pretty}; {pretty}; echo '{{'; {ECHO}; echo hi; {ECHO}"));
     let outcome = Stage { answers: 2, ..Stage::of(&node) }.run();
     let found: Vec<_> = outcome.findings().iter().map(|f| (f.line_no, &*f.raw)).collect();

@@ -19,7 +19,7 @@ const MARK: u8 = b'^';
 const TEXT: &str =
     "^xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx";
 const READ_BYTES: usize = 16 << 10;
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The sender's load pattern.
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ pub(crate) async fn settle() {
 fn enter(kind: Kind, address: SocketAddr, number: usize) -> io::Result<(TcpStream, Speaker)> {
     let stream = TcpStream::connect(address)?;
     stream.set_nodelay(true)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let other = stream.try_clone()?;
     if kind == Kind::Squall {
         let (mut socket, _) =
@@ -224,7 +224,7 @@ impl Room {
                 sleep(Duration::from_millis(1)).await;
             }
         };
-        timeout(PATIENCE, all).await.expect("every message reaches every reader");
+        timeout(TIMEOUT, all).await.expect("every message reaches every reader");
         let count = self.seen.all.load(Ordering::Relaxed);
         assert_eq!(count, self.said * readers, "every message reaches every reader exactly once");
         if let Some((_, delays)) = self.seen.delays.lock().expect("no reader panics").take() {

@@ -17,7 +17,7 @@ const MEMBERS: usize = 3;
 /// The number of messages sent before the member is killed, and in total.
 const SAID: [i64; 2] = [20, 120];
 const PAUSE: Duration = Duration::from_millis(50);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const REST: Duration = Duration::from_millis(100);
 
 /// Statistics aggregated over all clients.
@@ -62,7 +62,7 @@ async fn listen(watch: Arc<Watch>, number: usize) {
             let Some(sequence) = frame["data"]["sequence"].as_i64() else { continue };
             if std::mem::take(&mut is_lost) {
                 let killed = watch.killed.lock().expect("no client panics");
-                report.slowest = report.slowest.max(killed.map_or(PATIENCE, |it| it.elapsed()));
+                report.slowest = report.slowest.max(killed.map_or(TIMEOUT, |it| it.elapsed()));
                 report.resumed += 1;
             }
             report.gaps += usize::from(sequence > last + 1);
@@ -126,7 +126,7 @@ pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
     sleep(PAUSE * u32::try_from(SAID[0]).expect("the count fits in a u32")).await;
     *watch.killed.lock().expect("no client panics") = Some(Instant::now());
     servers.kill(1);
-    let is_done = timeout(PATIENCE, async {
+    let is_done = timeout(TIMEOUT, async {
         while all.join_next().await.is_some() {}
         (&mut heard).await.ok();
     });

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The server implementation to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl Servers {
         let begin = Instant::now();
         for address in &servers.addresses {
             while TcpStream::connect(address).is_err() {
-                assert!(begin.elapsed() < PATIENCE, "timed out waiting for {kind:?} to start");
+                assert!(begin.elapsed() < TIMEOUT, "timed out waiting for {kind:?} to start");
                 sleep(Duration::from_millis(5));
             }
         }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use squall_raft_kv::client::{Answer, Client};
 
 const CLIENTS: usize = 50;
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A server process that is killed on drop.
 pub(crate) struct Server {
@@ -46,13 +46,13 @@ pub(crate) fn addresses(count: usize) -> Vec<SocketAddr> {
 
 /// Sends one command on a new connection and returns the response, if any.
 pub(crate) fn ask(address: SocketAddr, parts: &[&[u8]]) -> Option<Answer> {
-    Client::connect(address, PATIENCE).ok()?.ask(parts).ok()
+    Client::connect(address, TIMEOUT).ok()?.ask(parts).ok()
 }
 
 pub(crate) fn until(mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
-        assert!(begin.elapsed() < PATIENCE, "timed out waiting for a server");
+        assert!(begin.elapsed() < TIMEOUT, "timed out waiting for a server");
         thread::sleep(Duration::from_millis(1));
     }
 }
@@ -95,7 +95,7 @@ pub(crate) fn need_redis() -> Result<(), String> {
 
 /// Sends writes back to back until stopped, and returns their count.
 fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 {
-    let mut client = Client::connect(address, PATIENCE).expect("the server is running");
+    let mut client = Client::connect(address, TIMEOUT).expect("the server is running");
     let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let key = format!("{tag}:{}", count % 1_000);

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use squall_raft_kv::client::{Answer, Client};
 
 use crate::cluster::{Cluster, owner};
-use crate::servers::{PATIENCE, ask, median, until};
+use crate::servers::{TIMEOUT, ask, median, until};
 
 const KILLS: usize = 5;
 /// The number of acknowledged writes before each kill.
@@ -38,7 +38,7 @@ fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
     let count = AtomicUsize::new(0);
     let killed = thread::scope(|scope| {
         scope.spawn(|| {
-            let mut client = Client::connect(leader, PATIENCE).expect("the server is running");
+            let mut client = Client::connect(leader, TIMEOUT).expect("the server is running");
             // A Redis replica that has just restarted receives writes only after a short delay.
             client.ask(&[b"SET", key(0).as_bytes(), b"1"]).expect("the server responds");
             client.ask(&[b"WAIT", b"1", b"0"]).expect("the server responds to WAIT");
@@ -57,7 +57,7 @@ fn kill(cluster: &mut Cluster, round: usize) -> (f64, usize) {
         heir.and_then(|heir| ask(heir, &[b"SET", last.as_bytes(), b"1"])) == ok
     });
     let ms = killed.elapsed().as_secs_f64() * 1e3;
-    let mut client = Client::connect(heir.expect("the new leader has responded"), PATIENCE)
+    let mut client = Client::connect(heir.expect("the new leader has responded"), TIMEOUT)
         .expect("the server is running");
     let is_lost = |number: &usize| {
         client.ask(&[b"GET", key(*number).as_bytes()]).expect("the server responds")

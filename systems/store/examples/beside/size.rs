@@ -13,7 +13,7 @@ use serde_json::Value;
 use squall_raft_kv::client::{Answer, Client};
 
 use crate::cluster::Cluster;
-use crate::servers::{PATIENCE, Server, ask, redis, redis_command, until};
+use crate::servers::{TIMEOUT, Server, ask, redis, redis_command, until};
 use crate::{benchmark, compared};
 
 /// The number of connections that share the work of writing or reading all keys.
@@ -41,7 +41,7 @@ fn exchange(number: usize, writes: bool) -> [String; 2] {
 fn pass(address: SocketAddr, keys: usize, writes: bool) {
     let part = |first: usize| {
         let mut stream = TcpStream::connect(address).expect("the server is running");
-        stream.set_read_timeout(Some(PATIENCE)).expect("the socket is open");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("the socket is open");
         for from in (first * PIPELINE..keys).step_by(CONNECTIONS * PIPELINE) {
             let (mut requests, mut expected) = (Vec::new(), Vec::new());
             for number in from..keys.min(from + PIPELINE) {
@@ -118,7 +118,7 @@ fn copy(squall: &Path, data: &Path, from: SocketAddr, keys: usize) -> (f64, f64)
     let is_done = AtomicBool::new(false);
     let backup = thread::scope(|scope| {
         scope.spawn(|| {
-            let mut client = Client::connect(from, PATIENCE).expect("the server is running");
+            let mut client = Client::connect(from, TIMEOUT).expect("the server is running");
             for number in (0..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
                 client.ask(&[b"SET", &key(keys + number), b"new"]).expect("the server responds");
             }

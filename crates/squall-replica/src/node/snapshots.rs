@@ -21,7 +21,7 @@ const BETWEEN_PIECES: Duration = Duration::from_micros(100);
 const BYTES_PER_INTERVAL: u64 = 8 << 20;
 
 /// A member's snapshot progress. A piece is about the size of an append message.
-pub(super) struct Keeping<S: Service> {
+pub(super) struct Snapshots<S: Service> {
     /// Total size of the entries applied since the last snapshot.
     pub(super) fresh_bytes: u64,
     /// Size of the last snapshot.
@@ -42,7 +42,7 @@ struct Writing<S: Service> {
     /// The position in the view at which writing resumes.
     cursor: u64,
     bytes: u64,
-    /// The value of [`Keeping::fresh_bytes`] when the snapshot began.
+    /// The value of [`Snapshots::fresh_bytes`] when the snapshot began.
     covers: u64,
 }
 
@@ -56,7 +56,7 @@ struct Reading<S: Service> {
     parts: Parts,
 }
 
-impl<S: Service> Keeping<S> {
+impl<S: Service> Snapshots<S> {
     pub(super) const fn new(now: Instant) -> Self {
         let (writing, reading) = (None, None);
         Self { fresh_bytes: 0, kept_bytes: 0, relieved: now, writing, reading, is_lost: false }
@@ -70,7 +70,7 @@ impl<S: Service> Keeping<S> {
 
 impl<S: Service> Group<S> {
     /// Starts or continues a snapshot if the log has grown long or the disk is full.
-    pub(super) fn maybe_keep(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
+    pub(super) fn maybe_snapshot(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         let piece_bytes = options.raft.append_bytes;
         if self.keeping.is_reading() {
             return;
@@ -241,7 +241,7 @@ impl Parts {
     }
 }
 
-impl<S: Service> Clone for Keeping<S>
+impl<S: Service> Clone for Snapshots<S>
 where
     S::State: Clone,
 {
