@@ -7,10 +7,9 @@ use std::path::Path;
 use squall_raft_kv::backup::{self, Target};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
-use crate::exit::Failure;
-use crate::out::{grouped, say, shell_word};
-use crate::run::addresses::address;
-use crate::run::entry::passwords;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{grouped, say, shell_word};
+use squall_cluster::{address, passwords};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {

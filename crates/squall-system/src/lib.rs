@@ -34,6 +34,7 @@
 
 mod state;
 
+mod descriptor;
 mod group;
 
 mod server;
@@ -43,10 +44,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use axum;
+pub use squall_cluster::{Client, Descriptor, Panel};
 pub use squall_node::{Refusal, code};
 pub use squall_replica::Applied;
 pub use squall_web::{Error, Json};
 
+pub use self::descriptor::descriptor;
 pub use self::group::Group;
 pub use self::server::{serve, serve_web};
 

@@ -10,6 +10,7 @@
 //!   machine.
 
 mod browsers;
+pub mod client;
 
 mod error;
 

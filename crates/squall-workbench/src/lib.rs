@@ -48,6 +48,7 @@ mod trial;
 mod words;
 
 mod errors;
+mod failures;
 
 pub use account::KeptError;
 pub use asserts::{Assertion, figure, figures};

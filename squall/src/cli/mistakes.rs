@@ -8,8 +8,8 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use squall_world::faults::find_all;
 
 use super::Cli;
-use crate::exit::Failure;
-use crate::out::remark;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::remark;
 
 /// Flags that users may expect, each with the reason why it is not supported.
 const REFUSED: &[(&str, &str)] =
@@ -145,35 +145,5 @@ pub(crate) fn space_separated_faults(args: &[OsString]) -> Option<String> {
         .then(|| format!("separate faults with commas: --nemesis {}", faults.join(",")))
 }
 
-/// Returns the error message for an unknown name, with the closest match and all valid names.
-pub(crate) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
-    let nearest = known.iter().map(|known| (distance(name, known), *known)).min();
-    let hint = match nearest {
-        Some((distance, near)) if distance <= near.len().max(name.len()) / 2 => {
-            format!(" did you mean {near}?")
-        }
-        _ => String::new(),
-    };
-    format!("unknown {what} {name:?};{hint} expected one of: {}", known.join(", "))
-}
 
-/// Returns whether `word` looks like a misspelling of a known name.
-pub(crate) fn is_typo(word: &str, known: &[&str]) -> bool {
-    known.iter().any(|known| distance(word, known) * 3 <= word.len())
-}
 
-/// Returns the Levenshtein distance between two strings.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut corner = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let replaced = corner + usize::from(x != *y);
-            corner = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(corner + 1);
-        }
-    }
-    row[b.len()]
-}

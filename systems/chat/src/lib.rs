@@ -26,6 +26,8 @@ pub mod door;
 pub mod lines;
 
 #[cfg(feature = "doors")]
+mod cluster;
+#[cfg(feature = "doors")]
 pub mod server;
 
 pub use door::launcher;
@@ -37,3 +39,5 @@ pub use state::{
     room_topic,
 };
 pub use words::{Answer, Command, Message, Part, Query, Say};
+#[cfg(feature = "doors")]
+pub use cluster::DESCRIPTOR;

@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 use squall_system::axum::Router;
 use squall_system::axum::extract::Path;
 use squall_system::axum::routing::{get, post};
-use squall_system::{Applied, Error, Group, Json, Refusal, System};
+use squall_system::{Applied, Descriptor, Error, Group, Json, Refusal, System, descriptor};
+
+/// The system's descriptor.
+pub static DESCRIPTOR: Descriptor = descriptor::<Poll>("a vote counter, the smallest example");
 
 /// The number of votes for each choice.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -35,10 +35,12 @@ mod fingerprint;
 pub mod http;
 
 #[cfg(feature = "doors")]
+mod cluster;
+#[cfg(feature = "doors")]
 pub mod server;
 
 #[cfg(feature = "doors")]
-pub mod client;
+pub use squall_web::client;
 
 pub use command::{Answer, By, Command, Counts, Job, Put, Query, Reserve, Retry, Status, Tube};
 pub use node::{launcher, node};
@@ -48,3 +50,5 @@ pub use state::{
     LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, SOON_MS, TICKED_MAX, job_topic, kind_topic,
     tube_topic,
 };
+#[cfg(feature = "doors")]
+pub use cluster::DESCRIPTOR;

@@ -10,8 +10,12 @@ pub mod words;
 pub mod state;
 mod store;
 
+#[cfg_attr(not(feature = "doors"), expect(dead_code, reason = "only keys_of is needed"))]
+mod command_table;
 mod slots;
 
+#[cfg(feature = "doors")]
+pub use cluster::DESCRIPTOR;
 pub use slots::slot;
 
 pub mod node;
@@ -23,6 +27,8 @@ pub mod script;
 
 #[cfg(feature = "doors")]
 pub mod http;
+#[cfg(feature = "doors")]
+pub mod cluster;
 #[cfg(feature = "doors")]
 pub mod server;
 

@@ -1,9 +1,11 @@
 //! Replies to the `CLUSTER` commands that describe the cluster.
 
-use squall_node::{Field, View, hash_text, mix};
+use squall_node::{Field, View};
 use squall_raft_kv::message::Looks;
 use squall_replica::groups::SLOTS;
 use squall_wire::resp::{Reply, write_reply};
+
+use crate::node::id;
 
 /// Offset of the Redis cluster bus port from the client port. It is only reported; nothing listens
 /// there.
@@ -53,11 +55,6 @@ fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     Some(Peer { name, address, is_reachable, host, port, slots: slots.collect() })
 }
 
-/// Returns a member's Redis node id: 40 hex digits that never change.
-pub(crate) fn id(name: &str) -> String {
-    let first = hash_text(name);
-    format!("{first:016x}{:016x}{:08x}", mix(first), mix(first ^ 1) >> 32)
-}
 
 /// Writes a member's entry in the reply to `CLUSTER SHARDS`.
 fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {

@@ -8,12 +8,17 @@ mod scan;
 
 mod node;
 
+#[cfg(feature = "doors")]
 mod cluster;
+#[cfg(feature = "doors")]
+mod descriptor;
 #[cfg(feature = "doors")]
 mod door;
 
 #[cfg(feature = "doors")]
 pub mod server;
 
+#[cfg(feature = "doors")]
+pub use descriptor::DESCRIPTOR;
 pub use node::{Node, Spreading, launcher};
 pub use squall_raft_kv::slot;

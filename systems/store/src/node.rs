@@ -1,6 +1,6 @@
 //! A member, which hosts some of the groups and knows where the others are.
 
-use squall_node::{Launcher, Refusal, code};
+use squall_node::{Launcher, Refusal, code, hash_text, mix};
 use squall_raft_kv::message::Word;
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
@@ -8,7 +8,6 @@ use squall_raft_kv::words::{Change, Expiry, Question};
 use squall_replica::groups::{Access, Groups, Spread, Version, Versioned};
 use squall_replica::{Ask, Service};
 
-use crate::cluster::id;
 use crate::keys::{About, about};
 use crate::scan;
 
@@ -167,4 +166,10 @@ fn number(answer: &Word) -> i64 {
         Word::Changed(count) => i64::try_from(*count).unwrap_or(i64::MAX),
         _ => 0,
     }
+}
+
+/// Returns a member's Redis node id: 40 hex digits that never change.
+pub(crate) fn id(name: &str) -> String {
+    let first = hash_text(name);
+    format!("{first:016x}{:016x}{:08x}", mix(first), mix(first ^ 1) >> 32)
 }

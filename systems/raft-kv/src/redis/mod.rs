@@ -5,7 +5,6 @@ mod expiry;
 mod pipeline;
 mod replies;
 mod subscriptions;
-mod table;
 mod transaction;
 
 use std::fmt;
@@ -24,7 +23,7 @@ use crate::words::Reply as Told;
 use commands::{NO_SCRIPTS, wrong_arity};
 use pipeline::{Followup, Pipeline};
 use subscriptions::Subscriptions;
-pub use table::keys_of;
+use crate::command_table as table;
 use transaction::{Handled, Session};
 
 /// The protocol adapter for Redis clients.

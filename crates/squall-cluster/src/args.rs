@@ -1,0 +1,147 @@
+//! Arguments of `squall run`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+/// The examples in `squall run --help`.
+pub const EXAMPLES: &str = "\
+Examples:
+  squall run queue                        three members, three workers and a web page; port 3000
+  squall run raft-kv                      three members and a web page; redis-cli -p 7001
+  squall run raft-kv --print-compose > compose.yaml
+  squall run raft-kv --me n1 --members n1=10.0.0.1:7101,n2=10.0.0.2:7101,n3=10.0.0.3:7101 \
+--listen 10.0.0.1:7001 --insecure";
+
+#[expect(missing_docs, reason = "clap would show the text in the help")]
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    /// The system to start.
+    pub(crate) system: String,
+    /// Number of members on this machine.
+    #[arg(long, default_value_t = 3, value_name = "NUM")]
+    pub(crate) node_count: u16,
+    /// Number of founding members of the store; the others join when they are started [default:
+    /// all].
+    #[arg(long, value_name = "NUM")]
+    pub(crate) founders: Option<u16>,
+    /// Consistency level for keys that start with PREFIX, or for all keys: leader, stale, async, or
+    /// a quorum from r1w1 to r3w3. May be repeated [default: leader].
+    #[arg(long, value_name = "[PREFIX=]LEVEL")]
+    pub(crate) level: Vec<String>,
+    /// Client port of the first member, or a comma-separated list with one port per protocol. The
+    /// other members use the following ports; 0 picks any free ports.
+    #[arg(long, value_name = "PORT", value_delimiter = ',')]
+    pub(crate) port: Vec<u16>,
+    /// Data directory for the members [default: the system's name, or NAME-data if that directory
+    /// contains unrelated files].
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data: Option<PathBuf>,
+    /// Recover a member that has lost its files, by rebuilding its state from all the other
+    /// members.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) recover: Option<String>,
+    /// Port of the cluster page; 0 picks any free port [default: 7777, or the next free port].
+    #[arg(long, value_name = "PORT", conflicts_with = "me")]
+    pub(crate) page: Option<u16>,
+    /// Do not serve the cluster page.
+    #[arg(long, conflicts_with = "page")]
+    pub(crate) no_page: bool,
+    /// Reject writes once a member's data uses this much memory, such as 512MiB; deletes still
+    /// work. 0 disables the limit [default: a third of the memory allowed by the machine, cgroup or
+    /// ulimit].
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    pub(crate) max_memory: Option<u64>,
+    /// Write a trace for each member to this directory, and a merged trace after all members exit.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) trace: Option<PathBuf>,
+    /// Do not start workers to process the queue's tasks.
+    #[arg(long, conflicts_with = "me")]
+    pub(crate) no_workers: bool,
+    /// Print a Compose file that starts the same members as containers.
+    #[arg(long)]
+    pub(crate) print_compose: bool,
+
+    /// Start only this member, which must be listed in --members.
+    #[arg(long, value_name = "NAME", requires = "members", help_heading = "Single member")]
+    pub(crate) me: Option<String>,
+    /// Comma-separated list of all members as NAME=HOST:PORT, with the addresses that they use to
+    /// reach each other.
+    #[arg(
+        long,
+        value_name = "LIST",
+        value_delimiter = ',',
+        requires = "me",
+        help_heading = "Single member"
+    )]
+    pub(crate) members: Vec<String>,
+    /// Address (HOST:PORT) to listen on for clients, or a comma-separated list with one address per
+    /// protocol.
+    #[arg(long, value_name = "ADDR", value_delimiter = ',', help_heading = "Single member")]
+    pub(crate) listen: Vec<String>,
+    /// Address (HOST:PORT) that clients use to reach this member, if it differs from --listen, for
+    /// example behind a reverse proxy. The HTTP server accepts this host name, and the chat and the
+    /// store advertise it.
+    #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]
+    pub(crate) announce: Option<String>,
+    /// Serve the member's Prometheus metrics at http://ADDR/metrics.
+    #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]
+    pub(crate) metrics: Option<String>,
+    /// Require a password from this file (one per line; lines that begin with # are comments).
+    #[arg(long, value_name = "FILE", requires = "me", help_heading = "Single member")]
+    pub(crate) passwords: Option<PathBuf>,
+    /// Use TLS for client connections, with the certificate in this PEM file.
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "me",
+        requires = "tls_key",
+        help_heading = "Single member"
+    )]
+    pub(crate) tls_cert: Option<PathBuf>,
+    /// PEM file with the private key for --tls-cert.
+    #[arg(long, value_name = "FILE", requires = "tls_cert", help_heading = "Single member")]
+    pub(crate) tls_key: Option<PathBuf>,
+    /// Use TLS between members, and accept only certificates signed by an authority in this PEM
+    /// file. Each member presents --member-cert, or --tls-cert if that is not set.
+    #[arg(long, value_name = "FILE", requires = "me", help_heading = "Single member")]
+    pub(crate) members_ca: Option<PathBuf>,
+    /// PEM file with a separate certificate for connections between members. It must name the host
+    /// and allow both server and client authentication.
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "members_ca",
+        requires = "member_key",
+        help_heading = "Single member"
+    )]
+    pub(crate) member_cert: Option<PathBuf>,
+    /// PEM file with the private key for --member-cert.
+    #[arg(long, value_name = "FILE", requires = "member_cert", help_heading = "Single member")]
+    pub(crate) member_key: Option<PathBuf>,
+    /// Accept connections from other machines even if they are not secured.
+    #[arg(long, help_heading = "Single member")]
+    pub(crate) insecure: bool,
+    /// Run as a worker with this name, processing tasks from the queue at --listen.
+    #[arg(long, hide = true, value_name = "NAME")]
+    pub(crate) work_as: Option<String>,
+    /// Exit with 0 if a member is listening at --listen, and with 1 otherwise.
+    #[arg(long, hide = true, requires = "listen")]
+    pub(crate) probe: bool,
+    /// Exit when standard input is closed.
+    #[arg(long, hide = true)]
+    pub(crate) with_parent: bool,
+    /// Suppress messages about events that the parent process already observes.
+    #[arg(long, hide = true)]
+    pub(crate) followed: bool,
+    /// Initially drop all messages from these members.
+    #[arg(long, hide = true, value_name = "LIST", value_delimiter = ',')]
+    pub(crate) deaf_to: Vec<String>,
+    /// Make the Nth disk sync fail.
+    #[arg(long, hide = true, value_name = "N")]
+    pub(crate) fail_sync: Option<u64>,
+}
+
+fn size(text: &str) -> Result<u64, String> {
+    parse_size::parse_size(text).map_err(|_| "expected a size such as 512MiB or 2GB".to_owned())
+}

@@ -1,0 +1,70 @@
+//! The line-based protocol between a member and its parent process.
+//!
+//! | member's standard input | effect |
+//! |---|---|
+//! | `status` | the member writes a [`Told`] as one line to its standard output |
+//! | `deafen n1 n3` | the member drops messages from exactly these members from now on |
+//! | end of file | the member exits |
+//!
+//! A member writes only in response to a request. Because a paused member does not read its input,
+//! the parent keeps at most one request outstanding.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader};
+use std::sync::atomic::Ordering;
+use std::thread;
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use squall_tcp::{Handle, Status};
+
+use squall_terminal::out::say;
+use squall_terminal::stop;
+
+/// The command that requests a [`Told`].
+pub(crate) const STATUS: &str = "status";
+const DEAFEN: &str = "deafen";
+
+/// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Told {
+    /// The view of the member's node.
+    pub(crate) node: Map<String, Value>,
+    /// The number of messages sent to each other member in this incarnation.
+    pub(crate) sent: BTreeMap<String, u64>,
+}
+
+/// Returns the command that makes a member drop messages from the given peers.
+pub(crate) fn deafen(to: &[String]) -> String {
+    format!("{DEAFEN} {}", to.join(" "))
+}
+
+/// Executes the parent's commands until standard input closes, then shuts this process down.
+/// `names` lists all members.
+pub(crate) fn serve_parent(handle: Handle, names: Vec<String>) {
+    thread::spawn(move || {
+        for line in BufReader::new(io::stdin()).split(b'\n').map_while(Result::ok) {
+            let line = String::from_utf8_lossy(&line);
+            let mut words = line.split_whitespace();
+            match words.next() {
+                Some(STATUS) => {
+                    let Some(status) = handle.status() else { break };
+                    // Ignore write errors: if the parent has exited, standard input will close too.
+                    say(&told(&status, &names)).ok();
+                }
+                Some(DEAFEN) => handle.deafen(words.map(str::to_owned).collect()),
+                _ => {}
+            }
+        }
+        stop::flag().store(true, Ordering::Relaxed);
+    });
+}
+
+fn told(status: &Status, names: &[String]) -> String {
+    let mut node = String::new();
+    status.node.write_json(&mut node);
+    let sent = names.iter().zip(&status.sent).filter(|(_, count)| **count > 0);
+    let sent: BTreeMap<_, _> = sent.collect();
+    let sent = serde_json::to_string(&sent).unwrap_or_default();
+    format!("{{\"node\":{{{node}}},\"sent\":{sent}}}")
+}

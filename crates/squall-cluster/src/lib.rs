@@ -1,0 +1,24 @@
+//! Runs a system's real members: starts, kills, pauses and partitions their processes, generates
+//! load, and feeds the page.
+//!
+//! A system is a directory in `systems/` that exports one [`Descriptor`]. This crate knows no system
+//! by name.
+
+mod args;
+mod channel;
+mod members;
+mod run;
+mod system;
+
+pub use args::{EXAMPLES, RunArgs};
+pub use members::ask::{Invocation, Request, RequestOutcome, WebRequest};
+pub use members::cluster::Cluster;
+pub use members::{load, lock};
+pub use run::addresses::{address, listen};
+pub use run::entry::passwords;
+pub use run::member::serve_failure;
+pub use run::run;
+pub use squall_terminal::exit::Failure;
+pub use squall_terminal::{out, stop};
+pub use squall_web::client::Client;
+pub use system::{ClientProfile, Descriptor, Door, Panel, Serve, Start};

@@ -1,0 +1,305 @@
+//! Executes commands from the page and the terminal on the members.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::Duration;
+
+use serde_json::json;
+use squall_check::Verdict;
+use squall_view::Tone;
+
+use super::Members;
+use super::ask::{Invocation, Request};
+use super::cluster::Cluster;
+use super::cuts::{both, links_of};
+use super::load::Load;
+use squall_terminal::out::grouped;
+use squall_page::words::Action;
+use squall_terminal::stop;
+use squall_terminal::now;
+
+/// Timeout for a member's response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// How often to retry connecting to a member that has just started.
+const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Maximum number of tasks to add at once, which is the queue's capacity.
+const TASKS_MAX: u64 = 10_000;
+
+/// The result of a command.
+pub(super) enum Done {
+    /// A sentence that has already been published in the event log.
+    Told(String),
+    /// A response for the caller only.
+    Answer(String),
+}
+
+/// Sleeps for `time`, or until shutdown is requested.
+fn wait(time: Duration) {
+    let deadline = now().saturating_add(time);
+    while now() < deadline && !stop::is_asked() {
+        thread::sleep(deadline.saturating_sub(now()).min(CONNECT_RETRY_DELAY));
+    }
+}
+
+impl Members {
+    /// Parses and executes a command.
+    pub(super) fn execute(&self, words: &str) -> Result<Done, String> {
+        let mut cluster = self.cluster();
+        if let Some(done) = cluster.order(words) {
+            return done;
+        }
+        let deed = Action::parse(words, &cluster.names, self.clients.functions)?;
+        let before = cluster.story.news_count();
+        let failed = |error: io::Error| format!("command failed: {error}");
+        match deed {
+            Action::Ask { node, f, args } => {
+                let request = (self.clients.parse)(&f, &args)?;
+                let at = cluster.names.iter().position(|name| *name == node).unwrap_or(0);
+                drop(cluster);
+                return Ok(Done::Answer(self.ask(at, &*request)));
+            }
+            Action::Load(rate) => {
+                drop(cluster);
+                return self.set_load(rate).map(Done::Told);
+            }
+            Action::Put(count) => {
+                drop(cluster);
+                return self.put(count).map(Done::Told);
+            }
+            Action::Finish => {
+                drop(cluster);
+                return self.finish().map(Done::Told);
+            }
+            Action::Wait(time) => {
+                drop(cluster);
+                wait(time);
+                return Ok(Done::Told(String::new()));
+            }
+            Action::Help(text) => {
+                let more = self.clients.example.split(", ").filter(|it| !text.contains(it));
+                let all: Vec<_> =
+                    [text.as_str()].into_iter().chain(more).chain(["wait 2s"]).collect();
+                return Ok(Done::Answer(all.join(", ")));
+            }
+            Action::Status => return Ok(Done::Answer(cluster.summary(self.clients.things))),
+            deed => cluster.apply(&deed).map_err(failed)??,
+        }
+        Ok(Done::Told(cluster.story.news_from(before)))
+    }
+
+    /// Sends a user's request to a member and describes the outcome.
+    fn ask(&self, at: usize, request: &dyn Request) -> String {
+        let process = -1 - self.asked.fetch_add(1, Ordering::Relaxed);
+        let asking = Invocation { process, at, request };
+        let address = {
+            let mut cluster = self.cluster();
+            cluster.note_asked(asking, 0);
+            cluster.members[at].launch.clients
+        };
+        self.await_listener(at, address);
+        let known = request.ask(address, TIMEOUT);
+        self.cluster().note_known(asking, &known, 0)
+    }
+
+    /// Waits for a newly started member to open its client port, so that the request is not
+    /// refused.
+    fn await_listener(&self, at: usize, address: SocketAddr) {
+        let deadline = now() + TIMEOUT;
+        let runs = || self.cluster().members[at].is_paused() == Some(false);
+        let is_closed = || {
+            let door = TcpStream::connect_timeout(&address, TIMEOUT);
+            door.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+        };
+        while now() < deadline && is_closed() && runs() {
+            thread::sleep(CONNECT_RETRY_DELAY);
+        }
+    }
+
+    /// Sets the rate of the background load.
+    fn set_load(&self, rate: u64) -> Result<String, String> {
+        let load = self.load()?;
+        let text = match rate {
+            0 => "The background load has stopped.".to_owned(),
+            _ => format!("The background load is now {} requests per second.", grouped(rate)),
+        };
+        let mut cluster = self.cluster();
+        cluster.story.say(Tone::Phase, &text);
+        if rate > 0 {
+            cluster.finished = None;
+        }
+        drop(cluster);
+        load.set(rate);
+        Ok(text)
+    }
+
+    /// Adds tasks. Their outcome is reported later.
+    fn put(&self, count: u64) -> Result<String, String> {
+        if !(1..=TASKS_MAX).contains(&count) {
+            return Err(format!(
+                "the number of tasks must be between 1 and {}",
+                grouped(TASKS_MAX)
+            ));
+        }
+        self.load()?.put(count);
+        let text = match count {
+            1 => "Adding 1 task.".to_owned(),
+            _ => format!("Adding {} tasks.", grouped(count)),
+        };
+        self.cluster().story.say(Tone::Phase, &text);
+        Ok(text)
+    }
+
+    /// Starts a light load that runs while a page is open, unless the user has already set a load.
+    pub(super) fn begin_page_load(&self) -> String {
+        let rate = self.clients.page_rate;
+        if rate == 0 || self.load.get().is_some() {
+            return String::new();
+        }
+        let Ok(load) = self.load() else { return String::new() };
+        let text =
+            format!("The background load is {rate} requests per second while a page is open.");
+        self.cluster().story.say(Tone::Phase, &text);
+        load.set_while_watched(rate);
+        text
+    }
+
+    fn load(&self) -> Result<&Load, String> {
+        let begin = self
+            .talk
+            .load
+            .ok_or("there is no load generator for this system; send requests with curl")?;
+        Ok(self.load.get_or_init(|| Load::new(Arc::clone(&self.cluster), begin)))
+    }
+
+    /// Ends all faults and the load, then verifies that every member has every acknowledged write.
+    fn finish(&self) -> Result<String, String> {
+        let load = self.load.get().ok_or("there is nothing to check yet; start with load 12")?;
+        let mut cluster = self.cluster();
+        cluster.change_cuts(|cuts, nodes| cuts.heal(&[], nodes));
+        for at in 0..cluster.members.len() {
+            if cluster.members[at].is_absent() {
+                continue;
+            }
+            let begun = if cluster.runs(at) {
+                cluster.pause(at, false).map(drop)
+            } else {
+                cluster.begin(at)
+            };
+            begun.map_err(|error| format!("command failed: {error}"))?;
+        }
+        drop(cluster);
+        let is_whole = load.finish();
+        let mut cluster = self.cluster();
+        let count = |name: &str| cluster.verdict["counts"][name].as_u64().unwrap_or(0);
+        let (acknowledged, lost) = (grouped(count("acknowledged")), count("lost"));
+        let things = self.clients.things;
+        let (tone, word, text) = match lost {
+            _ if !is_whole => {
+                let text = "Some members did not respond to the final reads.".to_owned();
+                (Tone::Unknown, Verdict::Unknown, text)
+            }
+            0 => {
+                let text =
+                    format!("{acknowledged} {things} were acknowledged, and none were lost.");
+                (Tone::Ok, Verdict::Held, text)
+            }
+            lost => {
+                let lost = grouped(lost);
+                let text = format!("Of {acknowledged} acknowledged {things}, {lost} were lost.");
+                (Tone::Broken, Verdict::Broken, text)
+            }
+        };
+        cluster.story.say(tone, &text);
+        cluster.finished = Some(json!({ "word": word.as_str(), "text": text }));
+        Ok(text)
+    }
+}
+
+impl Cluster {
+    /// Executes a command that targets a worker. Returns `None` if it targets something else.
+    fn order(&mut self, words: &str) -> Option<Result<Done, String>> {
+        let name = words.split_whitespace().nth(1)?;
+        let worker = self.workers.iter_mut().find(|it| it.name().eq_ignore_ascii_case(name))?;
+        let deed = match Action::parse(words, &[worker.name().to_owned()], &[]) {
+            Ok(deed) => deed,
+            Err(why) => return Some(Err(why)),
+        };
+        Some(match worker.execute(&deed) {
+            Ok(Ok(text)) => {
+                let breaks = matches!(deed, Action::Kill(_) | Action::Pause(_));
+                self.story.say(if breaks { Tone::Fault } else { Tone::Heal }, &text);
+                Ok(Done::Told(text))
+            }
+            Ok(Err(why)) => Err(why),
+            Err(error) => Err(format!("command failed: {error}")),
+        })
+    }
+
+    /// Applies an action to members or links. The outer error is an OS error; the inner one
+    /// explains why the action does not apply.
+    fn apply(&mut self, deed: &Action) -> io::Result<Result<(), String>> {
+        let place = |name: &String| self.names.iter().position(|it| it == name).unwrap_or(0);
+        let (is_done, why) = match deed {
+            Action::Kill(name) => {
+                let at = place(name);
+                (self.kill(at)?, format!("{name} is not running"))
+            }
+            Action::Start(name) => {
+                let at = place(name);
+                let runs = self.runs(at);
+                if !runs {
+                    self.begin(at)?;
+                }
+                (!runs, format!("{name} is already running"))
+            }
+            Action::Restart(name) => {
+                let at = place(name);
+                self.kill(at)?;
+                self.begin(at)?;
+                (true, String::new())
+            }
+            Action::Pause(name) => {
+                let at = place(name);
+                let why = if self.runs(at) { "is already paused" } else { "is not running" };
+                (self.pause(at, true)?, format!("{name} {why}"))
+            }
+            Action::Resume(name) => {
+                let at = place(name);
+                (self.pause(at, false)?, format!("{name} is not paused"))
+            }
+            Action::Isolate(_) | Action::Cut { .. } | Action::Heal(_) => self.change_links(deed),
+            _ => (false, "this command needs a simulated cluster, not real members".to_owned()),
+        };
+        Ok(if is_done { Ok(()) } else { Err(why) })
+    }
+
+    fn change_links(&mut self, deed: &Action) -> (bool, String) {
+        let mut count = 0;
+        self.change_cuts(|cuts, nodes| {
+            let changes: Vec<_> = match deed {
+                Action::Isolate(names) => {
+                    cuts.cut(links_of(names, nodes), nodes).into_iter().collect()
+                }
+                Action::Cut { from, to, is_one_way: true } => {
+                    cuts.cut([(from.clone(), to.clone())].into(), nodes).into_iter().collect()
+                }
+                Action::Cut { from, to, .. } => {
+                    cuts.cut(both(from, to).into(), nodes).into_iter().collect()
+                }
+                Action::Heal(names) => cuts.heal(names, nodes),
+                _ => Vec::new(),
+            };
+            count = changes.len();
+            changes
+        });
+        let why = match deed {
+            Action::Heal(_) => "no matching link is cut",
+            Action::Isolate(names) if names.len() >= self.names.len() => "there are no other members",
+            _ => "those links are already cut",
+        };
+        (count > 0, why.to_owned())
+    }
+}

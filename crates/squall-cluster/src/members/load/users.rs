@@ -1,0 +1,191 @@
+//! HTTP clients for the background load, and the counts of their outcomes.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use serde_json::{Value, json};
+use squall_check::Verdict;
+use squall_web::client::Client;
+use squall_view::Tone;
+
+use super::super::ask::{Invocation, RequestOutcome, WebRequest};
+use super::super::cluster::Cluster;
+use super::pace::Slot;
+use super::{CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, TIMEOUT, Pacer, RETRY_DELAY, TOLD_RATE_MAX, lock};
+use squall_terminal::out::grouped;
+use squall_page::of_results;
+
+/// The state shared by all clients of a system.
+#[derive(Debug)]
+pub struct Tally {
+    pub cluster: Arc<Mutex<Cluster>>,
+    pub pacer: Arc<Pacer>,
+    members: Vec<SocketAddr>,
+    /// The guarantee that the load checks.
+    promise: &'static str,
+    counts: Mutex<Counts>,
+}
+
+#[derive(Debug, Default)]
+pub struct Counts {
+    /// The number of busy clients, and the number of events so far.
+    busy: u64,
+    events: u64,
+    pub acknowledged: u64,
+    refused: u64,
+    unknown: u64,
+    pub lost: u64,
+}
+
+impl Tally {
+    pub fn new(
+        cluster: Arc<Mutex<Cluster>>,
+        pacer: Arc<Pacer>,
+        promise: &'static str,
+    ) -> Self {
+        let members = lock(&cluster).addresses();
+        Self { cluster, pacer, members, promise, counts: Mutex::default() }
+    }
+
+    /// Starts the clients. Each calls its own `act` whenever a request is due.
+    pub fn start_clients<A>(self: &Arc<Self>, act: impl Fn() -> A)
+    where
+        A: FnMut(&mut User, Slot) + Send + 'static,
+    {
+        for number in 1..=CLIENTS {
+            let (mut user, mut act) = (User::new(Arc::clone(self), number), act());
+            thread::spawn(move || {
+                loop {
+                    let slot = user.tally.pacer.next();
+                    user.tally.count(|it| it.busy += 1);
+                    act(&mut user, slot);
+                    user.tally.count(|it| it.busy -= 1);
+                }
+            });
+        }
+        let tally = Arc::clone(self);
+        thread::spawn(move || {
+            loop {
+                let rate = tally.pacer.rest(JUDGED_EVERY, || !tally.is_busy());
+                tally.tell(rate);
+            }
+        });
+    }
+
+    /// Returns a client that can use any member.
+    pub fn client(&self) -> Client {
+        Client::new(self.members.iter().map(|at| format!("http://{at}")).collect())
+    }
+
+    /// Returns one client per member.
+    pub fn clients(&self) -> Vec<Client> {
+        self.members.iter().map(|at| Client::new(vec![format!("http://{at}")])).collect()
+    }
+
+    /// Returns whether any client has a request in progress.
+    pub fn is_busy(&self) -> bool {
+        lock(&self.counts).busy > 0
+    }
+
+    pub fn count<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
+        change(&mut lock(&self.counts))
+    }
+
+    /// Counts and reports losses. `faults` has one sentence per loss, but only the first is shown.
+    pub fn lose(&self, faults: &[String]) {
+        let [first, others @ ..] = faults else { return };
+        self.count(|it| it.lost += faults.len() as u64);
+        let text = match others.len() as u64 {
+            0 => first.clone(),
+            1 => format!("{first} 1 more is affected."),
+            count => format!("{first} {} more are affected.", grouped(count)),
+        };
+        lock(&self.cluster).story.say(Tone::Broken, &text);
+    }
+
+    /// Publishes the current verdict to pages.
+    pub fn tell(&self, rate: u64) {
+        let verdict = lock(&self.counts).verdict(self.promise, rate);
+        lock(&self.cluster).verdict = verdict;
+    }
+
+    pub fn tell_now(&self) {
+        self.tell(self.pacer.rate());
+    }
+}
+
+impl Counts {
+    fn next_event(&mut self) -> u64 {
+        self.events += 1;
+        self.events
+    }
+
+    fn verdict(&self, promise: &str, rate: u64) -> Value {
+        let word = match self {
+            Self { lost: 1.., .. } => Verdict::Broken,
+            Self { acknowledged: 0, .. } => Verdict::NotExercised,
+            _ => Verdict::Held,
+        };
+        let promise = json!({ "name": promise, "verdict": word.as_str(), "anomalies": [] });
+        let mut verdict = of_results(&json!({ "verdict": word.as_str(), "promises": [promise] }));
+        verdict["counts"] = json!({
+            "acknowledged": self.acknowledged,
+            "refused": self.refused,
+            "unknown": self.unknown,
+            "lost": self.lost,
+        });
+        verdict["load"] = rate.into();
+        verdict
+    }
+}
+
+/// A client that sends one request at a time.
+pub struct User {
+    tally: Arc<Tally>,
+    process: i64,
+    /// One HTTP client per member.
+    clients: Vec<Client>,
+}
+
+impl User {
+    fn new(tally: Arc<Tally>, number: u64) -> Self {
+        Self { process: number.cast_signed(), clients: tally.clients(), tally }
+    }
+
+    /// Sends a request to member `at`, modulo the number of members.
+    pub fn ask(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
+        let at = usize::try_from(at).unwrap_or(0) % self.clients.len();
+        let asking = Invocation { process: self.process, at, request };
+        let is_told = slot.rate <= KEPT_RATE_MAX
+            || slot.rate <= TOLD_RATE_MAX && lock(&self.tally.cluster).is_watched();
+        let index = self.tally.count(Counts::next_event);
+        if is_told {
+            lock(&self.tally.cluster).note_asked(asking, index);
+        }
+        let known = request.ask_by(&mut self.clients[at], TIMEOUT);
+        let index = self.tally.count(Counts::next_event);
+        if is_told {
+            lock(&self.tally.cluster).note_known(asking, &known, index);
+        }
+        if !matches!(known, RequestOutcome::Done(_)) {
+            thread::sleep(RETRY_DELAY);
+        }
+        known
+    }
+
+    /// Like [`User::ask`], but for writes, whose outcomes are counted.
+    pub fn change(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
+        let known = self.ask(request, at, slot);
+        self.tally.count(|it| match known {
+            RequestOutcome::Done(_) => it.acknowledged += 1,
+            RequestOutcome::Refused(_) => it.refused += 1,
+            RequestOutcome::Unknown(_) => it.unknown += 1,
+        });
+        if matches!(known, RequestOutcome::Unknown(_)) {
+            // After an unknown outcome, continue under a new client id; see `squall_history`.
+            self.process += CLIENTS.cast_signed();
+        }
+        known
+    }
+}

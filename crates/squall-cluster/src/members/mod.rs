@@ -1,0 +1,185 @@
+//! Controls a cluster of real member processes on this machine, from the page and the terminal.
+//!
+//! ```text
+//! page     ─┐                    ┌─ process of n1
+//! terminal ─┼─ command → Cluster ┼─ process of n2
+//!           │  ← rows, sentences └─ process of n3
+//! ```
+//!
+//! Members are polled for their status 20 times per second, or less often while no page is open. A
+//! link is cut at the receiver, which is given a list of peers to ignore. `channel.rs` defines
+//! the protocol for both.
+
+mod acts;
+pub(crate) mod ask;
+pub(crate) mod cluster;
+mod cuts;
+pub mod load;
+mod panel;
+mod process;
+mod story;
+mod summary;
+mod watch;
+mod worker;
+
+use std::sync::atomic::AtomicI64;
+use std::sync::mpsc::SendError;
+use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use squall_view::Tone;
+
+use self::acts::Done;
+use self::cluster::Cluster;
+use self::load::Load;
+use squall_page::{Ask, Look, Source};
+use crate::{ClientProfile, Descriptor};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{plain, say};
+
+pub(crate) use self::worker::Worker;
+pub(crate) use self::process::Launch;
+pub(crate) use self::watch::Watch;
+
+/// How long a page waits for the response to a request. Later responses appear in the event list.
+const PAGE_TIMEOUT: Duration = Duration::from_millis(300);
+/// The reply to a page when the response takes longer.
+const LATE: &str = "This is taking a while; the result will appear in the event list.";
+/// The command that a page sends automatically when it opens. Users type `load 12` instead, which
+/// continues without a page.
+const PAGE_LOAD: &str = "load while watched";
+
+/// A shared handle for observing the members and injecting faults.
+#[derive(Clone, Debug)]
+pub(crate) struct Members {
+    system: &'static Descriptor,
+    clients: &'static ClientProfile,
+    cluster: Arc<Mutex<Cluster>>,
+    load: Arc<OnceLock<Load>>,
+    /// Ensures that the panel's polling is started only once.
+    is_followed: Arc<Once>,
+    /// The number of requests that the user has sent.
+    asked: Arc<AtomicI64>,
+    /// Held while printing to the terminal.
+    terminal: Arc<Mutex<()>>,
+}
+
+impl Members {
+    /// Starts all members of a system. Their output goes to the returned [`Watch`].
+    pub(crate) fn start(
+        system: &'static Descriptor,
+        all: Vec<Launch>,
+    ) -> Result<(Self, Watch), Failure> {
+        let (events, inbox) = mpsc::channel();
+        let cluster = Arc::new(Mutex::new(Cluster::start(all, system.clients.wording, events)?));
+        let members = Self {
+            system,
+            clients: &system.clients,
+            cluster,
+            load: Arc::default(),
+            is_followed: Arc::new(Once::new()),
+            asked: Arc::default(),
+            terminal: Arc::default(),
+        };
+        Ok((members.clone(), Watch::new(members, inbox)))
+    }
+
+    fn cluster(&self) -> MutexGuard<'_, Cluster> {
+        lock(&self.cluster)
+    }
+
+    /// Adds workers to the cluster, so that commands can target them too.
+    pub(crate) fn set_workers(&self, workers: Vec<Worker>) {
+        self.cluster().workers = workers;
+    }
+
+    /// Returns a sentence that names the current leader or leaders.
+    pub(crate) fn leader(&self) -> Option<String> {
+        let cluster = self.cluster();
+        if let Some(shares) = cluster.shares() {
+            return Some(shares);
+        }
+        cluster.leader().map(|(name, term)| format!("{name} leads in term {term}."))
+    }
+
+    /// Executes a typed command and prints the result.
+    pub(crate) fn answer(&self, words: &str) -> Result<(), Failure> {
+        let done = self.execute(words);
+        self.tell()?;
+        match done {
+            Ok(Done::Told(_)) => Ok(()),
+            Ok(Done::Answer(text)) => say(&text),
+            Err(why) => say(&plain(&why)),
+        }
+    }
+
+    /// Discards the events that have not been printed yet.
+    pub(crate) fn skip_news(&self) {
+        self.cluster().story.take_news();
+    }
+
+    /// Prints the events since the last call.
+    pub(crate) fn tell(&self) -> Result<(), Failure> {
+        let _terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
+        let news = self.cluster().story.take_news();
+        news.iter().try_for_each(|sentence| say(sentence))
+    }
+}
+
+/// Locks a mutex, even if another thread panicked while holding it.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Source for Members {
+    fn about(&self) -> Value {
+        let cluster = self.cluster();
+        let members = &cluster.members;
+        let count = members.len();
+        json!({
+            "kind": "run",
+            "workload": self.system.name,
+            "table": self.clients.table,
+            "keyed": self.clients.functions.iter().any(|(_, args)| args.contains(&"key")),
+            "hint": self.clients.hint,
+            "panel": self.system.panel.map(|panel| panel.name),
+            "cluster": format!("{count} members on this machine"),
+            "clock": "wall",
+            "addresses": members.iter().map(|it| it.launch.clients.to_string()).collect::<Vec<_>>(),
+            "functions": self.clients.functions.iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+            "can": if self.clients.load.is_some() { &["load", "finish"][..] } else { &[] },
+        })
+    }
+
+    fn look(&mut self, ask: Ask) -> Look {
+        if let Some(load) = self.load.get() {
+            load.note_page();
+        }
+        if let Some(panel) = self.system.panel {
+            self.is_followed.call_once(|| panel::follow(Arc::clone(&self.cluster), panel));
+        }
+        self.cluster().look(ask)
+    }
+
+    fn act(&mut self, _at: Option<u64>, words: &str) -> Result<String, String> {
+        if words == PAGE_LOAD {
+            return Ok(self.begin_page_load());
+        }
+        let (members, words) = (self.clone(), words.to_owned());
+        let (answer, done) = mpsc::channel();
+        // Use a separate thread, so that other pages can poll while a member is slow to respond.
+        thread::spawn(move || {
+            // The page has stopped waiting. A success is already in the event list, but an error
+            // would be lost.
+            if let Err(SendError(Err(why))) = answer.send(members.execute(&words)) {
+                members.cluster().story.say(Tone::Refused, &format!("{words}: {why}"));
+            }
+        });
+        match done.recv_timeout(PAGE_TIMEOUT) {
+            Ok(done) => done.map(|(Done::Told(text) | Done::Answer(text))| text),
+            Err(_) => Ok(LATE.to_owned()),
+        }
+    }
+}

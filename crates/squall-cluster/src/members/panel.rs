@@ -1,0 +1,31 @@
+//! Polls the data of a system's own panel.
+
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use squall_web::client::Client;
+
+use super::cluster::Cluster;
+use super::lock;
+use crate::Panel;
+
+/// The polling interval while a page is open.
+const ASKED_EVERY: Duration = Duration::from_millis(150);
+
+/// Keeps [`Cluster::panel`] up to date while a page is open.
+pub(super) fn follow(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
+    thread::spawn(move || {
+        let members = lock(&cluster).addresses();
+        let mut client = Client::new(members.iter().map(|at| format!("http://{at}")).collect());
+        loop {
+            thread::sleep(ASKED_EVERY);
+            if lock(&cluster).is_watched()
+                && let Some(data) = (panel.fetch)(&mut client)
+            {
+                lock(&cluster).panel = Some((panel.name, data));
+            }
+        }
+    });
+}
+

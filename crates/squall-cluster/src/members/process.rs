@@ -1,0 +1,128 @@
+//! Starts and controls a member's process.
+
+use std::ffi::OsString;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::sync::mpsc::Sender;
+use std::thread;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use squall_terminal::out::remark;
+
+/// The settings for starting a member.
+#[derive(Clone, Debug)]
+pub(crate) struct Launch {
+    /// The member's name.
+    pub(crate) name: String,
+    /// The address on which the member serves clients.
+    pub(crate) clients: SocketAddr,
+    /// The executable and its arguments.
+    pub(crate) program: PathBuf,
+    pub(crate) args: Vec<OsString>,
+    /// Whether the member starts on demand rather than with the cluster.
+    pub(crate) is_later: bool,
+}
+
+/// One incarnation of a member: the member's index and its number of earlier incarnations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Life {
+    pub(crate) member: usize,
+    pub(crate) number: u64,
+}
+
+/// An event from a member's process.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// A line of standard output; see `run/channel.rs`.
+    Told(Life, String),
+    /// The process has exited and closed its standard error. Holds the last line written there.
+    Ended(Life, String),
+}
+
+/// A running or paused process.
+#[derive(Debug)]
+pub(super) struct Process {
+    child: Child,
+    /// Standard input, or `None` once the process has been asked to exit.
+    input: Option<ChildStdin>,
+    pub(super) is_paused: bool,
+}
+
+impl Process {
+    /// Starts a member that ignores messages from the members in `deaf_to`.
+    pub(super) fn start(
+        launch: &Launch,
+        deaf_to: &[String],
+        life: Life,
+        events: &Sender<Event>,
+    ) -> io::Result<Self> {
+        let mut command = Command::new(&launch.program);
+        command.args(&launch.args);
+        if !deaf_to.is_empty() {
+            command.arg("--deaf-to").arg(deaf_to.join(","));
+        }
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn()?;
+        let (input, output, log) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let told = events.clone();
+        thread::spawn(move || {
+            for line in lines(output) {
+                told.send(Event::Told(life, line)).ok();
+            }
+        });
+        let ended = events.clone();
+        thread::spawn(move || {
+            let mut last = String::new();
+            for line in lines(log) {
+                remark(&line);
+                last = line;
+            }
+            ended.send(Event::Ended(life, last)).ok();
+        });
+        Ok(Self { child, input, is_paused: false })
+    }
+
+    /// Writes a line to the member's standard input. Does nothing if the process has exited.
+    pub(super) fn tell(&mut self, line: &str) {
+        if let Some(input) = &mut self.input {
+            input.write_all(format!("{line}\n").as_bytes()).ok();
+        }
+    }
+
+    /// Kills the process abruptly, like a power loss, and waits for it to exit.
+    pub(super) fn kill(mut self) -> io::Result<ExitStatus> {
+        self.child.kill()?;
+        self.child.wait()
+    }
+
+    /// Suspends or resumes the process.
+    pub(super) fn pause(&mut self, is_paused: bool) -> io::Result<()> {
+        let signal = if is_paused { Signal::STOP } else { Signal::CONT };
+        kill_process(Pid::from_child(&self.child), signal)?;
+        self.is_paused = is_paused;
+        Ok(())
+    }
+
+    /// Asks the process to exit by closing its standard input.
+    pub(super) fn request_exit(&mut self) {
+        if self.is_paused {
+            // This fails harmlessly if the process has already exited.
+            self.pause(false).ok();
+        }
+        self.input = None;
+    }
+
+    /// Waits for the process and returns its exit status.
+    pub(super) fn status(&mut self) -> io::Result<ExitStatus> {
+        self.child.wait()
+    }
+}
+
+/// Iterates over the lines of a pipe until it is closed.
+fn lines(pipe: Option<impl Read>) -> impl Iterator<Item = String> {
+    let lines = pipe.into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n'));
+    lines.map_while(Result::ok).map(|line| String::from_utf8_lossy(&line).into_owned())
+}

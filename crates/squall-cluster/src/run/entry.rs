@@ -1,0 +1,122 @@
+//! Access control: a member's passwords and certificates.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use squall_tcp::Security;
+use squall_web::{Entry, Pages, Tls};
+
+use super::Door;
+use crate::args::RunArgs;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::remark;
+
+/// Minimum password length in bytes, since anyone who can reach a member can make many guesses.
+const PASSWORD_BYTES_MIN: usize = 16;
+
+/// Loads the passwords and the TLS certificate named by the flags.
+pub(super) fn entry(args: &RunArgs) -> Result<Entry, Failure> {
+    let tls = match (&args.tls_cert, &args.tls_key) {
+        (Some(certificate), Some(key)) => Some(
+            Tls::read(certificate, key)
+                .map_err(|error| Failure::configuration(error.to_string()))?,
+        ),
+        _ => None,
+    };
+    let pages = args.announce.as_deref().map(own_origin);
+    let Some(path) = &args.passwords else { return Ok(Entry { knows: None, tls, pages }) };
+    let lines = passwords(path)?;
+    if lines.iter().any(|line| line.len() < PASSWORD_BYTES_MIN) {
+        let text = format!("passwords must be at least {PASSWORD_BYTES_MIN} characters long");
+        return Err(Failure::configuration(format!("{}: {text}", path.display())));
+    }
+    let known: Vec<_> = lines.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
+    // Compare hashes, so that timing reveals nothing about a password except its length.
+    let knows = move |said: &[u8]| known.contains(&Sha256::digest(said));
+    Ok(Entry { knows: Some(Arc::new(knows)), tls, pages })
+}
+
+/// Returns a predicate that accepts the origins of a member announced as `HOST:PORT`.
+fn own_origin(announced: &str) -> Arc<Pages> {
+    let announced = announced.to_owned();
+    Arc::new(move |origin| {
+        let address = origin.split_once("://").map_or(origin, |(_, address)| address);
+        // Browsers and proxies omit the default ports.
+        let spellings = [address.to_owned(), format!("{address}:80"), format!("{address}:443")];
+        spellings.iter().any(|spelling| spelling.eq_ignore_ascii_case(&announced))
+    })
+}
+
+/// Reads the passwords in a file, one per line. Blank lines and `#` comments are skipped.
+pub fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
+    let wrong = |what: &str| Failure::configuration(format!("{}: {what}", path.display()));
+    let text = fs::read_to_string(path).map_err(|error| wrong(&error.to_string()))?;
+    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    for (number, line) in (1..).zip(lines.clone()) {
+        if line.starts_with('#') && line.len() >= 16 && !line.contains(char::is_whitespace) {
+            let file = path.display();
+            remark(&format!(
+                "squall: {file}:{number} starts with #, so it is a comment, not a password"
+            ));
+        }
+    }
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines: Vec<_> = lines.map(str::to_owned).collect();
+    if lines.is_empty() {
+        Err(wrong("no passwords found; write one per line (lines that start with # are comments)"))
+    } else {
+        Ok(lines)
+    }
+}
+
+/// Loads the certificates with which members authenticate each other, if configured.
+pub(super) fn security(args: &RunArgs) -> Result<Option<Security>, Failure> {
+    let Some(authorities) = &args.members_ca else { return Ok(None) };
+    let own = args.member_cert.as_ref().zip(args.member_key.as_ref());
+    let Some((certificate, key)) = own.or(args.tls_cert.as_ref().zip(args.tls_key.as_ref())) else {
+        return Err(Failure::usage("--members-ca requires --member-cert or --tls-cert"));
+    };
+    let security = Security::read(certificate, key, authorities);
+    security.map(Some).map_err(|error| Failure::configuration(error.to_string()))
+}
+
+/// Rejects unprotected addresses that are reachable from other machines.
+pub(super) fn check(
+    args: &RunArgs,
+    entry: &Entry,
+    doors: &[(&Door, SocketAddr)],
+    own: SocketAddr,
+) -> Result<(), Failure> {
+    let mut unguarded = doors.iter().filter(|(door, address)| {
+        entry.knows.is_some() && !door.has_passwords && !address.ip().is_loopback()
+    });
+    if let Some((Door { protocol, .. }, address)) = unguarded.next() {
+        return Err(Failure::configuration(format!(
+            "{address} would be open to anyone, because {protocol} does not support passwords. \
+             Remove this address from --listen, or use a loopback address"
+        )));
+    }
+    if args.insecure {
+        return Ok(());
+    }
+    let has_both = entry.knows.is_some() && entry.tls.is_some();
+    let why = |door: &Door| match door.has_passwords {
+        true if has_both => None,
+        true => Some("pass --passwords, --tls-cert and --tls-key".to_owned()),
+        false => Some(format!("{} does not support passwords", door.protocol)),
+    };
+    let doors = doors.iter().map(|(door, address)| (*address, why(door)));
+    let unsigned = "members do not authenticate each other; pass --members-ca";
+    let own = (own, args.members_ca.is_none().then(|| unsigned.to_owned()));
+    let open = doors.chain([own]).filter(|(address, _)| !address.ip().is_loopback());
+    match open.filter_map(|(address, why)| Some((address, why?))).next() {
+        None => Ok(()),
+        Some((address, why)) => Err(Failure::configuration(format!(
+            "{address} is reachable from other machines: {why}. On a trusted network, you can \
+             pass --insecure instead"
+        ))),
+    }
+}

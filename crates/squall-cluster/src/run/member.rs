@@ -1,0 +1,131 @@
+//! Runs a single member in this process.
+
+use std::net::SocketAddr;
+use std::sync::OnceLock;
+
+use squall_node::DiskError;
+use squall_tcp::{Handle, Options, ServeError};
+
+use super::addresses::{address, listen, peers};
+use super::entry::{check, entry, security};
+use super::metrics::MetricsServer;
+use super::{Door, Start, System, channel, is_among};
+use crate::args::RunArgs;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::remark;
+
+/// Configures the member named `me` and runs it until it stops.
+pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
+    let members = peers(&args.members)?;
+    let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
+    let place = names.iter().position(|name| name == me).ok_or_else(|| {
+        Failure::usage(format!("--me {me} is not listed in --members: {}", names.join(", ")))
+    })?;
+    args.recover.as_ref().map_or(Ok(()), |name| is_among(name, &names))?;
+    let own = address(&members[place].address)?;
+    let doors = match &args.listen[..] {
+        [] => system.ports(args).into_iter().map(|port| SocketAddr::new(own.ip(), port)).collect(),
+        chosen => chosen.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?,
+    };
+    let announced = args.announce.clone();
+    announced.as_deref().map_or(Ok(()), check_announced)?;
+    let entry = entry(args)?;
+    let metrics = args.metrics.as_deref().map(address).transpose()?;
+    let open = system.doors.iter().zip(doors.iter().copied());
+    let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS, address))).collect();
+    check(args, &entry, &open, own)?;
+    let mut figures = match metrics {
+        Some(address) => {
+            let (listener, members) = (listen(address)?, names.clone());
+            Some(MetricsServer { listener, entry: entry.clone(), members })
+        }
+        None => None,
+    };
+    let mut watched = None;
+    let data = system.data(args).join(me);
+    let options = Options {
+        members,
+        me: place,
+        clients: doors[0],
+        data,
+        recovers: args.recover.as_deref() == Some(me),
+        trace: args.trace.clone(),
+        fail_sync: args.fail_sync,
+        remark: log,
+    };
+    NAME.get_or_init(|| me.to_owned());
+    let security = security(args)?;
+    let mut ready = |handle: Handle| {
+        if let Some(bytes) = memory_limit(args, 1).filter(|bytes| *bytes > 0) {
+            handle.limit_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
+        if let Some(security) = &security {
+            handle.secure(security.clone());
+        }
+        if let Some(figures) = figures.take() {
+            match figures.serve(handle.clone()) {
+                Ok(running) => watched = Some(running),
+                Err(error) => remark(&format!("squall: cannot serve metrics: {error}")),
+            }
+        }
+        if !args.deaf_to.is_empty() {
+            handle.deafen(args.deaf_to.clone());
+        }
+        if args.followed {
+            handle.follow();
+        }
+        if args.with_parent {
+            channel::serve_parent(handle, names.clone());
+        }
+    };
+    let founders = args.founders.map_or(names.len(), usize::from);
+    let levels = args.level.clone();
+    let start = Start { options, doors, announced, entry, founders, levels };
+    let ended = (system.serve)(start, &mut ready);
+    drop(watched);
+    ended.map(|()| 0)
+}
+
+/// Returns the memory limit for each of `count` members that share this machine. The default leaves
+/// room for snapshots, buffers and the log.
+pub(super) fn memory_limit(args: &RunArgs, count: u16) -> Option<u64> {
+    args.max_memory.or_else(|| Some(squall_tcp::available_memory()? / 3 / u64::from(count)))
+}
+
+/// Describes the metrics listener for the access check.
+const METRICS: Door = Door::http(0);
+
+/// Validates `--announce`, whose value ends up in clients' URLs and in the page's content security
+/// policy.
+fn check_announced(address: &str) -> Result<(), Failure> {
+    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-.:[]".contains(&b);
+    let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+    if port.is_none_or(|port| port == 0) || !address.bytes().all(is_fit) {
+        return Err(Failure::usage(format!("--announce: {address:?} is not a HOST:PORT address")));
+    }
+    Ok(())
+}
+
+/// The name of the member that runs in this process.
+static NAME: OnceLock<String> = OnceLock::new();
+
+/// Prints a log line with a timestamp and the member's name, since local members share a terminal.
+fn log(text: &str) {
+    let time = jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
+    remark(&format!("{time} {}: {text}", NAME.get().map_or("", String::as_str)));
+}
+
+/// Converts a member's error into its exit code and message.
+#[must_use]
+pub fn serve_failure(error: ServeError) -> Failure {
+        let text = error.to_string();
+        match error {
+            ServeError::Address(..) | ServeError::Taken(..) => Failure::environment(text),
+            ServeError::Foreign(_) => Failure::configuration(text),
+            ServeError::Disk(DiskError::Corrupt(_)) | ServeError::Damaged(..) => Failure::data(text),
+            ServeError::Disk(_)
+            | ServeError::Full(_)
+            | ServeError::Halted(..)
+            | ServeError::Io(_) => Failure::input_output(text),
+        }
+    }

@@ -1,0 +1,157 @@
+//! Everything that squall knows about one system.
+
+use std::net::SocketAddr;
+
+use serde_json::Value;
+use squall_page::words::Function;
+use squall_tcp::{Handle, Options};
+use squall_terminal::exit::Failure;
+use squall_view::Wording;
+use squall_web::Entry;
+use squall_web::client::Client;
+
+use crate::members::ask::Request;
+use crate::members::load::Begin;
+
+/// The one description of a system, from which `squall run`, its help, its Compose file and its
+/// page are derived. Start from [`Descriptor::new`], and set the fields that differ.
+#[derive(Clone, Copy, Debug)]
+pub struct Descriptor {
+    /// The name after `squall run`.
+    pub name: &'static str,
+    /// A noun phrase for `squall run --help`.
+    pub help: &'static str,
+    /// The client listeners. The page uses the first one.
+    pub doors: &'static [Door],
+    /// Runs one member.
+    pub serve: Serve,
+    /// The requests that users and the demo load can make.
+    pub clients: ClientProfile,
+    /// The system's own panel on the page.
+    pub panel: Option<Panel>,
+    /// Runs a worker, given its name and the members' URLs. `None` if the system has no workers.
+    pub worker: Option<fn(&str, &[String]) -> !>,
+    /// Validates the values of `--level`. `None` if the system has no consistency levels.
+    pub check_levels: Option<CheckLevels>,
+    /// Whether the system advertises its members' addresses to clients.
+    pub announces: bool,
+    /// Whether members can join after the cluster has started.
+    pub grows: bool,
+}
+
+type CheckLevels = fn(&[String]) -> Result<(), Failure>;
+
+impl Descriptor {
+    /// Describes a system with fixed members, whose clients are external programs.
+    #[must_use]
+    pub const fn new(name: &'static str, help: &'static str, doors: &'static [Door], serve: Serve) -> Self {
+        let (clients, panel, worker, check_levels) = (ClientProfile::EXTERNAL, None, None, None);
+        Self { name, help, doors, serve, clients, panel, worker, check_levels, announces: false, grows: false }
+    }
+}
+
+/// A system's own section of the page. It replaces the table of responses and the request form.
+#[derive(Clone, Copy, Debug)]
+pub struct Panel {
+    /// The field of the page's state that holds the panel's data.
+    pub name: &'static str,
+    /// A JavaScript module that exports `title` and `show(data, tools)`.
+    pub script: &'static str,
+    /// The panel's style sheet.
+    pub style: &'static str,
+    /// Fetches the data from the members' first listener, several times per second while a page is
+    /// open. After `None`, the panel keeps its previous data.
+    pub fetch: fn(&mut Client) -> Option<Value>,
+}
+
+/// A member's listener for one client protocol.
+#[derive(Clone, Copy, Debug)]
+pub struct Door {
+    /// The protocol's name.
+    pub protocol: &'static str,
+    /// The default port of the first member. The others use the following ports.
+    pub port: u16,
+    /// The client command or URL prefix that is shown before the port.
+    pub client: &'static str,
+    /// Whether the protocol supports passwords.
+    pub has_passwords: bool,
+    /// Whether the listener is optional. It stays closed if the user chooses ports but none for it,
+    /// or if its default port is in use.
+    pub is_extra: bool,
+}
+
+impl Door {
+    /// Returns an HTTP listener.
+    pub const fn http(port: u16) -> Self {
+        let client = "http://127.0.0.1:";
+        Self { protocol: "HTTP", port, client, has_passwords: true, is_extra: false }
+    }
+
+    /// Returns a Redis listener. `client` is the command shown before the port.
+    pub const fn redis(port: u16, client: &'static str) -> Self {
+        Self { protocol: "Redis", port, client, has_passwords: true, is_extra: false }
+    }
+
+    /// Makes the listener optional.
+    pub const fn extra(self) -> Self {
+        Self { is_extra: true, ..self }
+    }
+}
+
+/// Runs a member. The callback receives the member's handle before it starts serving.
+pub type Serve = fn(Start, &mut dyn FnMut(Handle)) -> Result<(), Failure>;
+
+/// The configuration for starting a member.
+#[derive(Debug)]
+pub struct Start {
+    /// The members, and this member's files.
+    pub options: Options,
+    /// The addresses of the listeners to open. The first is also in `options`.
+    pub doors: Vec<SocketAddr>,
+    /// The address to advertise to clients, if it differs from the first listener's.
+    pub announced: Option<String>,
+    /// The passwords and the certificate for clients.
+    pub entry: Entry,
+    /// The number of founding members.
+    pub founders: usize,
+    /// The values of `--level`.
+    pub levels: Vec<String>,
+}
+
+/// Describes a system's clients to the page and the terminal.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientProfile {
+    /// The operations that users can request.
+    pub functions: &'static [Function],
+    /// Parses a request from an operation name and its arguments.
+    pub parse: Parse,
+    /// Starts the load generator, or is `None` if the system has none.
+    pub load: Option<Begin>,
+    /// Default requests per second while a page is open, or 0 for no load.
+    pub page_rate: u64,
+    /// The plural noun for the acknowledged operations, such as "writes".
+    pub things: &'static str,
+    /// Example commands.
+    pub example: &'static str,
+    /// The first thing to try, as suggested by the page.
+    pub hint: &'static str,
+    /// The page's table: `keys`, `rooms`, or by default `answers`.
+    pub table: &'static str,
+    /// Describes a successful operation on the page, where the generic wording does not fit.
+    pub wording: Wording,
+}
+
+/// Parses a request, or returns a usage hint.
+type Parse = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
+
+impl ClientProfile {
+/// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.
+pub const EXTERNAL: Self = Self {
+    functions: &[],
+    parse: |_, _| Err("send requests to this system over HTTP".to_owned()),
+    load: None,
+    page_rate: 0,
+    things: "requests",
+    example: "isolate n3", hint: "kill the leader.", table: "answers", wording: |_, _| None,
+};
+}

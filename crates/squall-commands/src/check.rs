@@ -1,0 +1,859 @@
+//! The `squall check` command, which reads histories and prints their verdicts.
+
+mod convert;
+mod flags;
+mod input;
+mod notes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::time::Duration;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use serde_json::json;
+use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
+use squall_check::consistency::Model;
+use squall_check::isolation::{Registers, ThinAir};
+use squall_check::linear::{self, FailedCas, NilRead};
+use squall_check::{Outcome, ReasonCode, Remedy, Verdict, text};
+use squall_history::formats::{self, FORMATS, Facts, Format};
+use squall_history::{
+    History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
+};
+
+use crate::cli::{self, CheckArgs};
+use squall_terminal::exit::{DATA, Failure};
+use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
+
+pub(crate) use flags::models;
+use flags::{
+    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
+    rule_named, version_orders,
+};
+use notes::{
+    answers_note, if_broken, initial_flag, key_question, notes, objects_note, of_workload,
+    order_note, other_verdicts, question, status_question, success_with_error, unknown_functions,
+    unread_transaction,
+};
+
+/// The file name that denotes standard input.
+const STDIN: &str = "-";
+/// Default memory limit for the search of each key, in MB.
+const DEFAULT_MEMORY_MB: u64 = linear::MEMO_BYTES_USUAL as u64 >> 20;
+/// Refresh interval of the progress line.
+const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+
+/// Checks all files in parallel, and reports the results in command-line order.
+pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
+    let request = Request::of(args)?;
+    let done = request.all();
+    let paint = Paint::stdout();
+    let mut text = String::new();
+    let mut worst = None;
+    let mut exit = 0;
+    for (file, result) in args.files.iter().zip(done) {
+        match result {
+            Ok(checked) => {
+                worst = worst.max(Some(checked.outcome.verdict));
+                if args.json {
+                    text.push_str(&checked.json(file));
+                    text.push('\n');
+                } else {
+                    checked.show(file, paint, &mut text);
+                }
+            }
+            // An error in one file does not prevent the others from being reported.
+            Err(failure) if args.files.len() == 1 && !args.json => return Err(failure),
+            Err(failure) => {
+                remark(&format!("squall: {}", plain(failure.text())));
+                exit = exit.max(failure.code());
+                if args.json {
+                    let line = json!({ "v": 1, "type": "check", "file": file, "verdict": "unknown",
+                                       "error": failure.text() });
+                    text.push_str(&format!("{line}\n"));
+                }
+            }
+        }
+    }
+    // A violation in one file takes precedence over a read error in another.
+    if exit == 0 || worst == Some(Verdict::Broken) {
+        exit = worst.map_or(DATA, exit_of);
+    }
+    if args.json {
+        let verdict =
+            if exit >= DATA { Verdict::Unknown } else { worst.unwrap_or(Verdict::Unknown) };
+        let files = args.files.len();
+        let line = json!({ "v": 1, "type": "verdict", "verdict": verdict.as_str(), "exit": exit,
+                           "files": files });
+        text.push_str(&line.to_string());
+    }
+    say(text.trim_end())?;
+    Ok(exit)
+}
+
+fn exit_of(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Held => 0,
+        Verdict::Broken => 1,
+        Verdict::Unknown | Verdict::NotExercised => 2,
+    }
+}
+
+/// The parsed and validated arguments.
+#[derive(Clone)]
+struct Request<'a> {
+    files: &'a [String],
+    /// The flags that affect the verdict, as given, each with a leading space.
+    flags: String,
+    /// Like `flags`, but with `--nil-read initial`.
+    flags_if_initial: String,
+    /// Output path for the minimal counterexample.
+    core: Option<&'a str>,
+    checker: Option<&'static Checker>,
+    format: Option<&'static Format>,
+    nil_read: Option<NilRead>,
+    failed_cas: Option<FailedCas>,
+    is_keyed: Option<bool>,
+    models: Vec<Model>,
+    registers: Registers,
+    /// If `None`, the file format decides.
+    has_real_time: Option<bool>,
+    steps_max: u64,
+    memory_max: u64,
+    /// If `None`, events are taken in file order, and a note is added if timestamp order would
+    /// change the verdict.
+    order: Option<Order>,
+    skips_bad_lines: bool,
+    op_names: Vec<String>,
+    reuses_processes: bool,
+    jobs: usize,
+}
+
+/// The result of checking one history.
+struct Checked {
+    format: &'static Format,
+    checker: &'static Checker,
+    /// Whether each key is an independent object.
+    is_keyed: bool,
+    /// The consistency models that its transactions were checked against.
+    models: Vec<&'static str>,
+    /// The flags that it was checked with.
+    flags: String,
+    /// An initial register value that would make the history valid, if there is one.
+    initial: Option<Value>,
+    /// Notes that help to interpret the verdict.
+    notes: Vec<String>,
+    /// Flags to suggest if the history has nil reads that were ignored.
+    flags_if_initial: Option<String>,
+    steps_max: u64,
+    memory_max: u64,
+    outcome: Outcome,
+    /// The node that each operation in the first anomaly was sent to, by invocation index.
+    nodes: BTreeMap<u64, String>,
+    /// The number of client operations, and how many ended as ok, fail and info.
+    counts: (usize, [usize; 3]),
+    processes_count: usize,
+    skipped_count: usize,
+    /// Time spent in the checker. `took` also includes reading and minimization.
+    checking: Duration,
+    took: Duration,
+}
+
+impl<'a> Request<'a> {
+    fn of(args: &'a CheckArgs) -> Result<Self, Failure> {
+        let names: Vec<_> = CHECKERS.iter().map(|checker| checker.name).collect();
+        let checker = args.model.as_deref().map(|name| {
+            checkers::find(name).ok_or_else(|| Failure::usage(squall_terminal::names::unknown("model", name, &names)))
+        });
+        let names: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
+        let format = args.format.as_deref().map(|name| {
+            formats::find(name).ok_or_else(|| Failure::usage(squall_terminal::names::unknown("format", name, &names)))
+        });
+        let nil_read = rule("--nil-read", args.nil_read.as_deref(), NIL_READS);
+        let failed_cas = rule("--failed-cas", args.failed_cas.as_deref(), FAILED_CASES);
+        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let jobs = number("--jobs", args.jobs.as_deref(), cores as u64)?;
+        if args.files.iter().filter(|file| *file == STDIN).count() > 1 {
+            return Err(Failure::usage("- (standard input) can be given only once"));
+        }
+        if args.core.is_some() && args.files.len() > 1 {
+            return Err(Failure::usage("--core needs exactly one FILE"));
+        }
+        if let (Some(core), [file]) = (&args.core, args.files.as_slice())
+            && is_same_file(core, file)
+        {
+            return Err(Failure::usage(format!(
+                "--core {} would overwrite the history itself",
+                shell_word(core)
+            )));
+        }
+        Ok(Self {
+            files: &args.files,
+            flags: args.flags(args.nil_read.as_deref()),
+            flags_if_initial: args.flags(Some("initial")),
+            core: args.core.as_deref(),
+            checker: checker.transpose()?,
+            format: format.transpose()?,
+            nil_read: nil_read?,
+            failed_cas: failed_cas?,
+            is_keyed: (args.independent || args.no_independent).then_some(args.independent),
+            models: models(args.consistency_models.as_deref())?,
+            registers: registers(args)?,
+            has_real_time: None,
+            steps_max: number("--steps", args.steps.as_deref(), linear::STEPS_USUAL)?,
+            memory_max: number("--memory", args.memory.as_deref(), DEFAULT_MEMORY_MB)?,
+            order: rule("--order", args.order.as_deref(), ORDERS)?,
+            skips_bad_lines: args.skip_bad_lines,
+            op_names: args
+                .op_names
+                .iter()
+                .flat_map(|it| it.split(','))
+                .map(str::to_owned)
+                .collect(),
+            reuses_processes: args.reuse_processes,
+            jobs: usize::try_from(jobs).unwrap_or(usize::MAX).min(args.files.len()),
+        })
+    }
+
+    fn all(&self) -> Vec<Result<Checked, Failure>> {
+        let next = AtomicUsize::new(0);
+        let done = Mutex::new(Vec::new());
+        let finished = || done.lock().unwrap_or_else(PoisonError::into_inner);
+        let work = || {
+            loop {
+                let at = next.fetch_add(1, Ordering::Relaxed);
+                let Some(file) = self.files.get(at) else { break };
+                let result = self.one(file);
+                finished().push((at, result));
+            }
+        };
+        // The main thread also does work, because it allocates from the system in larger chunks
+        // than other threads. That makes a single large file about 10% faster to check.
+        std::thread::scope(|scope| {
+            // The progress thread exits when the sender is dropped, even after a panic.
+            let (_over, is_over) = mpsc::channel();
+            scope.spawn(move || self.show_progress(&is_over, || finished().len()));
+            for _ in 1..self.jobs {
+                scope.spawn(work);
+            }
+            work();
+        });
+        let mut done = done.into_inner().unwrap_or_else(PoisonError::into_inner);
+        done.sort_by_key(|(at, _)| *at);
+        done.into_iter().map(|(_, result)| result).collect()
+    }
+
+    /// Shows a progress line on the terminal after the first second, until `is_over` disconnects.
+    fn show_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
+        let begun = crate::test::now();
+        let mut status = Status::new();
+        while is_over.recv_timeout(PROGRESS_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
+            let seconds = crate::test::now().saturating_sub(begun).as_secs();
+            match self.files {
+                _ if seconds == 0 => {}
+                [file] => status.set(&format!("checking {}, {seconds} s", plain(file))),
+                files => {
+                    let (done, all) = (finished_count(), files.len());
+                    status.set(&format!("checking: {done} of {all} files done, {seconds} s"));
+                }
+            }
+        }
+    }
+
+    /// Fills in unspecified options from a history's header, where a minimal counterexample records
+    /// how it must be checked.
+    fn with(&self, told: &Value) -> Self {
+        let text = |key: &str| told.get(key).and_then(Value::as_text);
+        let is = |key: &str| told.get(key).map(|value| *value == Value::Bool(true));
+        let models = text("consistency_models").into_iter().flat_map(|list| list.split(','));
+        let mut all = self.clone();
+        all.checker = self.checker.or_else(|| text("model").and_then(checkers::find));
+        all.nil_read = self.nil_read.or_else(|| rule_named(NIL_READS, text("nil_read")?));
+        all.failed_cas = self.failed_cas.or_else(|| rule_named(FAILED_CASES, text("failed_cas")?));
+        all.is_keyed = self.is_keyed.or_else(|| is("independent"));
+        all.has_real_time = is("real_time");
+        if self.models.is_empty() {
+            all.models = models.filter_map(Model::named).collect();
+        }
+        let registers = &mut all.registers;
+        registers.linearizable_keys |= is("linearizable_keys") == Some(true);
+        registers.sequential_keys |= is("sequential_keys") == Some(true);
+        if registers.thin_air == ThinAir::Broken {
+            let thin_air = text("thin_air").and_then(|word| rule_named(THIN_AIRS, word));
+            registers.thin_air = thin_air.unwrap_or(ThinAir::Broken);
+        }
+        if registers.initial.is_empty() {
+            let pairs = told.get("initial").and_then(Value::as_list).unwrap_or_default().iter();
+            let pairs = pairs.filter_map(Value::as_pair);
+            registers.initial = pairs.map(|(key, value)| (key.clone(), value.clone())).collect();
+        }
+        if registers.version_order.is_empty() {
+            let known = told.get("version_order").and_then(version_orders);
+            registers.version_order = known.unwrap_or_default();
+        }
+        all
+    }
+
+    /// Returns how to interpret the history, using the format's conventions unless a flag overrides
+    /// them.
+    fn reading(&self, facts: Facts) -> Reading {
+        let is_initial = |is_initial| if is_initial { NilRead::Initial } else { NilRead::Any };
+        let is_seen = |is_seen| if is_seen { FailedCas::Observe } else { FailedCas::Drop };
+        Reading {
+            nil_read: self.nil_read.unwrap_or_else(|| is_initial(facts.is_nil_initial)),
+            failed_cas: self.failed_cas.unwrap_or_else(|| is_seen(facts.is_failed_cas_observed)),
+            is_keyed: self.is_keyed,
+            has_real_time: self.has_real_time.unwrap_or(facts.has_real_time),
+            models: self.models.clone(),
+            registers: self.registers.clone(),
+            steps_max: self.steps_max,
+            memo_bytes_max: usize::try_from(self.memory_max.saturating_mul(1 << 20))
+                .unwrap_or(usize::MAX),
+        }
+    }
+
+    /// Returns the requested checker, or infers one from the history.
+    fn checker_for(&self, history: &History, shown: &str) -> Result<&'static Checker, Failure> {
+        if let Some(asked) = self.checker {
+            let mut events = history.events.iter().filter(|event| event.process.is_client());
+            // Only transactions can be interpreted without a function name.
+            let has_transactions = asked.has_models || asked.knows("txn") && asked.has_initial();
+            if !has_transactions
+                && !history.events.is_empty()
+                && events.clone().all(|it| it.f.is_empty())
+            {
+                return Err(no_functions(shown));
+            }
+            if !history.events.is_empty() && !events.any(|event| asked.knows_event(event)) {
+                let functions: Vec<_> = Sight::of(history).functions.into_iter().collect();
+                let functions = functions.join(", ");
+                let (name, calls) = (asked.name, asked.calls);
+                return Err(Failure::data(format!(
+                    "{shown} uses the functions {functions}, but the {name} model supports: \
+                     {calls}"
+                )));
+            }
+        }
+        let known = || of_workload(history).or_else(|| checkers::guess(history));
+        self.checker.or_else(known).ok_or_else(|| {
+            let (sight, details) = Sight::with_details(history);
+            let functions: Vec<_> = sight.functions.iter().copied().collect();
+            if functions.is_empty() {
+                return Failure::data(format!("{shown} has no client operations"));
+            }
+            if functions == [""] {
+                return no_functions(shown);
+            }
+            if let Some(told) = unread_transaction(history) {
+                return Failure::data(format!("{shown}: {told}"));
+            }
+            let knows_all = |checker: &&Checker| functions.iter().all(|f| checker.knows(f));
+            let able: Vec<_> = CHECKERS.iter().filter(knows_all).map(|one| one.name).collect();
+            if able.is_empty()
+                && let Some(told) = unknown_functions(&functions)
+            {
+                return Failure::data(format!("{shown}: {told}"));
+            }
+            let functions = functions.join(", ");
+            let all = CHECKERS.iter().map(|one| one.name).collect();
+            let (why, names): (_, Vec<_>) = if able.is_empty() {
+                (format!("no model supports the functions {functions}"), all)
+            } else if details.collects {
+                ("reads return collections, but single values were written".to_owned(), able)
+            } else {
+                (format!("several models support the functions {functions}"), able)
+            };
+            Failure::data(format!("{shown}: {why}; choose one with --model: {}", names.join(", ")))
+        })
+    }
+
+    /// Rejects flags that do not apply to this checker or format.
+    fn reject_inapplicable_flags(
+        &self,
+        checker: &Checker,
+        format: &Format,
+        reading: &Reading,
+        shown: &str,
+    ) -> Result<(), Failure> {
+        let name = checker.name;
+        let of_registers = Registers { initial: Vec::new(), ..self.registers.clone() };
+        let refused = if self.reuses_processes && checker.has_owners {
+            format!(
+                "--reuse-processes gives a client a new identity after `info`, but {name} depends \
+                 on client identities"
+            )
+        } else if self.registers.linearizable_keys && !reading.has_real_time {
+            format!(
+                "--assume-linearizable-keys needs real timestamps, which {} lacks",
+                format.title
+            )
+        } else if !checker.has_models && !self.models.is_empty() {
+            format!(
+                "--consistency-models applies only to transactions, but {shown} is checked as \
+                 {name}"
+            )
+        } else if name != "rw-register" && of_registers != Registers::usual() {
+            format!(
+                "--thin-air, --version-order and the --assume flags apply only to rw-register, \
+                 but {shown} is checked as {name}"
+            )
+        } else if !checker.has_initial() && !self.registers.initial.is_empty() {
+            format!(
+                "--initial applies only to register, rw-register and txn-map, but {shown} is \
+                 checked as {name}"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Failure::usage(refused))
+    }
+
+    /// Reads a history, normalizes its function names, and sorts it in the requested order.
+    fn events(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
+        let (format, mut read) = self.history(file)?;
+        refuse_empty(&read, &shell_word(file))?;
+        checkers::rename_functions(&mut read.history);
+        if self.order == Some(Order::Time) {
+            read.sort_by_time();
+        }
+        Ok((format, read))
+    }
+
+    fn one(&self, file: &str) -> Result<Checked, Failure> {
+        let begun = crate::test::now();
+        let shown = shell_word(file);
+        let (format, mut read) = self.events(file)?;
+        let request = self.with(&read.history.header.check);
+        if request.failed_cas == Some(FailedCas::Drop) {
+            ignore_refusals(&mut read.history);
+        }
+        let checker = request.checker_for(&read.history, &shown)?;
+        let with_answers = checkers::with_answers(checker, &read.history);
+        read.problems.extend(read.history.index_by_place());
+        read.problems.extend(success_with_error(&read.history));
+        checker.respell_as(&mut read.history, request.is_keyed);
+        let reading = request.reading(format.facts).of(&read.history);
+        self.reject_inapplicable_flags(checker, format, &reading, &shown)?;
+        if self.reuses_processes {
+            read.history.renumber_reused();
+        }
+        let asked = crate::test::now();
+        let outcome = judge(checker, &mut read.history, &reading);
+        let checking = crate::test::now().saturating_sub(asked);
+        let mut outcome = outcome.capped_by(read.problems);
+        let guessed = Guessed {
+            model: request.checker.is_none() && of_workload(&read.history).is_none(),
+            keys: request.is_keyed.is_none(),
+        };
+        let keys = ask(checker, &read.history, &reading, (outcome.verdict, guessed), &shown)?;
+        point_to_edn(&mut outcome, checker, format);
+        let initial = checker.initial_value(&read.history, &reading, &outcome);
+        let mut notes = notes(&read.history, &outcome, initial.as_ref());
+        notes.extend(keys);
+        notes.extend(notes::set_or_counter(checker, &read.history, guessed));
+        notes.extend(other_verdicts(checker, &read.history, &reading, &outcome, guessed));
+        if self.order.is_none() {
+            notes.extend(order_note(checker, &read.history, &reading, outcome.verdict));
+        }
+        notes.extend(with_answers.and_then(|it| answers_note(it, &reading, outcome.verdict)));
+        checker.find_cores(&read.history, &reading, &mut outcome);
+        let is_keyed = checker.has_keys(&read.history, &reading);
+        read.lines.locate(&read.history, &mut outcome.problems);
+        if let Some(to) = self.core {
+            let told = told(checker, &reading, is_keyed, &read.history.header.check);
+            write_core(to, &read.history, told, &outcome)?;
+        }
+        let has_unknown_reads = has_unknown_reads(&read.history, &reading, &outcome);
+        let (counts, processes_count) = count(&read.history);
+        let models = if checker.has_models { reading.models() } else { Vec::new() };
+        let nodes = notes::nodes_of_proof(&read.history, &outcome);
+        if self.files.len() == 1 {
+            // The process is about to exit, which frees millions of values faster than dropping
+            // them.
+            std::mem::forget(read.history);
+        }
+        Ok(Checked {
+            format,
+            checker,
+            is_keyed: is_keyed && outcome.result.get("failures").is_some(),
+            models: models.iter().map(|model| model.friendly()).collect(),
+            flags: self.flags.clone(),
+            initial,
+            notes,
+            flags_if_initial: has_unknown_reads.then(|| self.flags_if_initial.clone()),
+            steps_max: self.steps_max,
+            memory_max: self.memory_max,
+            outcome,
+            nodes,
+            counts,
+            processes_count,
+            skipped_count: read.lines_skipped,
+            checking,
+            took: crate::test::now().saturating_sub(begun),
+        })
+    }
+}
+
+fn no_functions(shown: &str) -> Failure {
+    Failure::data(format!(
+        "{shown}: no event names its function; add an \"f\" field to each one, such as \
+         \"f\":\"read\""
+    ))
+}
+
+fn refuse_empty(read: &jsonl::Read, shown: &str) -> Result<(), Failure> {
+    if !read.history.events.is_empty() || read.lines_skipped == 0 {
+        return Ok(());
+    }
+    let first = read.problems.first().map(ToString::to_string).unwrap_or_default();
+    Err(Failure::data(format!("{shown} contains no events: {first}")))
+}
+
+fn judge(checker: &Checker, history: &mut History, reading: &Reading) -> Outcome {
+    let outcome = checker.judge(history, reading);
+    if outcome.verdict == Verdict::Broken && checker.restore_arguments(history) {
+        return checker.judge(history, reading);
+    }
+    outcome
+}
+
+/// Returns whether there was nothing to check because nil reads were ignored.
+fn has_unknown_reads(history: &History, reading: &Reading, outcome: &Outcome) -> bool {
+    let is_empty = outcome.reason.as_ref().is_some_and(|why| why.code == ReasonCode::Empty);
+    is_empty && reading.nil_read == NilRead::Any && has_reads(history)
+}
+
+/// Checks whether the verdict depends on an ambiguity in the history. Returns a note if the history
+/// may involve several objects.
+///
+/// # Errors
+/// Fails if the user must resolve an ambiguity before the verdict can be trusted.
+fn ask(
+    checker: &Checker,
+    history: &History,
+    reading: &Reading,
+    (verdict, guessed): (Verdict, Guessed),
+    shown: &str,
+) -> Result<Option<String>, Failure> {
+    if let Some(doubt) = checker.doubt(history, reading, verdict, guessed) {
+        return Err(Failure::data(question(checker, doubt, shown)));
+    }
+    if let Some((field, value)) = checker.unclear_status(history, reading, verdict) {
+        return Err(Failure::data(status_question(field, value, shown)));
+    }
+    if verdict == Verdict::Broken
+        && let Some(question) = if_broken(checker, history, reading, guessed)
+    {
+        return Err(Failure::data(format!("{shown}: {question}")));
+    }
+    let has_one_object = guessed.keys && !checker.has_models && !reading.has_keys(history);
+    if !has_one_object || !matches!(verdict, Verdict::Broken | Verdict::Held) {
+        return Ok(None);
+    }
+    let by_field = if verdict == Verdict::Broken { by_other_field } else { by_usual_field };
+    let Some((field, mut history)) = by_field(history) else { return Ok(None) };
+    checker.respell_as(&mut history, Some(true));
+    let reading = Reading { is_keyed: Some(true), ..reading.clone() };
+    let is_broken = checker.judge(&history, &reading).verdict == Verdict::Broken;
+    if is_broken != (verdict == Verdict::Broken) {
+        return Err(Failure::data(key_question(&field, shown)));
+    }
+    Ok(is_broken.then(|| objects_note(&field)))
+}
+
+/// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
+/// `history.txt` lacks.
+fn point_to_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
+    let is_timed = ["presence", "queue"].contains(&checker.name);
+    let reason = outcome.reason.as_mut().filter(|_| format.name == "history-txt");
+    let reason = reason.filter(|reason| {
+        is_timed || matches!(reason.code, ReasonCode::NoFinalRead | ReasonCode::NoRealTime)
+    });
+    if let Some(reason) = reason {
+        reason.how_to_decide =
+            "check history.edn instead, which is next to history.txt and has timestamps and final \
+             reads"
+                .to_owned();
+    }
+}
+
+/// Records in the header that every failed compare-and-set is ignored, regardless of its error.
+fn ignore_refusals(history: &mut History) {
+    let check = &mut history.header.check;
+    let known = check.as_pairs().unwrap_or_default().into_iter();
+    let known = known.map(|(key, value)| (key.clone(), value.clone()));
+    *check = Value::map(known.chain([(Value::str("failed_cas"), Value::str("drop"))]));
+}
+
+/// Returns the header settings that make a counterexample use the same options as the full history.
+/// `check` holds the settings from the full history's header.
+fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> Value {
+    let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
+    let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
+    let mut told = vec![("model", Value::str(checker.name))];
+    let pairs = |pairs: &[(Value, Value)]| {
+        pairs.iter().map(|(key, value)| Value::list([key.clone(), value.clone()])).collect()
+    };
+    if checker.has_initial() {
+        told.push(("initial", pairs(&reading.registers.initial)));
+    }
+    if checker.has_models {
+        told.push(("consistency_models", models.join(",").into()));
+        let Registers { linearizable_keys, sequential_keys, .. } = reading.registers;
+        told.push(("linearizable_keys", linearizable_keys.into()));
+        told.push(("sequential_keys", sequential_keys.into()));
+        told.push(("thin_air", word(name_of(THIN_AIRS, reading.registers.thin_air))));
+        let orders = reading.registers.version_order.iter();
+        let orders = orders.map(|(key, values)| (key.clone(), Value::list(values.iter().cloned())));
+        told.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
+    } else {
+        told.push(("nil_read", word(name_of(NIL_READS, reading.nil_read))));
+        let failed_cas = match reading.failed_cas {
+            FailedCas::Observe => word(name_of(FAILED_CASES, reading.failed_cas)),
+            // Unless `drop` was requested explicitly, the errors of failed operations still count.
+            FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
+        };
+        told.push(("failed_cas", failed_cas));
+        told.push(("independent", is_keyed.into()));
+    }
+    told.push(("real_time", reading.has_real_time.into()));
+    Value::record(told)
+}
+
+/// Writes the minimal counterexample of the most severe anomaly that has one, along with the
+/// settings for checking it.
+fn write_core(to: &str, history: &History, told: Value, outcome: &Outcome) -> Result<(), Failure> {
+    let mut cores = outcome.anomalies.iter().filter_map(|anomaly| anomaly.core.as_ref());
+    let Some(core) = cores.next() else {
+        let why = match outcome.verdict {
+            Verdict::Broken => "no subset of at most 64 operations shows the same anomaly",
+            _ => "no violation was found",
+        };
+        remark(&format!("squall: {} was not written: {why}", shell_word(to)));
+        return Ok(());
+    };
+    let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_word(to)));
+    let mut part = core.of(history);
+    part.header.check = told;
+    fs::write(to, jsonl::write(&part)).map_err(cannot)
+}
+
+/// Returns whether both paths refer to the same existing file.
+fn is_same_file(one: &str, other: &str) -> bool {
+    let real = |path| fs::canonicalize(path).ok();
+    real(one).is_some_and(|path| Some(path) == real(other))
+}
+
+fn open(file: &str) -> io::Result<Box<dyn BufRead>> {
+    const BYTES: usize = 1 << 16;
+    match file {
+        STDIN => decoded(io::stdin().lock()),
+        file => decoded(BufReader::with_capacity(BYTES, File::open(file)?)),
+    }
+}
+
+/// Formats a count with its noun, pluralized as needed.
+fn counted(count: usize, one: &str) -> String {
+    format!("{} {one}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
+}
+
+fn has_reads(history: &History) -> bool {
+    history.events.iter().any(|event| event.f == "read" && event.kind == Kind::Ok)
+}
+
+fn count(history: &History) -> ((usize, [usize; 3]), usize) {
+    let operations = history.packed_operations();
+    let (mut ok, mut fail, mut processes) = (0, 0, BTreeSet::new());
+    for operation in operations.iter() {
+        ok += usize::from(operation.outcome() == Kind::Ok);
+        fail += usize::from(operation.outcome() == Kind::Fail);
+        processes.insert(&operation.invocation.process);
+    }
+    let count = operations.len();
+    ((count, [ok, fail, count - ok - fail]), processes.len())
+}
+
+impl Checked {
+    /// Returns the guarantee that was checked, with its consistency models if it has any.
+    fn promise(&self) -> String {
+        match self.models.as_slice() {
+            [] => self.checker.promise.to_owned(),
+            models => format!("{}: {}", self.checker.promise, models.join(", ")),
+        }
+    }
+
+    fn show(&self, file: &str, paint: Paint, out: &mut String) {
+        let word = match self.outcome.verdict {
+            Verdict::Held => paint.good("✓ held"),
+            Verdict::Broken => paint.bad("✗ broken"),
+            Verdict::Unknown => paint.doubtful("? unknown"),
+            Verdict::NotExercised => paint.doubtful("? not exercised"),
+        };
+        let (operations, [ok, fail, info]) = self.counts;
+        let n = |n: usize| grouped(n as u64);
+        let name = if file == STDIN { "standard input" } else { file };
+        out.push_str(&format!("{word}  {}  {}\n", paint.bold(&plain(name)), self.promise()));
+        let took = self.took.as_secs_f64();
+        let facts = format!(
+            "{}, checked as {}{}: {} from {} ({} ok, {} failed, {} unknown), {took:.3} s",
+            self.format.title,
+            self.checker.name,
+            if self.is_keyed { ", each key separately" } else { "" },
+            counted(operations, "operation"),
+            counted(self.processes_count, "client"),
+            n(ok),
+            n(fail),
+            n(info),
+        );
+        out.push_str(&format!("  {}\n", paint.faint(&facts)));
+        if self.skipped_count > 0 {
+            let (lines, were) = match self.skipped_count {
+                1 => ("line that is not an event", "was"),
+                _ => ("lines that are not events", "were"),
+            };
+            out.push_str(&format!("  {} {lines} {were} skipped\n", n(self.skipped_count)));
+        }
+        if let Some(reason) = &self.outcome.reason {
+            out.push_str(&format!("      {}\n", plain(&reason.text)));
+            let how = match reason.remedy() {
+                Some(Remedy::InitialNilReads) => {
+                    "run longer; or, if null means that nothing has been written yet, add \
+                     --nil-read initial"
+                }
+                _ => &reason.how_to_decide,
+            };
+            out.push_str(&format!("      to get a verdict: {how}\n"));
+        }
+        for problem in self.outcome.problems.iter().take(3) {
+            out.push_str(&format!("      {}\n", plain(&problem.to_string())));
+        }
+        let show = |tone, text: &str| crate::story::toned(paint, tone, text);
+        let anomalies = &self.outcome.anomalies;
+        for line in text::anomalies_at(anomalies, "the --json output", &show, &self.nodes) {
+            out.push_str(&format!("      {line}\n"));
+        }
+        for line in text::models(&self.outcome) {
+            out.push_str(&format!("      {line}\n"));
+        }
+        for note in &self.notes {
+            out.push_str(&format!("      {}\n", plain(note)));
+        }
+        self.next_commands(file, out);
+        out.push('\n');
+    }
+
+    /// Appends suggested follow-up commands for a history that did not pass.
+    fn next_commands(&self, file: &str, out: &mut String) {
+        if file == STDIN {
+            return;
+        }
+        let found = &self.outcome.anomalies;
+        let again = |flags: &str| format!("squall check {}{flags}", shell_word(file));
+        let same = again(&self.flags);
+        let mut next = Vec::new();
+        if let Some(value) = &self.initial {
+            next.push((
+                format!("{same}{}", initial_flag(value)),
+                "if registers start with this value",
+            ));
+        }
+        if found.iter().any(|anomaly| anomaly.core.is_some()) {
+            let out = if is_same_file("core.jsonl", file) { "smaller.jsonl" } else { "core.jsonl" };
+            next.push((format!("{same} --core {out}"), "writes a minimal counterexample"));
+        }
+        if !found.is_empty() {
+            next.push((format!("{same} --json"), "prints all anomalies"));
+        }
+        let goes_on =
+            |problem: &Problem| matches!(problem.code, ProblemCode::E04 | ProblemCode::E07);
+        let is_asked = self.flags.contains(" --reuse-processes");
+        if self.outcome.problems.iter().any(goes_on) && !self.checker.has_owners && !is_asked {
+            let command = format!("{same} --reuse-processes");
+            next.push((command, "treats a client that continues without a response as new"));
+        }
+        match self.outcome.reason.as_ref().map(|reason| reason.code) {
+            Some(ReasonCode::BudgetSteps) => {
+                let steps = self.steps_max.saturating_mul(10);
+                next.push((format!("{same} --steps {steps}"), "allows ten times as many steps"));
+            }
+            Some(ReasonCode::BudgetMemory) => {
+                let mb = self.memory_max.saturating_mul(4);
+                next.push((format!("{same} --memory {mb}"), "allows four times as much memory"));
+            }
+            Some(ReasonCode::Empty) if self.checker.name == "register" => {
+                let initial = self.flags_if_initial.as_ref().map(|flags| again(flags));
+                let what = "if a nil read means that nothing has been written";
+                next.extend(initial.map(|command| (command, what)));
+            }
+            _ => {}
+        }
+        let width = next.iter().map(|(command, _)| command.len()).max().unwrap_or(0) + 2;
+        if !next.is_empty() {
+            out.push('\n');
+        }
+        for (command, what) in next {
+            out.push_str(&format!("  {command:<width$}{what}\n"));
+        }
+    }
+
+    /// Returns the result as one JSON line, in the schema shared by all checkers.
+    fn json(&self, file: &str) -> String {
+        let value = self.outcome.to_value(self.checker.name).to_json();
+        let mut line: serde_json::Value = serde_json::from_str(&value).unwrap_or_default();
+        let (operations, [ok, fail, info]) = self.counts;
+        line["file"] = file.into();
+        line["format"] = self.format.name.into();
+        line["promise"] = self.promise().into();
+        for (name, told) in [("ruled_out", "not"), ("not_ruled_out", "not-ruled-out")] {
+            if let Some(Value::Set(models) | Value::List(models)) = self.outcome.result.get(told) {
+                line[name] = models.iter().filter_map(Value::as_text).collect();
+            }
+        }
+        if !self.models.is_empty() {
+            line["model"] = self.models.join(",").into();
+        }
+        line["history"] = json!({ "ops": operations, "ok": ok, "fail": fail, "info": info,
+                                  "processes": self.processes_count });
+        line["problems"] = self.outcome.problems.iter().map(ToString::to_string).collect();
+        let ms = u64::try_from(self.took.as_millis()).unwrap_or(u64::MAX);
+        let check_ms = self.checking.as_micros() as f64 / 1_000.0;
+        line["stats"] = json!({ "ms": ms, "check_ms": check_ms, "peak_bytes": peak_bytes() });
+        if !self.notes.is_empty() {
+            line["note"] = self.notes.join("; ").into();
+        }
+        self.add_coverage(&mut line);
+        line.to_string()
+    }
+
+    /// Adds the fraction of reads and writes that the dependency graph covers, or null if there are
+    /// none.
+    fn add_coverage(&self, line: &mut serde_json::Value) {
+        let Some(coverage) = self.outcome.result.get("coverage") else { return };
+        let count = |name: &str| coverage.get(name).and_then(Value::as_int).unwrap_or(0);
+        let share = |part: &str, all: &str| {
+            let all = count(all);
+            (all > 0).then(|| count(part) as f64 / all as f64)
+        };
+        line["coverage"] = json!({
+            "writes_placed": share("write-placed-count", "write-count"),
+            "reads_with_writer": share("read-with-writer-count", "read-count"),
+        });
+        for (kind, count) in
+            coverage.get("edge-count").and_then(Value::as_pairs).into_iter().flatten()
+        {
+            if let (Some(kind), Some(count)) = (kind.as_text(), count.as_int()) {
+                line["stats"]["edges"][kind] = count.into();
+            }
+        }
+    }
+}
+
+/// Returns the peak memory use of the whole process, including all files checked in parallel.
+fn peak_bytes() -> Option<i64> {
+    // Linux and the BSDs report kilobytes, while macOS reports bytes.
+    let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
+    getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
+}

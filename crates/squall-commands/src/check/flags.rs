@@ -1,0 +1,137 @@
+//! Parses the `squall check` flags that control how a history is interpreted.
+
+use std::fs;
+use std::num::{IntErrorKind, NonZeroU64, ParseIntError};
+
+use squall_check::consistency::Model;
+use squall_check::isolation::{Registers, ThinAir};
+use squall_check::linear::{FailedCas, NilRead};
+use squall_history::Value;
+
+use crate::cli::{self, CheckArgs};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::shell_word;
+
+/// The accepted values of a flag, by name.
+pub(super) type Rules<T> = &'static [(&'static str, T)];
+
+pub(super) const NIL_READS: Rules<NilRead> =
+    &[("any", NilRead::Any), ("initial", NilRead::Initial)];
+pub(super) const FAILED_CASES: Rules<FailedCas> =
+    &[("drop", FailedCas::Drop), ("observe", FailedCas::Observe)];
+pub(super) const THIN_AIRS: Rules<ThinAir> =
+    &[("broken", ThinAir::Broken), ("initial", ThinAir::Initial)];
+
+/// How the events of a history are ordered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    Lines,
+    Time,
+}
+
+pub(super) const ORDERS: Rules<Order> = &[("lines", Order::Lines), ("time", Order::Time)];
+
+pub(super) fn rule_named<T: Copy>(rules: Rules<T>, word: &str) -> Option<T> {
+    rules.iter().find(|(name, _)| *name == word).map(|(_, rule)| *rule)
+}
+
+pub(super) fn name_of<T: PartialEq>(rules: Rules<T>, rule: T) -> Option<&'static str> {
+    rules.iter().find(|(_, known)| *known == rule).map(|(name, _)| *name)
+}
+
+pub(super) fn number(flag: &str, text: Option<&str>, usual: u64) -> Result<u64, Failure> {
+    let Some(text) = text else { return Ok(usual) };
+    let wrong = |error: ParseIntError| {
+        let is_more = *error.kind() == IntErrorKind::PosOverflow;
+        let most = if is_more { format!(" to {}", u64::MAX) } else { String::new() };
+        Failure::usage(format!("{flag} must be a number from 1{most}, got {text:?}"))
+    };
+    text.parse::<NonZeroU64>().map(NonZeroU64::get).map_err(wrong)
+}
+
+pub(super) fn rule<T: Copy>(
+    flag: &str,
+    word: Option<&str>,
+    known: Rules<T>,
+) -> Result<Option<T>, Failure> {
+    let Some(word) = word else { return Ok(None) };
+    let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
+    let wrong = || Failure::usage(format!("{flag} must be {}, got {word:?}", names.join(" or ")));
+    rule_named(known, word).map(Some).ok_or_else(wrong)
+}
+
+/// Parses a comma-separated list of consistency models.
+pub(crate) fn models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
+    let names: Vec<_> = Model::all().map(Model::friendly).collect();
+    let words = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
+    let model = |word: &str| {
+        let wrong = || Failure::usage(squall_terminal::names::unknown("consistency model", word, &names));
+        Model::named(word).ok_or_else(wrong)
+    };
+    words.map(model).collect()
+}
+
+/// Returns the known facts and assumptions about the registers in transactions.
+pub(super) fn registers(args: &CheckArgs) -> Result<Registers, Failure> {
+    let thin_air = rule("--thin-air", args.thin_air.as_deref(), THIN_AIRS);
+    let mut known = Registers {
+        sequential_keys: args.assume_sequential_keys,
+        linearizable_keys: args.assume_linearizable_keys,
+        thin_air: thin_air?.unwrap_or(ThinAir::Broken),
+        ..Registers::usual()
+    };
+    for text in &args.initial {
+        known.initial.extend(initial(text)?);
+    }
+    if let Some(file) = &args.version_order {
+        let cannot = |error| Failure::no_input(format!("{}: {error}", shell_word(file)));
+        let text = fs::read(file).map_err(cannot)?;
+        let text = String::from_utf8_lossy(&text).into_owned();
+        known.version_order = datum(&text).as_ref().and_then(version_orders).ok_or_else(|| {
+            Failure::data(format!(
+                "{} does not have the form [[KEY, [VALUE, …]], …]",
+                shell_word(file)
+            ))
+        })?;
+    }
+    Ok(known)
+}
+
+/// Parses an `--initial` value into key-value pairs. A nil key applies to every register.
+pub(super) fn initial(text: &str) -> Result<Vec<(Value, Value)>, Failure> {
+    let wrong = || Failure::usage(format!("--initial must be VALUE or KEY=VALUE, got {text:?}"));
+    let of_all = Value::from_json(text).ok();
+    let Some((key, value)) = text.split_once('=').filter(|_| of_all.is_none()) else {
+        let value = match of_all.or_else(|| datum(text)).ok_or_else(wrong)? {
+            Value::Symbol(word) => Value::Str(word),
+            value => value,
+        };
+        return Ok(vec![(Value::Nil, value)]);
+    };
+    let [keys, values] = [key, value].map(|text| datum(text).map(spellings).ok_or_else(wrong));
+    let values = values?;
+    let pairs = |key: Value| values.iter().map(move |value| (key.clone(), value.clone()));
+    Ok(keys?.into_iter().flat_map(pairs).collect())
+}
+
+/// Expands a bare word into a string, a keyword and a symbol, to match whichever the history uses.
+pub(super) fn spellings(value: Value) -> Vec<Value> {
+    match &value {
+        Value::Symbol(word) => vec![Value::str(&**word), Value::keyword(&**word), value],
+        _ => vec![value],
+    }
+}
+
+/// Parses a value as JSON, falling back to EDN.
+pub(super) fn datum(text: &str) -> Option<Value> {
+    Value::from_json(text).ok().or_else(|| Value::from_edn(text).ok())
+}
+
+/// Parses version orders of the form `[[KEY [VALUE …]] …]`.
+pub(super) fn version_orders(all: &Value) -> Option<Vec<(Value, Vec<Value>)>> {
+    let key = |pair: &Value| {
+        let (key, values) = pair.as_pair()?;
+        Some((key.clone(), values.as_list()?.to_vec()))
+    };
+    all.as_list()?.iter().map(key).collect()
+}

@@ -1,0 +1,101 @@
+//! Reads a history file in any supported format.
+
+use std::io::{BufRead, Cursor, Read};
+
+use squall_history::formats::{self, FORMATS, Format};
+use squall_history::jsonl;
+
+use super::convert::{Dialect, ETCD_NOTE};
+use super::{Request, open};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{remark, shell_word};
+
+/// The model used to check a converted etcd report.
+const ETCD_MODEL: &str = "kv-delete";
+
+impl Request<'_> {
+    /// Returns the detected format if it differs from the requested one.
+    fn other_format(&self, begin: &[u8]) -> Option<&'static Format> {
+        let asked = self.format?;
+        formats::detect(begin).filter(|seen| seen.name != asked.name)
+    }
+
+    /// Reads a file and returns its format and history.
+    pub(super) fn history(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
+        let shown = shell_word(file);
+        let cannot = |error| Failure::no_input(format!("{shown}: {error}"));
+        let mut input = open(file).map_err(cannot)?;
+        let dialect = Dialect::detect(input.fill_buf().map_err(cannot)?);
+        if let Some(dialect) = dialect {
+            let mut text = Vec::new();
+            input.read_to_end(&mut text).map_err(cannot)?;
+            input = Box::new(Cursor::new(self.convert(dialect, &text, &shown)?));
+        }
+        let other = self.other_format(input.fill_buf().map_err(cannot)?);
+        let advice = match other {
+            Some(other) => {
+                format!("; it looks like {}, so try --format {}", other.title, other.name)
+            }
+            None if self.skips_bad_lines => String::new(),
+            None => "; use --skip-bad-lines to skip it".to_owned(),
+        };
+        let bad = |format: &Format, problem| {
+            Failure::data(format!("{shown}, read as {}: {problem}{advice}", format.title))
+        };
+        // Large histories are usually in JSON lines, so stream that format line by line.
+        let own = formats::find("jsonl")
+            .filter(|own| self.format.is_none_or(|asked| asked.name == own.name));
+        if let Some(own) = own.filter(|_| !self.skips_bad_lines)
+            && (self.format.is_some() || (own.looks_like)(input.fill_buf().map_err(cannot)?))
+        {
+            let read = jsonl::read_from(input).map_err(cannot)?;
+            return Ok((own, read.map_err(|problem| bad(own, problem))?));
+        }
+        let mut text = Vec::new();
+        input.read_to_end(&mut text).map_err(cannot)?;
+        let known = || FORMATS.iter().map(|format| format.name).collect::<Vec<_>>().join(", ");
+        let detect =
+            if self.skips_bad_lines { formats::detect_behind_bad_lines } else { formats::detect };
+        let format = self.format.or_else(|| detect(&text)).ok_or_else(|| {
+            if text.starts_with(&[0x1f, 0x8b]) {
+                let read = format!("gzip -dc {shown} | squall check -");
+                return Failure::data(format!("{shown} is compressed; run: {read}"));
+            }
+            let has_events = |format: &&Format| {
+                let read = format.read_without_bad_lines(&text);
+                read.is_ok_and(|read| !read.history.events.is_empty())
+            };
+            if let Some(format) = formats::detect_behind_bad_lines(&text).filter(has_events) {
+                return Failure::data(format!(
+                    "{shown} does not begin with a history; use --skip-bad-lines to skip the \
+                     first lines and read the rest as {}",
+                    format.title
+                ));
+            }
+            let what = if text.trim_ascii().is_empty() { "is empty" } else { "is not a history" };
+            Failure::data(format!("{shown} {what}; supported formats: {}", known()))
+        })?;
+        let read = if self.skips_bad_lines {
+            format.read_without_bad_lines(&text)
+        } else {
+            (format.read)(&text)
+        };
+        Ok((format, read.map_err(|problem| bad(format, problem))?))
+    }
+
+    fn convert(&self, dialect: Dialect, text: &[u8], shown: &str) -> Result<Vec<u8>, Failure> {
+        let wrong = |why: String| Failure::data(format!("{shown}: {why}"));
+        let mut lines = dialect.convert(text, &self.op_names).map_err(wrong)?;
+        if dialect == Dialect::Etcd {
+            if self.checker.is_some_and(|checker| checker.name != ETCD_MODEL) {
+                let why = "a report from etcd's robustness tests can only be checked with --model";
+                return Err(wrong(format!("{why} {ETCD_MODEL}")));
+            }
+            remark(&format!("squall: {shown}: {ETCD_NOTE}"));
+            let check = serde_json::json!({ "model": ETCD_MODEL });
+            let header = format!("{{\"type\":\"history\",\"check\":{check}}}\n");
+            lines.splice(..0, header.into_bytes());
+        }
+        Ok(lines)
+    }
+}

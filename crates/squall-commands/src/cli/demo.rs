@@ -1,0 +1,18 @@
+//! Arguments of `squall demo`.
+
+use clap::Args;
+
+#[derive(Debug, Args)]
+pub struct DemoArgs {
+    /// Demo to run; see --list [default: the first demo].
+    pub(crate) name: Option<String>,
+    /// Run the fixed version of the service.
+    #[arg(long)]
+    pub(crate) fixed: bool,
+    /// List the demos.
+    #[arg(long)]
+    pub(crate) list: bool,
+    /// Exit with the test's exit code instead of 0.
+    #[arg(long)]
+    pub(crate) check: bool,
+}

@@ -1,0 +1,68 @@
+//! The arguments and help texts of the commands.
+
+#![expect(missing_docs, reason = "clap would show the text in the help")]
+
+pub mod analyze;
+mod bench;
+pub mod check;
+pub mod demo;
+pub mod doc;
+pub mod doctor;
+mod play;
+pub mod replay;
+pub mod serve;
+mod test;
+pub mod view;
+
+use clap::{Parser, Subcommand};
+
+pub use self::analyze::AnalyzeArgs;
+pub use self::bench::BenchArgs;
+pub use self::check::CheckArgs;
+pub use self::demo::DemoArgs;
+pub use self::doc::DocArgs;
+pub use self::doctor::DoctorArgs;
+pub use self::play::PlayArgs;
+pub use self::replay::ReplayArgs;
+pub use self::serve::ServeArgs;
+pub use self::test::TestArgs;
+pub use self::view::ViewArgs;
+pub(crate) use self::bench::{Varied, with_values};
+
+/// Default port of `squall serve`.
+pub(crate) const SERVE_PORT: u16 = 8080;
+
+/// A command line that simulates a cluster, as lessons and demos contain them.
+#[derive(Debug, Parser)]
+#[command(name = "squall")]
+pub struct Cli {
+    #[command(subcommand)]
+    pub verb: Option<Verb>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    /// Run a cluster under faults and check the results that its clients observed.
+    #[command(
+        before_help = test::EXAMPLES,
+        after_help = test::AFTER,
+        allow_negative_numbers = true
+    )]
+    Test(Box<TestArgs>),
+    /// Run a test with several values of a flag, and compare latencies and message counts.
+    #[command(
+        before_help = bench::EXAMPLES,
+        after_help = bench::AFTER,
+        allow_negative_numbers = true,
+        mut_args = bench::hide_multi_run
+    )]
+    Bench(Box<BenchArgs>),
+    /// Watch a cluster in a browser and inject faults interactively.
+    #[command(
+        before_help = play::EXAMPLES,
+        after_help = play::AFTER,
+        allow_negative_numbers = true,
+        mut_args = play::for_interactive
+    )]
+    Play(Box<PlayArgs>),
+}

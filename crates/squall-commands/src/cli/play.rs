@@ -1,0 +1,73 @@
+//! Arguments of `squall play`: the flags of `squall test`, with defaults for interactive use.
+
+use clap::{Arg, Args};
+
+use super::{TestArgs, bench};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  squall play lin-kv --impl raft              a Raft cluster in a browser
+  squall play broadcast --bin ./node.py       your own node
+  squall play lin-kv --no-page < script.txt   run a script without a browser";
+
+pub(super) const AFTER: &str = "\
+Type commands on the page or in the terminal: kill n2, start n2, pause n2, resume n2, cut n1 n3,
+isolate n2, heal, write x 7 at n3, read x at n3, wait 2s, status, finish.
+
+Your actions are saved as a plan, so squall replay can reproduce the run.";
+
+/// Defaults that make a run easy to follow: a low request rate and a visible message latency.
+const INTERACTIVE_DEFAULTS: &[(&str, &str, &str)] = &[
+    ("rate", "2", "Total requests per second across all clients [default: 2]"),
+    ("time_limit", "1h", "How long the run lasts unless you type finish [default: 1h]"),
+    (
+        "latency",
+        SLOW,
+        "Mean latency of messages between nodes, in ms [default: 10; in real time: 100]",
+    ),
+];
+/// Flags that do not apply to an interactive run.
+const HIDDEN_FLAGS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
+/// Placeholder for a latency that is long enough to make messages visible.
+const SLOW: &str = "visible";
+
+/// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
+/// default.
+pub(super) fn for_interactive(arg: Arg) -> Arg {
+    let arg = bench::hide_multi_run(arg);
+    let id = arg.get_id().as_str().to_owned();
+    match INTERACTIVE_DEFAULTS.iter().find(|(name, ..)| *name == id) {
+        Some((_, value, help)) => arg.default_value(*value).hide_default_value(true).help(*help),
+        None => {
+            let is_hidden = arg.is_hide_set() || HIDDEN_FLAGS.contains(&id.as_str());
+            arg.hide(is_hidden)
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct PlayArgs {
+    /// Read commands from standard input instead of using a browser.
+    #[arg(long, help_heading = "Page")]
+    pub(crate) no_page: bool,
+    /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
+    #[arg(long, value_name = "PORT", help_heading = "Page", conflicts_with = "no_page")]
+    pub(crate) page: Option<u16>,
+    #[command(flatten)]
+    pub test: TestArgs,
+}
+
+impl PlayArgs {
+    /// Returns the test arguments for virtual time and for real time. In real time, messages need a
+    /// higher latency to be visible.
+    pub(crate) fn into_tests(self) -> (TestArgs, TestArgs) {
+        let with = |latency: &str| {
+            let mut test = self.test.clone();
+            if test.latency == SLOW {
+                latency.clone_into(&mut test.latency);
+            }
+            test
+        };
+        (with("10"), with("100"))
+    }
+}

@@ -1,0 +1,33 @@
+//! Arguments of `squall replay`.
+
+use clap::Args;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  squall replay latest                    the most recent run
+  squall replay -2                        the run before it
+  squall replay store/broadcast/latest
+  squall replay plan.json                 a plan that you have edited
+  squall replay latest --shrink           find a minimal plan that still fails";
+
+#[derive(Debug, Args)]
+pub struct ReplayArgs {
+    /// Run to replay: its directory, latest, a negative index (-1 is the most recent run), or a
+    /// plan file.
+    #[arg(allow_negative_numbers = true)]
+    pub(crate) run: String,
+    /// Shrink a failing run to a minimal plan that violates the same guarantee, and write it to
+    /// needed.json in the run's directory.
+    #[arg(long)]
+    pub(crate) shrink: bool,
+    /// Run this program on every node [default: the plan's program, in the checkout that contains
+    /// the plan].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bin: Option<String>,
+    /// Directory in which runs are saved.
+    #[arg(long, default_value = "store", value_name = "DIR")]
+    pub(crate) store: String,
+    /// Print machine-readable JSON lines.
+    #[arg(long)]
+    pub json: bool,
+}

@@ -1,0 +1,253 @@
+//! Arguments of `squall test`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  squall test broadcast --nemesis partition,kill
+  squall test broadcast --nemesis partition,kill --seeds 0..200
+  squall test echo --bin ./node.py --node-count 1 --time-limit 10
+  squall test lin-kv --bin python3 -- node.py --verbose
+  squall test broadcast --bin ./node.py --latency 100 --assert 'msgs-per-op<30'";
+
+pub(super) const AFTER: &str = "\
+Built-in nodes run in virtual time, which is much faster than real time and fully determined by the
+seed. So do programs given with --bin that use squall's libraries; other programs run in real time.
+Arguments after -- are passed to the nodes.
+
+Durations accept a unit: 500ms, 1.5s, 2m. Each flag's default unit is shown as S or MS.
+
+Exit codes:
+  0    held: no guarantee was violated
+  1    broken: a guarantee was violated
+  2    unknown, or not exercised: not enough data for a verdict
+  76   a node crashed, did not start, or violated the protocol
+  69   a node cannot be started
+  64   usage error
+  65   corrupt data; 66 no such file; 73 cannot create a file; 74 cannot write
+  70   a bug in squall
+  130  interrupted";
+
+#[derive(Clone, Debug, Args)]
+#[command(next_line_help = false)]
+pub struct TestArgs {
+    /// Workload to run, as with -w; any further arguments are passed to the nodes.
+    #[arg(value_name = "WORKLOAD")]
+    pub(crate) words: Vec<String>,
+    /// Workload to run: broadcast, chat, clocks, echo, election, g-counter, g-set, kafka, lin-kv,
+    /// lock, placement, pn-counter, presence, queue, store, txn-list-append, txn-rw-register or
+    /// unique-ids [default: lin-kv].
+    #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes")]
+    pub(crate) workload: Option<String>,
+    /// Program to run on every node; use n2=FILE to run a different program on node n2.
+    #[arg(long, value_name = "[NODE=]FILE", help_heading = "Nodes")]
+    pub(crate) bin: Vec<String>,
+    /// Built-in node to test instead of the default; see squall doc WORKLOAD for a list.
+    #[arg(long = "impl", value_name = "NAME", help_heading = "Nodes")]
+    pub(crate) implementation: Option<String>,
+    /// Number of nodes, which are named n0, n1, … [default: 5 nodes, n1 to n5].
+    #[arg(long, value_name = "NUM", help_heading = "Nodes")]
+    pub(crate) node_count: Option<String>,
+    /// Name of a node. Repeat the flag to add more nodes.
+    #[arg(short = 'n', long = "node", value_name = "NAME", help_heading = "Nodes")]
+    pub(crate) node: Vec<String>,
+    /// Number of replicas in the lww-kv service [default: 5].
+    #[arg(long, value_name = "NUM", help_heading = "Nodes")]
+    pub(crate) lww_replicas: Option<String>,
+    /// Comma-separated consistency models to check [default: strict-serializable]. For the store
+    /// workload: linearizable, fresh, durable or eventual [default: linearizable].
+    #[arg(
+        long,
+        visible_alias = "consistency",
+        value_name = "MODELS",
+        help_heading = "Transactions"
+    )]
+    pub(crate) consistency_models: Option<String>,
+    /// Number of keys in use at a time [default: 10].
+    #[arg(long, value_name = "NUM", help_heading = "Transactions")]
+    pub(crate) key_count: Option<String>,
+    /// Maximum operations per transaction [default: 4].
+    #[arg(long, value_name = "NUM", help_heading = "Transactions")]
+    pub(crate) max_txn_length: Option<String>,
+    /// Maximum number of writes to a key before it is replaced by a new key [default: 16].
+    #[arg(long, value_name = "NUM", help_heading = "Transactions")]
+    pub(crate) max_writes_per_key: Option<String>,
+    /// Comma-separated node names.
+    #[arg(long, value_name = "NAMES", help_heading = "Nodes")]
+    pub(crate) nodes: Option<String>,
+    /// File that lists one node name per line.
+    #[arg(long, value_name = "FILE", help_heading = "Nodes")]
+    pub(crate) nodes_file: Option<String>,
+    /// Arguments passed to the nodes.
+    #[arg(last = true, value_name = "ARG")]
+    pub(crate) args: Vec<String>,
+
+    /// Total requests per second across all clients.
+    #[arg(long, default_value = "5", value_name = "RATE", help_heading = "Load")]
+    pub(crate) rate: String,
+    /// How long clients send requests, in seconds.
+    #[arg(long, default_value = "60", value_name = "S", help_heading = "Load")]
+    pub(crate) time_limit: String,
+    /// Number of clients; 2n means two per node [default: 1n; lin-kv: 2n].
+    #[arg(long, value_name = "N", help_heading = "Load")]
+    pub(crate) concurrency: Option<String>,
+    /// Number of times a client retries a request after a timeout. Each retry has the same id and
+    /// goes to the next node; the request must take effect only once.
+    #[arg(long, default_value = "0", value_name = "N", help_heading = "Load")]
+    pub(crate) retries: String,
+    /// Number of requests that each client may have in flight. They must take effect in the order
+    /// sent (store only) [default: 1].
+    #[arg(long, value_name = "N", help_heading = "Load")]
+    pub(crate) pipeline: Option<String>,
+    /// Topology that assigns each node its neighbors: line grid tree tree2 tree3 tree4 total.
+    #[arg(long, default_value = "grid", value_name = "SHAPE", help_heading = "Load")]
+    pub(crate) topology: String,
+
+    /// Mean latency of messages between nodes, in ms.
+    #[arg(long, default_value = "0", value_name = "MS", help_heading = "Network and faults")]
+    pub(crate) latency: String,
+    /// Latency distribution: constant uniform exponential.
+    #[arg(
+        long,
+        default_value = "constant",
+        value_name = "TYPE",
+        help_heading = "Network and faults"
+    )]
+    pub(crate) latency_dist: String,
+    /// Comma-separated faults to inject: partition partition-one-way partition-ring
+    /// partition-bridge kill pause clock-skew drop dup delay reorder disk disk-latent disk-rot
+    /// disk-misdirect disk-meta torn-write.
+    #[arg(long, alias = "faults", value_name = "FAULTS", help_heading = "Network and faults")]
+    pub(crate) nemesis: Option<String>,
+    /// Mean duration of each fault and of the gap between faults, in seconds [default: several
+    /// faults of varying length in every run].
+    #[arg(long, value_name = "S", help_heading = "Network and faults")]
+    pub(crate) nemesis_interval: Option<String>,
+    /// Isolate (partition) or kill each node in turn, and require the others to keep serving.
+    #[arg(
+        long,
+        value_name = "KIND",
+        help_heading = "Network and faults",
+        conflicts_with_all = ["nemesis", "nemesis_interval"]
+    )]
+    pub(crate) outage: Option<String>,
+    /// Pick clients in round-robin order. By default, lin-kv picks the next client at random when
+    /// testing a program.
+    #[arg(long, help_heading = "Network and faults")]
+    pub(crate) round_robin: bool,
+    /// Inject a deliberate defect to verify that it is detected: release-before-sync, lying-disk,
+    /// no-checksums or panic.
+    #[arg(long, value_name = "NAME", help_heading = "Network and faults")]
+    pub(crate) law_breaker: Option<String>,
+
+    /// Seed for all random choices, in decimal or as 0x… [default: a random seed].
+    #[arg(long, value_name = "SEED", help_heading = "Seeds", conflicts_with = "seeds")]
+    pub(crate) seed: Option<String>,
+    /// Run every seed from A to B-1. In real time, seeds run sequentially until one fails.
+    #[arg(long, value_name = "A..B", help_heading = "Seeds")]
+    pub(crate) seeds: Option<String>,
+    /// Number of seeds to run in parallel [default: number of cores].
+    #[arg(long, value_name = "J", help_heading = "Seeds")]
+    pub(crate) jobs: Option<String>,
+    /// Number of runs, each with a new seed. The test stops at the first run that does not pass.
+    #[arg(long, default_value = "1", value_name = "N", help_heading = "Seeds")]
+    pub(crate) test_count: String,
+    /// Run every seed twice and check only that both runs are identical. Guarantees are not
+    /// checked.
+    #[arg(long, help_heading = "Seeds")]
+    pub(crate) double: bool,
+
+    /// Fraction of requests that must succeed: a number from 0 to 1, or total to require all of
+    /// them.
+    #[arg(long, value_name = "X", help_heading = "Checks")]
+    pub(crate) availability: Option<String>,
+    /// Bound on a metric, such as msgs-per-op<30 or stable-p50<400ms. May be repeated.
+    #[arg(long = "assert", value_name = "EXPR", help_heading = "Checks")]
+    pub(crate) asserts: Vec<String>,
+    /// How to interpret a read that returns null: initial (nothing has been written yet) or any
+    /// (ignore the read) [default: any with --bin, otherwise initial].
+    #[arg(long, value_name = "RULE", help_heading = "Checks")]
+    pub(crate) nil_read: Option<String>,
+
+    /// Clock for programs: virtual, wall (real time), or auto, which selects virtual time for
+    /// programs that use squall's libraries.
+    #[arg(long, default_value = "auto", value_name = "CLOCK", help_heading = "Timeouts")]
+    pub(crate) clock: String,
+    /// How long a node may take to respond to init, in seconds.
+    #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
+    pub(crate) init_timeout: String,
+    /// How long a client waits for a response, in seconds [default: 5; lin-kv: 10 times the
+    /// latency, at least 1].
+    #[arg(long, value_name = "S", help_heading = "Timeouts")]
+    pub(crate) rpc_timeout: Option<String>,
+    /// Time allowed for the nodes to recover from faults before the final reads, in seconds.
+    #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
+    pub(crate) recovery: String,
+
+    /// Directory in which runs are saved.
+    #[arg(long, default_value = "store", value_name = "DIR", help_heading = "Output")]
+    pub(crate) store: String,
+    /// Print machine-readable JSON lines.
+    #[arg(long, help_heading = "Output")]
+    pub json: bool,
+    /// Show the nodes' stderr output.
+    #[arg(long, help_heading = "Output")]
+    pub(crate) log_stderr: bool,
+    /// Show every message that is sent.
+    #[arg(long, help_heading = "Output")]
+    pub(crate) log_net_send: bool,
+    /// Show every message that is received.
+    #[arg(long, help_heading = "Output")]
+    pub(crate) log_net_recv: bool,
+    /// Write the verdicts as JUnit XML, for continuous integration.
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
+    pub(crate) junit: Option<PathBuf>,
+    /// Working directory of all nodes [default: a new one for each node, also in SQUALL_DATA].
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    pub(crate) node_cwd: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) upstream: UpstreamArgs,
+}
+
+/// Maelstrom flags that have no effect here. They are accepted so that Maelstrom commands work
+/// unchanged.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Maelstrom flags that are accepted and ignored")]
+pub struct UpstreamArgs {
+    /// Runs are always saved as JSON lines, in trace.jsonl.
+    #[arg(long, hide_short_help = true)]
+    pub(crate) logging_json: bool,
+    /// Nodes are always stopped at the end of a run.
+    #[arg(long, hide_short_help = true)]
+    pub(crate) leave_db_running: bool,
+    /// Nodes run locally, so no login is needed.
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    username: Option<String>,
+    /// Ignored, like --username.
+    #[arg(long, value_name = "WORD", hide_short_help = true)]
+    password: Option<String>,
+    /// Ignored, like --username.
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    ssh_private_key: Option<String>,
+    /// Ignored, like --username.
+    #[arg(long, hide_short_help = true)]
+    strict_host_key_checking: bool,
+    /// Ignored, like --username.
+    #[arg(long, hide_short_help = true)]
+    no_ssh: bool,
+}
+
+impl UpstreamArgs {
+    /// Returns warnings for the ignored flags that a user might expect to have an effect.
+    pub(crate) fn remarks(&self) -> Vec<&'static str> {
+        let json =
+            "--logging-json is ignored: the run is always saved as JSON lines in trace.jsonl";
+        let running = "--leave-db-running is ignored: nodes are stopped at the end of the run; \
+             their output is in trace.jsonl and node-logs";
+        let given = [(self.logging_json, json), (self.leave_db_running, running)];
+        given.into_iter().filter(|(is_given, _)| *is_given).map(|(_, text)| text).collect()
+    }
+}

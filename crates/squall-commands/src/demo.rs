@@ -1,0 +1,105 @@
+//! The `squall demo` command, which shows how a plausible-looking service fails its clients.
+//!
+//! Each demo is an ordinary `squall test` command that runs a built-in node with one rule disabled.
+
+use std::io::IsTerminal;
+use std::path::Path;
+
+use clap::Parser;
+
+use squall_terminal::names::unknown;
+use crate::cli::{Cli, DemoArgs, Verb};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{Paint, is_interactive, say};
+use crate::saved::Kept;
+use squall_page::{Handle, Port, open};
+use squall_terminal::stop;
+use crate::{runs, test};
+
+/// A service with a deliberate bug.
+struct Demo {
+    name: &'static str,
+    /// Description of the service, written so that its design sounds reasonable.
+    service: &'static str,
+    /// Explanation of the bug.
+    flaw: &'static str,
+    /// Explanation of the fix.
+    mended: &'static str,
+    /// The flags for `squall test`, and the rule to disable.
+    flags: &'static str,
+    rule: &'static str,
+}
+
+/// All demos. The first is the default.
+static DEMOS: &[Demo] = &[
+    Demo {
+        name: "stale-read",
+        service: "Five nodes sit in front of a database. To make reads fast, they notify each\n\
+             other of writes and serve reads from memory.",
+        flaw: "A partitioned node misses writes, but keeps serving reads from memory.",
+        mended: "Every read queries the database. A node that cannot reach it returns an error.",
+        flags: "lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 4",
+        rule: "ask",
+    },
+    Demo {
+        name: "lost-broadcast",
+        service: "Five nodes forward their clients' values until every node has them. Each\n\
+             message is sent only once, on the assumption that the network is reliable.",
+        flaw: "Messages sent during a network partition are lost forever.",
+        mended: "Each message is retransmitted until it is acknowledged.",
+        flags: "broadcast --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 1",
+        rule: "push-again",
+    },
+    Demo {
+        name: "lost-update",
+        service: "Five nodes share a counter in a database. To update it, a node reads the sum,\n\
+             adds its number and writes the new sum back.",
+        flaw: "Two nodes read the same sum and both write, so one of the additions is lost.",
+        mended: "A node writes the new sum only if the old one is unchanged (compare-and-set).",
+        flags: "pn-counter --impl seq-counter --rate 10 --latency 50 --time-limit 2 --seed 3",
+        rule: "compare",
+    },
+];
+
+/// Runs a demo, either with its bug or with the fix.
+pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
+    let names: Vec<_> = DEMOS.iter().map(|demo| demo.name).collect();
+    if args.list {
+        return say(&names.join("\n")).map(|()| 0);
+    }
+    let name = args.name.as_deref().unwrap_or(names[0]);
+    let Some(demo) = DEMOS.iter().find(|demo| demo.name == name) else {
+        return Err(Failure::usage(unknown("demo", name, &names)));
+    };
+    let without = if args.fixed { String::new() } else { format!(" -- --without {}", demo.rule) };
+    let line = format!("squall test {}{without}", demo.flags);
+    let paint = Paint::stdout();
+    say(&format!("{}\n{}\n\n$ {line}\n", paint.bold(demo.name), demo.service))?;
+    let words =
+        Cli::try_parse_from(line.split_whitespace()).expect("every demo is a valid test command");
+    let Some(Verb::Test(test)) = words.verb else {
+        unreachable!("every demo is a valid test command")
+    };
+    let code = test::run(&test)?;
+    let next =
+        match names.iter().position(|known| known == &demo.name).and_then(|at| names.get(at + 1)) {
+            Some(next) => format!("next       squall demo {next}"),
+            None => "next       squall test --help".to_owned(),
+        };
+    let has_page = std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
+    let watch = if has_page { "" } else { "watch it   squall view latest\n" };
+    say(&if args.fixed {
+        format!("\n{}\n\n{watch}{next}", demo.mended)
+    } else {
+        let fixed = format!("with fix   squall demo {} --fixed", demo.name);
+        format!("\n{}\n\n{watch}{fixed}\n{next}", demo.flaw)
+    })?;
+    if has_page {
+        let folder = runs::find(Path::new(&test.store), "latest")?;
+        let address = open(Port::Usual, Handle::start(move || Kept::read(&folder))?)?;
+        say(&format!("watch it   {address}  (press Ctrl-C to stop)"))?;
+        stop::wait();
+    }
+    // A demo is expected to fail, so exit with 0 unless `--check` was given.
+    Ok(if args.check { code } else { 0 })
+}

@@ -1,0 +1,160 @@
+//! The `squall doc` command, which generates the node reference from the registries that squall
+//! itself uses.
+
+use std::fmt::Write as _;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+
+use squall_node::Refusal;
+use squall_workbench::ERRORS;
+use squall_workbench::nodes;
+use squall_workbench::services::SERVICES;
+use squall_workbench::workloads::{WORKLOADS, Workload};
+use squall_world::faults::FAULTS;
+
+use squall_terminal::names::is_typo;
+use squall_terminal::names::unknown;
+use crate::cli::{DocArgs};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::say;
+
+/// A topic's name, and the function that renders it.
+type Topic = (&'static str, fn() -> String);
+
+/// Topics that can be printed by name, in addition to the individual workloads.
+const TOPICS: &[Topic] = &[
+    ("workloads", workloads),
+    ("protocol", protocol),
+    ("errors", errors),
+    ("services", services),
+    ("faults", faults),
+];
+
+/// Prints the requested topic, or writes the full reference to a directory.
+pub fn run(args: &DocArgs) -> Result<u8, Failure> {
+    let folder = &args.folder;
+    let name = folder.to_string_lossy();
+    if let Some(workload) = WORKLOADS.iter().find(|it| it.name == name) {
+        return say(section(workload).trim()).map(|()| 0);
+    }
+    if let Some((_, topic)) = TOPICS.iter().find(|(known, _)| *known == name) {
+        return say(topic().trim()).map(|()| 0);
+    }
+    let known = TOPICS.iter().map(|(name, _)| *name).chain(WORKLOADS.iter().map(|it| it.name));
+    let known: Vec<_> = known.collect();
+    if !folder.exists() && is_typo(&name, &known) {
+        let topic = unknown("topic", &name, &known);
+        return Err(Failure::usage(format!(
+            "{topic}; to write to a new directory, run: squall doc ./{name}"
+        )));
+    }
+    write(folder)
+}
+
+/// Writes both pages. Existing files are never overwritten.
+fn write(folder: &Path) -> Result<u8, Failure> {
+    let failed = |path: &Path, error: io::Error| {
+        Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
+    };
+    let pages = [("workloads.md", workloads()), ("protocol.md", protocol())];
+    let pages = pages.map(|(name, text)| (folder.join(name), text));
+    for (path, text) in &pages {
+        let is_other = match fs::read(path) {
+            Ok(old) => old != text.as_bytes(),
+            Err(error) if error.kind() == ErrorKind::NotFound => false,
+            Err(error) => return Err(failed(path, error)),
+        };
+        if is_other {
+            let mut names = (1..).map(|number| format!("./squall-doc-{number}"));
+            let free = names.find(|name| !Path::new(name).exists()).unwrap_or_default();
+            return Err(Failure::cannot_create(format!(
+                "{} already exists with different contents, so nothing was written; to write the \
+                 pages to a new directory, run: squall doc {free}",
+                path.display()
+            )));
+        }
+    }
+    fs::create_dir_all(folder).map_err(|error| failed(folder, error))?;
+    for (path, text) in &pages {
+        match File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes())) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => {
+                return Err(failed(path, error));
+            }
+            _ => say(&path.display().to_string())?,
+        }
+    }
+    Ok(0)
+}
+
+fn workloads() -> String {
+    let mut out =
+        "# Workloads\n\nThis page lists the requests, responses and guarantees of each `squall \
+         test -w NAME` workload.\n[protocol.md](protocol.md) describes the message format.\n\n| \
+         workload | description |\n|---|---|\n"
+            .to_owned();
+    for Workload { name, help, .. } in WORKLOADS {
+        writeln!(out, "| [{name}](#{name}) | {help} |").ok();
+    }
+    for workload in WORKLOADS {
+        out.push_str(&section(workload));
+    }
+    out
+}
+
+fn section(workload: &Workload) -> String {
+    let Workload { name, promise, rpcs, options, .. } = workload;
+    let mut out =
+        format!("\n## {name}\n\nGuarantee: {promise}.\n\n| request | response |\n|---|---|\n");
+    for call in rpcs.split("; ") {
+        let (request, answer) = call.split_once(" -> ").unwrap_or((call, ""));
+        writeln!(out, "| `{request}` | `{answer}` |").ok();
+    }
+    out.push_str("\nBuilt-in nodes (`--impl`):\n\n");
+    for node in nodes::of_workload(name) {
+        writeln!(out, "- `{}`: {}", node.name, node.help).ok();
+    }
+    if !options.is_empty() {
+        let flags = options.iter().map(|option| format!("`--{}`", option.replace('_', "-")));
+        writeln!(out, "\nFlags for this workload: {}.", flags.collect::<Vec<_>>().join(", ")).ok();
+    }
+    out
+}
+
+fn protocol() -> String {
+    [include_str!("protocol.md"), &errors(), &services(), &faults()].join("\n")
+}
+
+fn errors() -> String {
+    let mut out = "## Errors\n\n| code | name | the request |\n|---:|---|---|\n".to_owned();
+    for (code, name) in ERRORS {
+        let is_definite = Refusal { code: *code, text: String::new() }.is_definite();
+        let effect = if is_definite { "had no effect" } else { "may have taken effect" };
+        writeln!(out, "| {code} | {name} | {effect} |").ok();
+    }
+    out.push_str(
+        "\nAny other code also means that the request may have taken effect. Codes from 1000 up \
+         are available for your own errors.\n",
+    );
+    out
+}
+
+fn services() -> String {
+    let mut out = "## Services\n\nEvery node can send requests to these services. They are never \
+         partitioned from the nodes.\n\n"
+        .to_owned();
+    for service in SERVICES {
+        writeln!(out, "- `{}`: {}", service.name, service.help).ok();
+    }
+    out
+}
+
+fn faults() -> String {
+    let mut out =
+        "## Faults\n\n`--nemesis` can inject these faults into the nodes and their network.\n\n"
+            .to_owned();
+    for fault in FAULTS {
+        writeln!(out, "- `{}`: {}", fault.name, fault.help).ok();
+    }
+    out
+}

@@ -1,0 +1,214 @@
+//! The `squall doctor` command, which checks this machine for the requirements of squall and its
+//! nodes, and suggests fixes.
+
+use std::env;
+use std::fs::{self, File};
+use std::io::IsTerminal;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use crate::cli::{DoctorArgs, SERVE_PORT};
+use squall_terminal::exit::{ENVIRONMENT, Failure};
+use squall_terminal::out::{Paint, is_interactive, plain, say};
+
+mod languages;
+
+pub(crate) use self::languages::version;
+
+/// The result of one check.
+#[derive(Clone, Debug)]
+struct CheckResult {
+    name: &'static str,
+    state: State,
+    /// Description of the result.
+    text: String,
+    /// Suggested fix, if any.
+    help: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Ok,
+    /// An optional feature is unavailable.
+    Without,
+    /// A requirement is missing, so squall cannot run.
+    Missing,
+}
+
+impl CheckResult {
+    fn ok(name: &'static str, text: impl Into<String>) -> Self {
+        Self { name, state: State::Ok, text: text.into(), help: None }
+    }
+
+    fn not(state: State, name: &'static str, text: impl Into<String>, help: &str) -> Self {
+        Self { name, state, text: text.into(), help: Some(help.to_owned()) }
+    }
+}
+
+/// Runs all checks and prints the results.
+pub fn run(args: &DoctorArgs) -> Result<u8, Failure> {
+    let mut all = vec![store(Path::new(&args.store)), homes(), open_files(), proc(), port()];
+    all.extend([terminal(), letters()]);
+    all.extend(languages::find());
+    let is_able = all.iter().all(|found| found.state != State::Missing);
+    let exit = if is_able { 0 } else { ENVIRONMENT };
+    say(&if args.json { json_lines(&all, exit) } else { text(&all, is_able) })?;
+    Ok(exit)
+}
+
+fn text(all: &[CheckResult], is_able: bool) -> String {
+    let paint = Paint::stdout();
+    let mut text = String::new();
+    for CheckResult { name, state, text: what, help } in all {
+        let mark = match state {
+            State::Ok => paint.good("✓ ok     "),
+            State::Without => paint.doubtful("– absent "),
+            State::Missing => paint.bad("✗ missing"),
+        };
+        text.push_str(&format!("  {mark}  {name:<12} {}\n", plain(what)));
+        if let Some(help) = help {
+            text.push_str(&format!("{:26}{}\n", "", paint.faint(&plain(help))));
+        }
+    }
+    let last = if is_able {
+        "squall works here; try: squall test broadcast"
+    } else {
+        "squall cannot run here yet; see the missing items above"
+    };
+    format!("{text}\n{last}\n")
+}
+
+fn json_lines(all: &[CheckResult], exit: u8) -> String {
+    let line = |found: &CheckResult| {
+        let CheckResult { name, state, text, help } = found;
+        let state = match state {
+            State::Ok => "ok",
+            State::Without => "without",
+            State::Missing => "missing",
+        };
+        json!({ "v": 1, "type": "found", "name": name, "state": state, "text": text, "help": help })
+    };
+    let verdict = json!({ "v": 1, "type": "verdict", "verb": "doctor", "exit": exit });
+    let lines = all.iter().map(line).chain([verdict]);
+    lines.map(|line| line.to_string()).collect::<Vec<_>>().join("\n")
+}
+
+/// Checks that runs can be saved. The directory need not exist yet, and is not created.
+fn store(folder: &Path) -> CheckResult {
+    let absolute = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
+    let nearest = absolute.ancestors().find(|path| path.exists()).unwrap_or(&absolute);
+    let shown = folder.display();
+    match write_in(nearest) {
+        Ok(()) => CheckResult::ok("store", format!("runs can be saved in {shown}")),
+        Err(error) => {
+            let text = format!("runs cannot be saved in {shown}: {}: {error}", nearest.display());
+            CheckResult::not(
+                State::Missing,
+                "store",
+                text,
+                "choose a different directory with --store DIR",
+            )
+        }
+    }
+}
+
+/// Checks that temporary data directories can be created for node processes.
+fn homes() -> CheckResult {
+    let folder = env::temp_dir();
+    match write_in(&folder) {
+        Ok(()) => {
+            CheckResult::ok("homes", format!("nodes can store their files in {}", folder.display()))
+        }
+        Err(error) => {
+            let text = format!("nodes cannot store their files in {}: {error}", folder.display());
+            CheckResult::not(State::Missing, "homes", text, "set TMPDIR to a writable directory")
+        }
+    }
+}
+
+fn write_in(folder: &Path) -> std::io::Result<()> {
+    let file: PathBuf = folder.join(format!(".squall-doctor-{}", std::process::id()));
+    File::create_new(&file)?;
+    fs::remove_file(file)
+}
+
+/// Recommended minimum for the open file limit. Node processes quickly exhaust a lower one.
+const OPEN_FILES_MIN: u64 = 1_024;
+
+#[cfg(unix)]
+fn open_files() -> CheckResult {
+    use nix::sys::resource::{Resource, getrlimit};
+    let name = "open files";
+    match getrlimit(Resource::RLIMIT_NOFILE) {
+        Ok((soft, _)) if soft >= OPEN_FILES_MIN => {
+            CheckResult::ok(name, format!("at most {} at a time", squall_terminal::out::grouped(soft)))
+        }
+        Ok((soft, _)) => {
+            let text = format!("at most {soft} at a time, which is too few for large clusters");
+            CheckResult::not(State::Without, name, text, "ulimit -n 4096")
+        }
+        Err(error) => {
+            CheckResult::not(State::Without, name, format!("cannot read the limit: {error}"), "ulimit -n")
+        }
+    }
+}
+
+#[cfg(not(unix))]
+fn open_files() -> CheckResult {
+    CheckResult::ok("open files", "no known limit")
+}
+
+fn proc() -> CheckResult {
+    if Path::new("/proc/self/stat").is_file() {
+        return CheckResult::ok("/proc", "all processes started by nodes can be tracked");
+    }
+    let text = "processes that leave their node's process group will not be stopped";
+    CheckResult::not(State::Without, "/proc", text, "use Linux, or avoid starting daemons from nodes")
+}
+
+fn port() -> CheckResult {
+    let free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    match (free(SERVE_PORT), free(0)) {
+        (Ok(_), _) => CheckResult::ok("port", format!("{SERVE_PORT} is free for squall serve")),
+        (Err(error), Ok(_)) => {
+            let text = format!("{SERVE_PORT} cannot be used: {error}");
+            CheckResult::not(State::Without, "port", text, "squall serve -p 0 uses any free port")
+        }
+        (Err(error), Err(_)) => {
+            let text = format!("this machine cannot listen on 127.0.0.1: {error}");
+            CheckResult::not(
+                State::Missing,
+                "port",
+                text,
+                "check the loopback interface: ip address show lo",
+            )
+        }
+    }
+}
+
+fn terminal() -> CheckResult {
+    let name = "terminal";
+    if is_interactive(&std::io::stdout()) {
+        return CheckResult::ok(name, "colors and a progress line are shown");
+    }
+    let (text, help) = if std::io::stdout().is_terminal() {
+        ("plain text: CI, NO_COLOR or TERM=dumb is set", "unset them to enable colors")
+    } else {
+        ("plain text: the output is not a terminal", "run squall in a terminal to enable colors")
+    };
+    CheckResult::not(State::Without, name, text, help)
+}
+
+/// Checks that the locale can display the symbols used in diagrams and verdicts.
+fn letters() -> CheckResult {
+    let set = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(|name| env::var(name).ok());
+    let locale = set.into_iter().find(|value| !value.is_empty()).unwrap_or_default();
+    let is_utf8 = locale.to_ascii_lowercase().replace('-', "").contains("utf8");
+    if is_utf8 {
+        return CheckResult::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
+    }
+    let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
+    CheckResult::not(State::Without, "letters", text, "export LANG=C.UTF-8")
+}

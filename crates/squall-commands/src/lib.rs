@@ -1,0 +1,23 @@
+//! The commands that simulate clusters and check histories: `test`, `bench`, `play`, `demo`,
+//! `replay`, `analyze`, `check`, `view`, `serve`, `doc` and `doctor`.
+
+pub mod cli;
+
+pub mod analyze;
+pub mod bench;
+pub mod check;
+pub mod demo;
+pub mod doc;
+pub mod doctor;
+pub mod play;
+pub mod replay;
+pub mod runs;
+pub mod serve;
+pub mod test;
+pub mod view;
+
+mod about;
+mod needed;
+mod saved;
+mod simulation;
+mod story;

@@ -1,0 +1,401 @@
+//! The `squall replay` command, which reproduces a run from its plan.
+
+mod relocate;
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_history::trace::Header;
+use squall_workbench::{
+    Difference, Effort, Judged, Kept, NeededError, Store, Word, has_program, judge, judge_kept,
+    trace_of,
+};
+use squall_world::{ClockKind, Plan};
+
+use crate::cli::ReplayArgs;
+use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
+use crate::needed::MinimalPlan;
+use squall_terminal::out::{Paint, plain, remark, say};
+use crate::runs;
+use squall_terminal::stop;
+use crate::test::{
+    LogOptions, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
+};
+
+/// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
+/// time.
+pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
+    let (plan_file, folder) = find(args)?;
+    let mut plan = Arc::new(prepare(args, &plan_file, folder.is_some())?);
+    let before = folder.as_deref().and_then(Before::read);
+    if args.shrink && plan.clock == ClockKind::Wall {
+        return Err(Failure::usage(format!("--shrink: {}", NeededError::Program)));
+    }
+    stop::listen();
+    let (mut run, mut compared) = repeat(&plan, &args.store, before.as_ref(), folder.as_deref())?;
+    let why_real = Timing::why_real(&run.0);
+    if let Some(why) = &why_real {
+        remark(&format!("squall: this plan now runs in real time: {}", plain(why)));
+        run.2.iter().for_each(Kept::abandon);
+        plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
+        run = run_and_save(&plan, &args.store)?;
+        compared = before.map_or(Compared::Alone, |it| Compared::Schedule { before: it.verdict });
+    }
+    let (judged, wall, kept) = run;
+    let is_other = matches!(compared, Compared::Other { .. });
+    let exit = match () {
+        () if stop::is_asked() => INTERRUPTED,
+        () if is_other => DATA,
+        () => judged.word.exit(),
+    };
+    let folder = kept.as_ref().map(|kept| kept.path.as_path()).or(folder.as_deref());
+    let smallest = match folder.filter(|_| args.shrink) {
+        Some(folder) => Some(MinimalPlan::find(&plan, &judged, folder, Effort::THOROUGH)?),
+        None => None,
+    };
+    let shown = Shown {
+        plan: &plan,
+        judged: &judged,
+        wall,
+        folder,
+        verb: "replay",
+        asked: &[],
+        needed: smallest.as_ref().and_then(MinimalPlan::needed),
+        next: None,
+        why_real: why_real.as_deref(),
+    };
+    if args.json {
+        say(&json(&shown, &compared, smallest.as_ref(), exit))?;
+    } else {
+        let mut last = comparison_text(&plan, &judged, &compared);
+        if let Some(smallest) = &smallest {
+            last.push('\n');
+            last.push_str(&smallest.text());
+        }
+        let text = report::text_with(&shown, &last);
+        // Omit the closing line, which could suggest success, if the replay diverged.
+        let text = if is_other { text.trim_end_matches(judged.word.closing()) } else { &text };
+        say(text.trim_end())?;
+    }
+    if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
+        remark(&format!("squall: --shrink: {error}"));
+    }
+    if let (Compared::Other { .. }, ClockKind::Virtual) = (&compared, plan.clock) {
+        report_divergence(&plan, folder)?;
+    }
+    Ok(exit)
+}
+
+/// Reads a plan from a file, and points it at the programs to use on this machine.
+fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
+    let mut plan = read(file)?;
+    check_memory(plan.nodes.len())?;
+    if args.bin.is_some() {
+        // These knobs describe the nodes that the program replaces.
+        let replaced = ["bin", "bins", "impl", "functions", "progress", "vouched"];
+        plan.knobs.retain(|name, _| !replaced.contains(&name.as_str()));
+    }
+    for path in relocate::relocate(&mut plan, file, is_of_run) {
+        remark(&format!("squall: using {}", plain(&path.to_string_lossy())));
+    }
+    if let Some(program) = plan.text_knob("bin").filter(|it| relocate::is_foreign(it, file)) {
+        remark(&format!(
+            "squall: the program is not in this checkout, so running {} instead; use --bin to \
+             select a different one",
+            plain(program)
+        ));
+    }
+    if let Some(program) = &args.bin {
+        plan.knobs.insert("bin".to_owned(), find_program(program)?.to_string_lossy().into());
+    }
+    Ok(plan)
+}
+
+/// Returns the `--json` output.
+fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&MinimalPlan>, exit: u8) -> String {
+    let Shown { plan, judged, .. } = shown;
+    let (lines, mut verdict) = report::json_parts(shown);
+    verdict["exit"] = exit.into();
+    verdict["same"] = match compared {
+        Compared::Same => true.into(),
+        Compared::Other { .. } | Compared::Upgraded { .. } => false.into(),
+        _ => serde_json::Value::Null,
+    };
+    verdict["compared"] = compared.words(judged).into();
+    if plan.clock == ClockKind::Wall {
+        verdict["hash"] = serde_json::Value::Null;
+    }
+    if let Some(is_met) = expected(plan, judged) {
+        verdict["expected"] = is_met.into();
+    }
+    verdict["needed"] = smallest.map(MinimalPlan::json).into();
+    format!("{lines}{verdict}")
+}
+
+/// Reads and parses a plan file.
+pub fn read(file: &Path) -> Result<Plan, Failure> {
+    let wrong = |what: String| Failure::data(format!("{}: {what}", file.display()));
+    let bytes = fs::read(file)
+        .map_err(|error| Failure::no_input(format!("{}: {error}", file.display())))?;
+    let text = String::from_utf8(bytes).map_err(|error| wrong(error.to_string()))?;
+    Plan::parse(&text).map_err(|error| wrong(error.to_string()))
+}
+
+/// A checked run, its duration, and where it was saved.
+type Run = (Judged, Duration, Option<Kept>);
+
+/// Runs the plan again and compares the result with the earlier run.
+fn repeat(
+    plan: &Arc<Plan>,
+    store: &str,
+    before: Option<&Before>,
+    folder: Option<&Path>,
+) -> Result<(Run, Compared), Failure> {
+    let is_known = before.is_some_and(|before| !before.is_of_another(plan));
+    // In virtual time the replay is identical to the saved run, so it need not be saved again.
+    let is_kept = is_known && plan.clock == ClockKind::Virtual;
+    let run = if is_kept { again(plan)? } else { run_and_save(plan, store)? };
+    let compared = compare(plan, &run.0, before, folder);
+    if let (Compared::Other { .. }, Some(folder), Some(before)) = (&compared, folder, before)
+        && has_other_nodes(plan, &run.0, folder)?
+    {
+        let (now, (judged, wall, kept)) = (run.0.word.as_str(), run);
+        let saved = (now != before.verdict).then(|| judge_kept(plan, folder).ok()).flatten();
+        return Ok(((saved.unwrap_or(judged), wall, kept), Compared::Upgraded { now }));
+    }
+    // A modified program produces a different run, which is saved separately.
+    let is_new = matches!(compared, Compared::Corrected { .. });
+    Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
+}
+
+/// Returns whether a replay differs from the saved run because the built-in nodes have changed.
+/// That is the case if this version reproduces its own hash and the saved run is intact.
+fn has_other_nodes(plan: &Arc<Plan>, judged: &Judged, folder: &Path) -> Result<bool, Failure> {
+    if has_program(plan) || again(plan)?.0.hash != judged.hash {
+        return Ok(false);
+    }
+    let trace = fs::read_to_string(folder.join("trace.jsonl")).unwrap_or_default();
+    let verdict = trace.lines().next_back().unwrap_or_default();
+    // The saved files must agree with each other; otherwise one of them is corrupt.
+    let saved_hash = Before::read(folder).map(|before| before.hash);
+    Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
+}
+
+/// Replays an already saved virtual-time run without saving it again.
+fn again(plan: &Arc<Plan>) -> Result<Run, Failure> {
+    let begun = now();
+    let report = in_virtual_time(plan, None)?;
+    let judged = judge(plan, report);
+    Ok((judged, now().saturating_sub(begun), None))
+}
+
+/// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
+/// real-time runs, which are never identical.
+fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
+    // Validate first, so that an invalid plan leaves no directory behind.
+    squall_workbench::check_plan(plan)?;
+    let kept = Store::new(store).begin(&plan.workload, &stamp())?;
+    let (judged, wall) = perform(plan, &kept, LogOptions::default()).inspect_err(|_| kept.abandon())?;
+    Ok((judged, wall, Some(kept)))
+}
+
+/// The result of comparing a replay with the earlier run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Compared {
+    /// There is no earlier run.
+    Alone,
+    /// The plan has changed since the earlier run.
+    Changed,
+    /// The node program has changed since the earlier run.
+    Corrected { before: String },
+    /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
+    Upgraded { now: &'static str },
+    /// The earlier run was interrupted.
+    Cut,
+    /// The hashes match.
+    Same,
+    /// The hashes differ.
+    Other { before: String },
+    /// The runs used real time, so only their verdicts can be compared.
+    Schedule { before: String },
+}
+
+impl Compared {
+    fn words(&self, judged: &Judged) -> String {
+        let (hash, word) = (judged.hash, judged.word.as_str());
+        match self {
+            Self::Alone => "there is no earlier run of this plan to compare with".to_owned(),
+            Self::Changed => {
+                "the plan has changed since it was run, so the runs are not compared".to_owned()
+            }
+            Self::Corrected { before } => {
+                format!("the program has changed: was {before}, now {word}, with the same faults")
+            }
+            Self::Upgraded { now } if *now == word => format!(
+                "the built-in node has changed since this run was saved: different events, still \
+                 {word}"
+            ),
+            Self::Upgraded { now } => format!(
+                "the built-in node has changed since this run was saved: was {word}, now {now}"
+            ),
+            Self::Cut => "the earlier run was interrupted, so the runs are not compared".to_owned(),
+            Self::Same => format!("identical run: hash {hash:016x}"),
+            Self::Other { before } => {
+                format!("different run: hash {hash:016x}, previously {before}")
+            }
+            Self::Schedule { before } if before == word => {
+                format!("new run with the same fault schedule: {word}, previously also {before}")
+            }
+            Self::Schedule { before } => {
+                format!("new run with the same fault schedule: was {before}, now {word}")
+            }
+        }
+    }
+}
+
+/// Returns whether the node program, or a sibling source file that it mentions, was modified after
+/// the run.
+fn has_new_program(plan: &Plan, folder: Option<&Path>) -> bool {
+    let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+    let ended = folder.and_then(|folder| written(&folder.join("results.json")));
+    let (Some(ended), Some(program)) = (ended, plan.text_knob("bin").map(Path::new)) else {
+        return false;
+    };
+    let own = program.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let files = fs::read_dir(own.unwrap_or(Path::new("."))).into_iter().flatten().flatten();
+    let text = fs::read_to_string(program).unwrap_or_default();
+    let is_part = |path: &PathBuf| {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        path.extension().is_some_and(|it| program.extension() == Some(it)) && text.contains(&*name)
+    };
+    let beside = files.map(|entry| entry.path()).filter(is_part);
+    let mut sources = beside.chain([program.to_owned()]);
+    sources.any(|path| written(&path).is_some_and(|written| written > ended))
+}
+
+fn compare(
+    plan: &Plan,
+    judged: &Judged,
+    before: Option<&Before>,
+    folder: Option<&Path>,
+) -> Compared {
+    let Some(before) = before else { return Compared::Alone };
+    if before.is_of_another(plan) {
+        return Compared::Changed;
+    }
+    if plan.clock == ClockKind::Wall {
+        return Compared::Schedule { before: before.verdict.clone() };
+    }
+    if before.hash == format!("{:016x}", judged.hash) {
+        return Compared::Same;
+    }
+    if before.end == "interrupted" || stop::is_asked() {
+        return Compared::Cut;
+    }
+    if has_new_program(plan, folder) {
+        return Compared::Corrected { before: before.verdict.clone() };
+    }
+    Compared::Other { before: before.hash.clone() }
+}
+
+/// Returns whether the run matches the plan's expected verdict, or `None` if the plan has none.
+fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
+    let expect = plan.expect.as_ref()?;
+    let is_promise = expect.promise.as_ref().is_none_or(|name| {
+        judged.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
+    });
+    Some(expect.verdict == judged.word.as_str() && is_promise)
+}
+
+/// Formats the comparison for the report.
+fn comparison_text(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
+    let paint = Paint::stdout();
+    let word = judged.word.as_str();
+    let mark = match compared {
+        Compared::Same => paint.good("✓"),
+        Compared::Other { .. } => paint.bad("✗"),
+        Compared::Schedule { before } if before == word || word == "held" => paint.good("✓"),
+        Compared::Corrected { .. } if word == "held" => paint.good("✓"),
+        _ => paint.doubtful("?"),
+    };
+    let mut text = format!("  {mark} {}\n", compared.words(judged));
+    let was_broken = plan.expect.as_ref().is_some_and(|it| it.verdict == Word::Broken.as_str());
+    if was_broken && judged.word == Word::Held && has_program(plan) {
+        // A pass on a previously failing plan means that the program was fixed.
+        text.push_str(&format!("  {} this plan failed before and now passes\n", paint.good("✓")));
+    } else if let (Some(is_met), Some(expect)) = (expected(plan, judged), &plan.expect) {
+        let mark = if is_met { paint.good("✓") } else { paint.bad("✗") };
+        let promise = expect.promise.as_deref().map_or_else(String::new, |it| format!(": {it}"));
+        text.push_str(&format!("  {mark} the plan expects {}{promise}\n", expect.verdict));
+    }
+    text
+}
+
+/// Reports the first event at which two runs of the same plan diverge.
+fn report_divergence(plan: &Arc<Plan>, folder: Option<&Path>) -> Result<(), Failure> {
+    remark(
+        "squall: the same plan produced a different run: either the squall version differs, or a \
+         node is not deterministic",
+    );
+    let trace = folder.and_then(|folder| fs::read_to_string(folder.join("trace.jsonl")).ok());
+    let Some(before) = trace else { return Ok(()) };
+    match Difference::between(&before, &trace_of(plan)?) {
+        Some(difference) => remark(difference.to_string().trim_end()),
+        None => remark("  the saved trace and the new trace are identical"),
+    }
+    Ok(())
+}
+
+/// The recorded results of the earlier run.
+struct Before {
+    hash: String,
+    verdict: String,
+    end: String,
+    /// Digest of the plan that the earlier run used.
+    plan: Option<String>,
+}
+
+impl Before {
+    /// Returns whether the plan has changed since the earlier run.
+    fn is_of_another(&self, plan: &Plan) -> bool {
+        self.plan.as_ref().is_some_and(|digest| *digest != format!("{:016x}", plan.digest()))
+    }
+
+    fn read(folder: &Path) -> Option<Self> {
+        let text = fs::read_to_string(folder.join("results.json")).ok()?;
+        let results: serde_json::Value = serde_json::from_str(&text).ok()?;
+        let text = |key: &str| results[key].as_str().map(str::to_owned);
+        let mut first = String::new();
+        let trace = File::open(folder.join("trace.jsonl")).ok();
+        trace.and_then(|file| BufReader::new(file).read_line(&mut first).ok());
+        let header: Option<Header> = serde_json::from_str(&first).ok();
+        Some(Self {
+            hash: text("hash")?,
+            verdict: text("verdict")?,
+            end: text("end").unwrap_or_default(),
+            plan: header.map(|header| header.plan),
+        })
+    }
+}
+
+/// Returns the plan file to replay, and the directory of its run if it has one.
+fn find(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
+    let folder = runs::find(Path::new(&args.store), &args.run)?;
+    if folder.is_file() {
+        let is_of_run = folder.file_name().is_some_and(|name| name == "plan.json");
+        let parent = folder.parent().filter(|_| is_of_run).map(Path::to_owned);
+        return Ok((folder, parent));
+    }
+    let plan = folder.join("plan.json");
+    if plan.is_file() {
+        return Ok((plan, Some(folder)));
+    }
+    let text = format!(
+        "run {} not found: expected the directory of a run, a plan file, latest, or -1",
+        args.run
+    );
+    Err(Failure::no_input(text))
+}

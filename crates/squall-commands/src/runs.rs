@@ -1,0 +1,67 @@
+//! Lists saved runs, and resolves a run given as a path, `latest` or a negative index.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use squall_terminal::exit::Failure;
+
+/// The directory of a saved run, sweep or benchmark.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Run {
+    /// Modification time. Names are unsuitable for sorting because they use the local time zone.
+    written: Option<SystemTime>,
+    pub(crate) name: String,
+    pub(crate) workload: String,
+    pub(crate) path: PathBuf,
+}
+
+/// Resolves `run` to the directory of a saved run, or to a file.
+pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
+    match run.parse::<i64>() {
+        Ok(back) if back < 0 => nth_newest(store, back.unsigned_abs()),
+        _ if run == "latest" => Ok(store.join("latest")),
+        _ => Ok(PathBuf::from(run)),
+    }
+}
+
+/// Returns all saved runs, sweeps and benchmarks, oldest first.
+pub(crate) fn all(store: &Path) -> Vec<Run> {
+    let mut runs = Vec::new();
+    for of_workload in fs::read_dir(store).into_iter().flatten().flatten() {
+        if is_folder(&of_workload) {
+            let entries = fs::read_dir(of_workload.path()).into_iter().flatten().flatten();
+            runs.extend(entries.filter(is_folder).filter_map(|run| Run::of(&of_workload, &run)));
+        }
+    }
+    runs.sort();
+    runs
+}
+
+/// Excludes symlinks, which point to runs that are already listed.
+fn is_folder(entry: &fs::DirEntry) -> bool {
+    entry.file_type().is_ok_and(|kind| kind.is_dir())
+}
+
+impl Run {
+    fn of(workload: &fs::DirEntry, run: &fs::DirEntry) -> Option<Self> {
+        let path = run.path();
+        // Use the trace's modification time, since plans may be edited by hand.
+        let written = ["trace.jsonl", "sweep.jsonl", "bench.md"]
+            .into_iter()
+            .find_map(|name| path.join(name).metadata().and_then(|data| data.modified()).ok());
+        let name = run.file_name().into_string().ok()?;
+        Some(Self { written, name, workload: workload.file_name().into_string().ok()?, path })
+    }
+}
+
+fn nth_newest(store: &Path, n: u64) -> Result<PathBuf, Failure> {
+    let mut runs = all(store);
+    runs.retain(|run| run.path.join("plan.json").is_file());
+    let at = usize::try_from(n).ok().and_then(|n| runs.len().checked_sub(n));
+    let found = at.and_then(|at| runs.get(at));
+    found.map(|run| run.path.clone()).ok_or_else(|| {
+        let (count, store) = (runs.len(), store.display());
+        Failure::no_input(format!("run -{n} not found: the number of runs in {store} is {count}"))
+    })
+}

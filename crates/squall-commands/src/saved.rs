@@ -1,0 +1,135 @@
+//! A saved run as a source for the page.
+
+use std::fs::{self, File};
+use std::io::BufReader;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use squall_view::Scene;
+use squall_workbench::needed_faults;
+use squall_world::{Edit, Plan};
+
+use squall_page::{Ask, Look, Source, of_results};
+use squall_terminal::exit::Failure;
+use crate::needed;
+use squall_terminal::out::shell_word;
+use crate::test::COMMAND_FILE;
+use crate::test::report::cluster;
+
+/// A saved run, fully loaded into memory.
+#[derive(Debug)]
+pub(crate) struct Kept {
+    about: Value,
+    scene: Scene,
+    verdict: Value,
+}
+
+impl Kept {
+    /// Loads the run saved in `folder`.
+    pub(crate) fn read(folder: &Path) -> Result<Self, Failure> {
+        let trace = folder.join("trace.jsonl");
+        let file = File::open(&trace).map_err(|error| {
+            Failure::no_input(format!("no saved run in {}: {error}", folder.display()))
+        })?;
+        let (header, scene) = Scene::read_with(&mut BufReader::with_capacity(1 << 20, file), crate::about::wording)
+            .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
+        let results = fs::read_to_string(folder.join("results.json")).ok();
+        let results: Value =
+            results.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+        let plan = read_plan(&folder.join("plan.json"));
+        let cluster = plan.as_ref().map(cluster).unwrap_or_default();
+        let about = crate::about::with_layout(json!({
+            "kind": "view",
+            "workload": header.workload,
+            "cluster": cluster,
+            "seed": header.seed,
+            "clock": header.clock,
+            "command": command(folder),
+        }));
+        let mut verdict = of_results(&results);
+        if let (Some(plan), Some(smallest)) = (plan, read_plan(&folder.join(needed::FILE))) {
+            verdict["needed"] = needed(&plan, &smallest);
+        }
+        Ok(Self { about, scene, verdict })
+    }
+
+    /// Returns the entire run as one response, for an exported file or a server that hosts many
+    /// runs.
+    pub(crate) fn json(&mut self) -> String {
+        let about = self.about.clone();
+        self.look(Ask::default()).json(Some(&about))
+    }
+}
+
+fn read_plan(file: &Path) -> Option<Plan> {
+    Plan::parse(&fs::read_to_string(file).ok()?).ok()
+}
+
+/// Returns the command that reproduces the run on any machine or, if none was recorded, the command
+/// that replays it locally.
+fn command(folder: &Path) -> String {
+    let made = fs::read_to_string(folder.join(COMMAND_FILE)).ok();
+    let made = made.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
+    made.unwrap_or_else(|| {
+        format!("squall replay {}", shell_word(&own_folder(folder).to_string_lossy()))
+    })
+}
+
+/// Resolves a symbolic link such as `latest`, which may later point to a different run.
+fn own_folder(folder: &Path) -> PathBuf {
+    // Strip any trailing slash, which would make the path refer to the link's target.
+    let link = folder.components().as_path();
+    match (fs::read_link(link), link.parent()) {
+        (Ok(named), Some(parent)) => parent.join(named),
+        _ => folder.to_owned(),
+    }
+}
+
+/// Lists the faults and edits and marks the necessary ones, in the same format as for an
+/// interactive run: `{"all":["kill n2"],"kept":[0]}`. Returns null if there were none.
+fn needed(plan: &Plan, smallest: &Plan) -> Value {
+    let faults = needed_faults(plan, smallest).into_iter().map(|it| (it.text, it.is_needed));
+    // Edits have no id, so they are matched by their order.
+    let mut left = smallest.edits.iter().peekable();
+    let edits = plan.edits.iter().map(|edit| (told(edit), left.next_if_eq(&edit).is_some()));
+    let (all, is_needed): (Vec<_>, Vec<_>) = faults.chain(edits).unzip();
+    if all.is_empty() {
+        return Value::Null;
+    }
+    let kept = is_needed.iter().enumerate().filter(|(_, is_needed)| **is_needed);
+    json!({ "all": all, "kept": kept.map(|(place, _)| place).collect::<Vec<_>>() })
+}
+
+/// Describes an edit as a command, such as `drop append n1 n2`.
+fn told(edit: &Edit) -> String {
+    let (verb, name, from, to) = match edit {
+        Edit::Drop(it) => ("drop", &it.name, &it.from, &it.to),
+        Edit::Delay(it) => ("delay", &it.name, &it.from, &it.to),
+        Edit::Lose(it) => ("drop", &it.name, &it.from, &it.to),
+        Edit::Hold(it) => ("hold", &it.name, &it.from, &it.to),
+        Edit::Deliver(it) => ("deliver", &it.name, &it.from, &it.to),
+        Edit::Repeat(it) => ("double", &it.name, &it.from, &it.to),
+    };
+    format!("{verb} {name} {from} {to}")
+}
+
+impl Source for Kept {
+    fn about(&self) -> Value {
+        self.about.clone()
+    }
+
+    fn look(&mut self, ask: Ask) -> Look {
+        Look {
+            branch: 0,
+            keep: ask.rows.min(self.scene.len()),
+            rows: self.scene.json_from(ask.rows),
+            end_us: self.scene.end_us(),
+            is_over: true,
+            verdict: self.verdict.clone(),
+        }
+    }
+
+    fn act(&mut self, _: Option<u64>, _: &str) -> Result<String, String> {
+        Err("this run is over and can no longer be changed".to_owned())
+    }
+}

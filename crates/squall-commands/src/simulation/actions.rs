@@ -1,0 +1,315 @@
+//! Translates user actions into changes to the plan.
+//!
+//! An action never changes the plan before its own time, so the run up to that point stays the
+//! same.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use squall_node::ActorId;
+use squall_workbench::{Asked, ByHand, Load, check_by_hand, workloads};
+use squall_world::faults::Act;
+use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, Touched, node_id};
+
+use squall_page::words::{Action, MessageAction, MessageId};
+
+/// Sender and receiver.
+type Link = (ActorId, ActorId);
+
+/// Adds an action to the plan, `at_us` after the start of the main phase.
+///
+/// # Errors
+/// Returns the reason if the action is not possible at that time.
+pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), String> {
+    refuse_if_ended(plan, at_us, deed)?;
+    let mut hands = PlanEditor { plan, at_us };
+    match deed {
+        Action::Kill(node) => hands.kill(node, None),
+        Action::Restart(node) => hands.kill(node, Some(0)),
+        Action::Start(node) => {
+            let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
+            hands.end_all("kill", node, &else_why)
+        }
+        Action::Pause(node) => hands.pause(node),
+        Action::Resume(node) => {
+            hands.refuse_if_down(node)?;
+            hands.end_all("pause", node, "is not paused")
+        }
+        Action::Isolate(nodes) => hands.isolate(nodes),
+        Action::Cut { from, to, is_one_way } => hands.cut(from, to, *is_one_way),
+        Action::Heal(nodes) => hands.heal(nodes),
+        Action::Message(fate, message) => {
+            hands.touch(*fate, message);
+            Ok(())
+        }
+        Action::Ask { node, f, args } => hands.ask(node, f, args),
+        Action::Load(rate) => hands.load(*rate),
+        Action::Put(_) => Err("this command needs a real queue; try: squall run queue".to_owned()),
+        Action::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
+        Action::Split
+        | Action::Wait(_)
+        | Action::Step
+        | Action::Back(_)
+        | Action::Return
+        | Action::Status
+        | Action::Help(_) => Ok(()),
+    }
+}
+
+/// Rejects actions in the final phase, which has no faults and only the clients' final requests.
+/// `finish` is still allowed if the main phase ended on its own.
+fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Action) -> Result<(), String> {
+    let main_us = plan.phases.main_ms.saturating_mul(1_000);
+    let is_ended = match ByHand::of(plan)?.finish_us {
+        Some(finish_us) => finish_us <= at_us,
+        None => main_us <= at_us && *deed != Action::Finish,
+    };
+    if is_ended {
+        return Err("all faults have ended, and the run can no longer be changed".to_owned());
+    }
+    Ok(())
+}
+
+/// Returns the links that are cut at `at_us`.
+pub(super) fn cut_links(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
+    let in_force = plan.events.iter().filter(|event| is_in_force(event, at_us));
+    in_force.flat_map(|event| links(plan, event)).collect()
+}
+
+/// Returns the most recently set background load in requests per second, or 0 if there is none.
+pub(super) fn load_of(plan: &Plan) -> u64 {
+    let loads = ByHand::of(plan).map(|it| it.loads).unwrap_or_default();
+    let gap_max_ns = loads.last().map_or(plan.ops.gap_max_ns, |load| load.gap_max_ns);
+    2_000_000_000_u64.checked_div(gap_max_ns).map_or(0, |rate| rate.max(1))
+}
+
+fn links(plan: &Plan, event: &EventPlan) -> Vec<Link> {
+    match event.load(&|name| node_id(&plan.nodes, name)) {
+        Ok(Act::Cut(links)) => links,
+        _ => Vec::new(),
+    }
+}
+
+fn is_in_force(event: &EventPlan, at_us: u64) -> bool {
+    let begin = event.at_us.filter(|_| event.when.is_none());
+    begin.is_some_and(|begin| begin <= at_us && at_us < begin.saturating_add(event.for_us))
+}
+
+struct PlanEditor<'a> {
+    plan: &'a mut Plan,
+    at_us: u64,
+}
+
+impl PlanEditor<'_> {
+    /// Starts a fault. Without a duration, it lasts until the user ends it or the main phase is
+    /// over.
+    fn begin(&mut self, what: &str, words: Value, for_us: Option<u64>) {
+        let id = self.plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
+        let rest = self.plan.phases.main_ms.saturating_mul(1_000).saturating_sub(self.at_us);
+        let Value::Object(words) = words else { return };
+        let event = EventPlan::at(self.at_us, for_us.unwrap_or(rest.max(1)));
+        self.plan.events.push(EventPlan { id, what: what.to_owned(), words, ..event });
+    }
+
+    /// Returns the indices of the faults of kind `what` that currently affect `node`.
+    fn strikes(&self, what: &str, node: &str) -> Vec<usize> {
+        let is_struck = |event: &EventPlan| {
+            let nodes = event.words.get("nodes").and_then(Value::as_array);
+            event.what == what
+                && is_in_force(event, self.at_us)
+                && nodes.is_some_and(|nodes| nodes.iter().any(|name| name == node))
+        };
+        let events = self.plan.events.iter().enumerate();
+        events.filter(|(_, event)| is_struck(event)).map(|(at, _)| at).collect()
+    }
+
+    fn end(&mut self, event: usize) {
+        let event = &mut self.plan.events[event];
+        event.for_us = self.at_us - event.at_us.unwrap_or(self.at_us);
+    }
+
+    fn end_all(&mut self, what: &str, node: &str, else_why: &str) -> Result<(), String> {
+        let events = self.strikes(what, node);
+        if events.is_empty() {
+            return Err(format!("{node} {else_why}"));
+        }
+        events.into_iter().for_each(|event| self.end(event));
+        Ok(())
+    }
+
+    fn refuse_if_down(&self, node: &str) -> Result<(), String> {
+        if self.strikes("kill", node).is_empty() {
+            return Ok(());
+        }
+        Err(format!("{node} is down; try: start {node}"))
+    }
+
+    fn kill(&mut self, node: &str, for_us: Option<u64>) -> Result<(), String> {
+        self.refuse_if_down(node)?;
+        // A kill cannot simulate a power loss for an external program; only cutting its machine's
+        // power would.
+        let power = self.plan.clock == ClockKind::Virtual;
+        // An explicit start also revives a node that exited on its own.
+        let words = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
+        self.begin("kill", words, for_us);
+        Ok(())
+    }
+
+    fn pause(&mut self, node: &str) -> Result<(), String> {
+        self.refuse_if_down(node)?;
+        if !self.strikes("pause", node).is_empty() {
+            return Err(format!("{node} is paused; try: resume {node}"));
+        }
+        self.begin("pause", json!({ "kind": "one", "nodes": [node] }), None);
+        Ok(())
+    }
+
+    fn isolate(&mut self, nodes: &[String]) -> Result<(), String> {
+        let others: Vec<_> = self.plan.nodes.iter().filter(|name| !nodes.contains(name)).collect();
+        if others.is_empty() {
+            return Err(format!("there are no nodes other than {}", nodes.join(", ")));
+        }
+        let kind = match nodes.len() {
+            1 => "one",
+            some if some < others.len() => "minority",
+            _ => "majority",
+        };
+        let words = json!({ "kind": kind, "groups": [nodes, others] });
+        self.begin("partition", words, None);
+        Ok(())
+    }
+
+    fn cut(&mut self, from: &str, to: &str, is_one_way: bool) -> Result<(), String> {
+        let id = |name: &str| node_id(&self.plan.nodes, name).unwrap_or_default();
+        let (a, b) = (id(from), id(to));
+        let cut = cut_links(self.plan, self.at_us);
+        if cut.contains(&(a, b)) && (is_one_way || cut.contains(&(b, a))) {
+            return Err(format!(
+                "the link between {from} and {to} is already cut; try: heal {from} {to}"
+            ));
+        }
+        let links = if is_one_way { vec![(a, b)] } else { vec![(a, b), (b, a)] };
+        self.block(if is_one_way { "partition-one-way" } else { "partition" }, &links);
+        Ok(())
+    }
+
+    fn block(&mut self, what: &str, links: &[Link]) {
+        let name = |id: ActorId| self.plan.nodes[id.index()].as_str();
+        let mut blocked: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (from, to) in links {
+            blocked.entry(name(*to)).or_default().push(name(*from));
+        }
+        let words = json!({ "kind": "link", "blocked": blocked });
+        self.begin(what, words, None);
+    }
+
+    /// Heals all links, one node's links, or a single link. A fault that also cuts other links is
+    /// ended, and each of those links is cut again separately.
+    fn heal(&mut self, nodes: &[String]) -> Result<(), String> {
+        let ids: Vec<_> = nodes.iter().filter_map(|name| node_id(&self.plan.nodes, name)).collect();
+        let is_meant = |(from, to): &Link| ids.iter().all(|id| id == from || id == to);
+        let events = self.plan.events.iter().enumerate();
+        let events = events.filter(|(_, event)| is_in_force(event, self.at_us));
+        let cuts: Vec<_> = events.map(|(at, event)| (at, links(self.plan, event))).collect();
+        let mut has_healed = false;
+        for (event, links) in cuts {
+            let (healed, rest): (Vec<Link>, Vec<Link>) = links.into_iter().partition(is_meant);
+            if healed.is_empty() {
+                continue;
+            }
+            has_healed = true;
+            self.end(event);
+            for (from, to) in rest.iter().copied() {
+                let back = (to, from);
+                if !rest.contains(&back) {
+                    self.block("partition-one-way", &[(from, to)]);
+                } else if from < to {
+                    self.block("partition", &[(from, to), back]);
+                }
+            }
+        }
+        if has_healed {
+            return Ok(());
+        }
+        Err(match nodes {
+            [] => "no link is cut".to_owned(),
+            [node] => format!("none of {node}'s links is cut"),
+            _ => format!("the link between {} is not cut", nodes.join(" and ")),
+        })
+    }
+
+    fn touch(&mut self, fate: MessageAction, message: &MessageId) {
+        let MessageId { from, to, name, link } = message.clone();
+        let touched = Touched { from, to, name, k: link, at_us: self.at_us };
+        self.plan.edits.push(match fate {
+            MessageAction::Drop => Edit::Lose(touched),
+            MessageAction::Hold => Edit::Hold(touched),
+            MessageAction::Deliver => Edit::Deliver(touched),
+            MessageAction::Double => Edit::Repeat(touched),
+        });
+    }
+
+    fn ask(&mut self, node: &str, f: &str, args: &[String]) -> Result<(), String> {
+        check_by_hand(&self.plan.workload, f, args)?;
+        let at_us = self.at_us;
+        let asked = Asked { at_us, node: node.to_owned(), f: f.to_owned(), args: args.to_vec() };
+        self.by_hand(|it| it.asks.get_or_insert_default().push(asked))
+    }
+
+    /// Sets the background load. Gaps between requests are uniformly distributed from 0 to twice
+    /// their mean.
+    fn load(&mut self, rate: u64) -> Result<(), String> {
+        let main_ms = self.plan.phases.main_ms.max(1);
+        let rate_max = MEAN_MAX.saturating_mul(1_000) / main_ms;
+        if rate > rate_max {
+            return Err(format!(
+                "a run of {} s allows at most {rate_max} requests per second; shorten it with \
+                 --time-limit to allow more",
+                main_ms / 1_000
+            ));
+        }
+        let gap_max_ns = 2_000_000_000_u64.checked_div(rate).map_or(0, |gap| gap.max(1));
+        let load = Load { at_us: self.at_us, gap_max_ns };
+        self.by_hand(|it| it.loads.push(load))
+    }
+
+    fn by_hand(&mut self, change: impl FnOnce(&mut ByHand)) -> Result<(), String> {
+        let mut by_hand = ByHand::of(self.plan)?;
+        change(&mut by_hand);
+        by_hand.put(self.plan);
+        self.plan.ops.to = slots(self.plan, &by_hand);
+        Ok(())
+    }
+}
+
+/// Minimum number of slots for background requests, regardless of the load.
+const SLOTS_MIN: u64 = 20_000;
+/// Maximum expected number of requests. Above this, a run might need more slots than a plan can
+/// hold.
+const MEAN_MAX: u64 = OpsPlan::SLOTS_MAX / 16 * 15;
+
+/// Returns enough slots for all background requests, assuming the highest load from the start. The
+/// gaps are random, so a margin is added to the mean.
+fn slots(plan: &Plan, by_hand: &ByHand) -> u64 {
+    let main_us = plan.phases.main_ms.saturating_mul(1_000);
+    let end_us = by_hand.finish_us.map_or(main_us, |finish_us| finish_us.min(main_us));
+    let gaps = by_hand.loads.iter().map(|load| load.gap_max_ns).chain([plan.ops.gap_max_ns]);
+    let shortest = gaps.filter(|gap| *gap > 0).min();
+    let mean = shortest.map_or(0, |gap| end_us.saturating_mul(2_000) / gap);
+    mean.saturating_add(mean / 16 + 1_000).clamp(SLOTS_MIN, OpsPlan::SLOTS_MAX)
+}
+
+/// Prepares a plan for interactive use.
+pub(super) fn prepared(mut plan: Plan) -> Plan {
+    let mut by_hand = ByHand { asks: Some(Vec::new()), ..ByHand::default() };
+    if plan.ops.to == 0 {
+        by_hand.loads.push(Load { at_us: 0, gap_max_ns: 0 });
+    }
+    by_hand.put(&mut plan);
+    let workload = workloads::find(&plan.workload);
+    if workload.is_some_and(|it| it.shows_progress) && plan.clock == ClockKind::Virtual {
+        plan.knobs.insert("progress".to_owned(), true.into());
+    }
+    plan.ops.to = slots(&plan, &by_hand);
+    plan
+}

@@ -1,0 +1,206 @@
+//! Turns the trace of a running World into rows for the page, sentences for the terminal and each
+//! node's view.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde_json::{Map, Value};
+use squall_history::trace::{Header, Kind, Line};
+use squall_view::Scene;
+
+use squall_page::words::MessageId;
+
+/// The status of a node that exited without being killed.
+const ENDED: &str = "exited on its own";
+/// The error name with which a node indicates that a retry may succeed.
+const NOT_NOW: &str = "temporarily-unavailable";
+
+/// Buffers a World's trace so that it can be read during the run.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Inbox(Arc<Mutex<Vec<u8>>>);
+
+impl Inbox {
+    /// Calls `hear` for each line written since the last call.
+    pub(super) fn each(&self, mut hear: impl FnMut(&Line<'_>)) {
+        let text = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        for text in text.split(|byte| *byte == b'\n').filter(|text| !text.is_empty()) {
+            // This skips the trace's header, which does not parse as a `Line`.
+            if let Ok(line) = serde_json::from_slice(text) {
+                hear(&line);
+            }
+        }
+    }
+}
+
+impl Write for Inbox {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A sentence that describes an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Sentence {
+    pub(super) at_us: u64,
+    pub(super) text: String,
+    /// The client whose operation completed, if the event is a completion.
+    pub(super) process: Option<i64>,
+    /// Whether a retry of the request may succeed.
+    pub(super) comes_too_early: bool,
+}
+
+/// The state accumulated from the trace so far.
+#[derive(Clone, Debug)]
+pub(super) struct Watch {
+    pub(super) inbox: Inbox,
+    pub(super) scene: Scene,
+    pub(super) said: Vec<Sentence>,
+    /// Messages in flight between nodes, keyed by the trace line of their send event.
+    pub(super) flying: BTreeMap<u64, MessageId>,
+    nodes: Vec<String>,
+    /// The view of each node.
+    views: BTreeMap<String, Map<String, Value>>,
+    /// Nodes that are not running, with the reason.
+    away: BTreeMap<String, &'static str>,
+}
+
+impl Watch {
+    pub(super) fn new(header: &Header, nodes: &[String]) -> Self {
+        Self {
+            inbox: Inbox::default(),
+            scene: Scene::new(header).with_wording(crate::about::wording(header)),
+            said: Vec::new(),
+            flying: BTreeMap::new(),
+            nodes: nodes.to_vec(),
+            views: BTreeMap::new(),
+            away: BTreeMap::new(),
+        }
+    }
+
+    /// Returns a copy with its own inbox, for a fork of the World.
+    pub(super) fn fork(&self) -> Self {
+        Self { inbox: Inbox::default(), ..self.clone() }
+    }
+
+    /// Processes the trace lines written since the last call.
+    pub(super) fn read(&mut self) {
+        self.inbox.clone().each(|line| self.add(line));
+    }
+
+    fn add(&mut self, line: &Line<'_>) {
+        let before = self.scene.len();
+        self.scene.add(line);
+        match line.k {
+            Kind::View => self.view(line),
+            Kind::Life => self.life(line),
+            Kind::Send => self.send(line),
+            Kind::Recv | Kind::Lost => drop(line.of.and_then(|of| self.flying.remove(&of))),
+            _ => {}
+        }
+        let process = line.process.filter(|_| line.k == Kind::Op);
+        let said = self.scene.sentences_from(before).into_iter();
+        let comes_too_early = line.error.is_some_and(|error| error.get().contains(NOT_NOW));
+        self.said.extend(said.map(|(at_us, text)| Sentence { at_us, text, process, comes_too_early }));
+    }
+
+    fn send(&mut self, line: &Line<'_>) {
+        let is_node = |name: &str| self.nodes.iter().any(|node| node == name);
+        if line.due.is_some() && is_node(&line.a) && line.to.as_deref().is_some_and(is_node) {
+            self.flying.insert(line.e, MessageId::of(line));
+        }
+    }
+
+    fn view(&mut self, line: &Line<'_>) {
+        let fields = line.fields.map_or("{}", |fields| fields.get());
+        let fields: Map<String, Value> = serde_json::from_str(fields).unwrap_or_default();
+        let view = self.views.entry(line.a.clone().into_owned()).or_default();
+        for (name, value) in fields {
+            if value.is_null() {
+                view.remove(&name);
+            } else {
+                view.insert(name, value);
+            }
+        }
+    }
+
+    fn life(&mut self, line: &Line<'_>) {
+        let node = line.a.clone().into_owned();
+        match line.what_is_done.as_deref().unwrap_or_default() {
+            "pause" => drop(self.away.insert(node, "paused")),
+            "resume" => drop(self.away.remove(&node)),
+            "start" => {
+                self.away.remove(&node);
+                self.views.remove(&node);
+            }
+            "exit" => drop(self.away.insert(node, ENDED)),
+            _ => drop(self.away.insert(node, "down")),
+        }
+    }
+
+    pub(super) fn runs(&self, node: &str) -> bool {
+        !self.away.contains_key(node)
+    }
+
+    /// Returns whether a node exited on its own and has not been restarted.
+    pub(super) fn has_ended(&self, node: &str) -> bool {
+        self.away.get(node) == Some(&ENDED)
+    }
+
+    /// Returns the first completion of a user's request at or after sentence index `from`.
+    pub(super) fn answer(&self, from: usize) -> Option<&Sentence> {
+        let mut said = self.said.get(from..).unwrap_or_default().iter();
+        said.find(|said| said.process.is_some_and(|process| process < 0))
+    }
+
+    /// Returns the sentences from index `from` onward, omitting background requests.
+    pub(super) fn sentences(&self, from: usize, has_times: bool) -> String {
+        let said = self.said.get(from..).unwrap_or_default().iter();
+        // Interactive clients have negative ids.
+        let told = said.filter(|said| said.process.is_none_or(|process| process < 0));
+        let line = |Sentence { at_us, text, .. }: &Sentence| {
+            let (s, ms) = (at_us / 1_000_000, at_us / 1_000 % 1_000);
+            if has_times { format!("{s:>4}.{ms:03} s  {text}") } else { text.clone() }
+        };
+        told.map(line).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Returns the running node that claims to be leader. If several do, returns the one with the
+    /// highest term.
+    pub(super) fn leader(&self) -> Option<&str> {
+        let leads = |(node, view): &(&String, &Map<String, Value>)| {
+            view.get("role").is_some_and(|role| role == "leader") && self.runs(node)
+        };
+        let term = |(_, view): &(&String, &Map<String, Value>)| {
+            view.get("term").and_then(Value::as_u64).unwrap_or(0)
+        };
+        self.views.iter().filter(leads).max_by_key(term).map(|(node, _)| node.as_str())
+    }
+
+    /// Describes a node's state, such as `leader, term 2, last 14`.
+    pub(super) fn status(&self, node: &str) -> String {
+        if let Some(away) = self.away.get(node) {
+            return (*away).to_owned();
+        }
+        let view = self.views.get(node);
+        let text = |value: &Value| match value {
+            Value::String(text) => text.clone(),
+            other => other.to_string(),
+        };
+        let fields = view.into_iter().flatten().filter(|(_, value)| *value != "");
+        let told = fields.map(|(name, value)| match name.as_str() {
+            "role" => (0, text(value)),
+            "term" => (1, format!("term {}", text(value))),
+            name => (2, format!("{name} {}", text(value))),
+        });
+        let mut told: Vec<_> = told.collect();
+        told.sort_by_key(|(place, _)| *place);
+        let told: Vec<_> = told.into_iter().map(|(_, text)| text).collect();
+        if told.is_empty() { "running".to_owned() } else { told.join(", ") }
+    }
+}

@@ -1,0 +1,149 @@
+//! Implements `--junit FILE`, which writes test results as JUnit XML for CI servers. Each run or
+//! seed is a test case.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use quick_xml::Writer;
+use quick_xml::events::BytesText;
+use squall_workbench::Word;
+
+use squall_terminal::exit::Failure;
+use squall_terminal::out::plain;
+
+/// The result of one run, as a JUnit test case.
+#[derive(Clone, Debug)]
+pub(super) struct Case {
+    pub(super) seed: u64,
+    pub(super) word: Word,
+    /// One-sentence reason why the run did not pass.
+    pub(super) why: Option<String>,
+    /// Instructions for reproducing the run.
+    pub(super) again: String,
+    pub(super) seconds: Option<f64>,
+}
+
+/// The output file and the test cases collected for it.
+#[derive(Debug)]
+pub(super) struct Junit {
+    path: PathBuf,
+    cases: Vec<Case>,
+}
+
+impl Junit {
+    /// Creates the file up front, so that errors are reported before anything runs and an aborted
+    /// test leaves no stale results.
+    pub(super) fn create(path: &Path) -> Result<Self, Failure> {
+        match File::create(path) {
+            Ok(_) => Ok(Self { path: path.to_owned(), cases: Vec::new() }),
+            Err(error) => {
+                let text = format!("--junit: cannot create {}: {error}", path.display());
+                Err(Failure::cannot_create(text))
+            }
+        }
+    }
+
+    pub(super) fn add(&mut self, case: Case) {
+        self.cases.push(case);
+    }
+
+    /// Writes the file. `word` is the overall verdict of the test.
+    pub(super) fn write(&self, workload: &str, word: Word) -> Result<(), Failure> {
+        let failed = |error: io::Error| {
+            Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
+        };
+        let mut text = Vec::new();
+        self.document(workload, word, &mut text).map_err(failed)?;
+        fs::write(&self.path, text).map_err(failed)
+    }
+
+    fn document(&self, workload: &str, word: Word, out: impl Write) -> io::Result<()> {
+        let outcomes: Vec<_> = self.cases.iter().map(|case| Outcome::of(case.word, word)).collect();
+        let count = |outcome| outcomes.iter().filter(|it| **it == outcome).count().to_string();
+        let (tests, failures) = (self.cases.len().to_string(), count(Outcome::Failure));
+        let (errors, skipped) = (count(Outcome::Error), count(Outcome::Skipped));
+        let counts = [
+            ("name", workload),
+            ("tests", &tests),
+            ("failures", &failures),
+            ("errors", &errors),
+            ("skipped", &skipped),
+        ];
+        let mut out = BufWriter::new(out);
+        out.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
+        let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
+        xml.create_element("testsuites").with_attribute(("name", "squall")).write_inner_content(
+            |xml| {
+                let suite = xml.create_element("testsuite").with_attributes(counts);
+                suite.write_inner_content(|xml| {
+                    let mut cases = self.cases.iter().zip(&outcomes);
+                    cases.try_for_each(|(case, outcome)| case.write(workload, *outcome, xml))
+                })?;
+                Ok(())
+            },
+        )?;
+        out.write_all(b"\n")?;
+        out.flush()
+    }
+}
+
+/// The test outcomes that JUnit defines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    Passed,
+    Failure,
+    Error,
+    Skipped,
+}
+
+impl Outcome {
+    /// Only `held` counts as a pass. A few `not exercised` seeds do not fail a sweep that otherwise
+    /// held.
+    fn of(word: Word, of_all: Word) -> Self {
+        match word {
+            Word::Held => Self::Passed,
+            Word::Broken => Self::Failure,
+            Word::NotExercised if of_all == Word::Held => Self::Skipped,
+            Word::NotExercised | Word::Unknown | Word::NodeError => Self::Error,
+        }
+    }
+
+    fn element(self) -> Option<&'static str> {
+        match self {
+            Self::Passed => None,
+            Self::Failure => Some("failure"),
+            Self::Error => Some("error"),
+            Self::Skipped => Some("skipped"),
+        }
+    }
+}
+
+impl Case {
+    fn write<W: Write>(
+        &self,
+        workload: &str,
+        outcome: Outcome,
+        xml: &mut Writer<W>,
+    ) -> io::Result<()> {
+        let name = format!("seed 0x{:x}", self.seed);
+        let class = format!("squall.{workload}");
+        let seconds = self.seconds.map(|seconds| format!("{seconds:.3}"));
+        let mut element = xml
+            .create_element("testcase")
+            .with_attributes([("classname", class.as_str()), ("name", name.as_str())]);
+        if let Some(seconds) = &seconds {
+            element = element.with_attribute(("time", seconds.as_str()));
+        }
+        let Some(kind) = outcome.element() else { return element.write_empty().map(drop) };
+        let word = self.word.as_str();
+        let why = self.why.as_deref().unwrap_or(word).replace('\n', " ");
+        element.write_inner_content(|xml| {
+            xml.create_element(kind)
+                .with_attributes([("type", word), ("message", &plain(&why))])
+                .write_text_content(BytesText::new(&plain(&self.again)))?;
+            Ok(())
+        })?;
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! Implements `--log-net-send` and `--log-net-recv` by echoing messages to stderr as they are
+//! written to the trace. In real time, some messages appear with a short delay.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+
+use squall_history::trace::{Kind, Line};
+
+use squall_terminal::out::{plain, remark};
+
+/// Selects the output that a run prints to stderr while it is in progress.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LogOptions {
+    /// Print the nodes' stderr output.
+    pub(crate) stderr: bool,
+    /// Print messages when they are sent.
+    pub(crate) sent: bool,
+    /// Print messages when they are received.
+    pub(crate) received: bool,
+}
+
+/// A trace writer that also prints the messages to stderr.
+pub(super) struct MessageLogger {
+    trace: Box<dyn Write>,
+    loud: LogOptions,
+    /// The incomplete line written so far.
+    line: Vec<u8>,
+    /// Sender and body of each message in flight, keyed by its trace line number.
+    under_way: BTreeMap<u64, (String, String)>,
+}
+
+impl MessageLogger {
+    /// Wraps `trace`, or returns it unchanged if no messages are to be printed.
+    pub(super) fn of(trace: Box<dyn Write>, loud: LogOptions) -> Box<dyn Write> {
+        if !loud.sent && !loud.received {
+            return trace;
+        }
+        Box::new(Self { trace, loud, line: Vec::new(), under_way: BTreeMap::new() })
+    }
+
+    fn hear(&mut self, line: &Line<'_>) {
+        let seconds = format!("t={}.{:03}s", line.t / 1_000_000_000, line.t / 1_000_000 % 1_000);
+        let here = &line.a;
+        match (line.k, line.body, &line.to, line.of) {
+            (Kind::Send, Some(body), Some(to), _) => {
+                // For a binary body, print its text representation.
+                let body = line.text.as_deref().unwrap_or_else(|| body.get());
+                if self.loud.sent {
+                    remark(&plain(&format!("{seconds} {here} → {to} {body}")));
+                }
+                if self.loud.received && line.fate.is_none() {
+                    self.under_way.insert(line.e, (here.to_string(), body.to_owned()));
+                }
+            }
+            (Kind::Recv | Kind::Lost, _, _, Some(of)) => {
+                let sent = self.under_way.remove(&of);
+                if let (Kind::Recv, Some((from, body))) = (line.k, sent) {
+                    remark(&plain(&format!("{seconds} {here} ← {from} {body}")));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Write for MessageLogger {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self.trace.write(bytes)?;
+        for piece in bytes[..count].split_inclusive(|&b| b == b'\n') {
+            self.line.extend_from_slice(piece);
+            if piece.ends_with(b"\n") {
+                let whole = std::mem::take(&mut self.line);
+                // The header line is not an event, so it fails to parse and is skipped.
+                if let Ok(line) = serde_json::from_slice(&whole) {
+                    self.hear(&line);
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.trace.flush()
+    }
+}

@@ -1,0 +1,180 @@
+//! Locates and validates the program given with `--bin`, and explains why it cannot run.
+
+use std::env;
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+
+use squall_world::ProcessSpec;
+
+use super::typed::CommandLine;
+use crate::doctor;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::shell_word;
+
+/// Finds a program by path, or by name in PATH; `squall` means this executable. Symlinks are not
+/// resolved, because Python virtual environments depend on them.
+pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
+    let is_bare = !name.contains('/');
+    if is_bare {
+        if name == "squall" {
+            return Ok(env::current_exe()?);
+        }
+        let folders = env::var_os("PATH").unwrap_or_default();
+        let found = env::split_paths(&folders).map(|folder| folder.join(name));
+        if let Some(found) = found.into_iter().find(|path| is_executable(path)) {
+            return Ok(found);
+        }
+    }
+    let path = Path::new(name);
+    check_typescript(path)?;
+    let hint = if is_bare && !path.exists() { ", here or in PATH" } else { "" };
+    let spec = ProcessSpec {
+        program: path.to_owned(),
+        args: Vec::new(),
+        directory: None,
+        data: PathBuf::new(),
+        seed: 0,
+        env: Vec::new(),
+    };
+    spec.check().map_err(|why| {
+        let text = with_words(name)
+            .unwrap_or_else(|| format!("SQ09 --bin: {}{hint}; try: {}", why.what, why.help));
+        Failure::environment(text)
+    })?;
+    Ok(std::path::absolute(path)?)
+}
+
+/// Returns an error message with the correct syntax for a value such as `--bin "python3 node.py"`.
+fn with_words(name: &str) -> Option<String> {
+    let (program, words) = name.split_once(' ')?;
+    find_program(program).ok()?;
+    let words: Vec<_> = words.split_whitespace().map(str::to_owned).collect();
+    let right = match CommandLine::now().filter(|typed| typed.has_only("--bin", name)) {
+        Some(typed) => typed.with("--bin", program).with_arguments(words).line(),
+        None => {
+            let words: Vec<_> = words.iter().map(|word| shell_word(word)).collect();
+            format!("--bin {} -- {}", shell_word(program), words.join(" "))
+        }
+    };
+    Some(format!(
+        "SQ09 --bin {name:?}: expected only the program; put its arguments after all other flags; \
+         try: {right}"
+    ))
+}
+
+/// Script interpreters and the file extensions of their scripts.
+pub(super) const INTERPRETERS: &[(&str, &[&str])] = &[
+    ("python", &["py"]),
+    ("node", &["js", "cjs", "mjs", "ts", "mts"]),
+    ("deno", &["js", "mjs", "ts", "mts"]),
+    ("bun", &["js", "cjs", "mjs", "ts", "mts"]),
+    ("ruby", &["rb"]),
+    ("perl", &["pl"]),
+    ("php", &["php"]),
+    ("lua", &["lua"]),
+    ("java", &["jar", "java"]),
+    ("sh", &["sh"]),
+    ("bash", &["sh"]),
+];
+
+/// Makes the script path absolute in a command such as `--bin python3 -- node.py`. Each node starts
+/// in its own directory, where the relative path would not resolve.
+pub(super) fn find_script(
+    program: &Path,
+    args: &mut [String],
+    node_cwd: Option<&Path>,
+) -> Result<(), Failure> {
+    let name = program.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let Some((_, ends)) = INTERPRETERS.iter().find(|(known, _)| *known == name) else {
+        return Ok(());
+    };
+    let is_script = |arg: &&mut String| {
+        let path = Path::new(arg.as_str());
+        let is_of_language = ends.iter().any(|end| path.extension() == Some(OsStr::new(end)));
+        is_of_language && path.is_file()
+    };
+    let Some(script) = args.iter_mut().find(is_script) else { return Ok(()) };
+    let path = PathBuf::from(script.as_str());
+    if name == "node" {
+        check_typescript(&path)?;
+    }
+    if node_cwd.is_none_or(|folder| !folder.join(&path).exists()) {
+        *script = std::path::absolute(path)?.display().to_string();
+    }
+    Ok(())
+}
+
+/// The first Node releases that can run TypeScript: 22.18, and 23.6 in the next major version.
+const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
+
+/// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
+/// elsewhere, as a missing interpreter.
+pub fn node_without_typescript() -> Option<String> {
+    let version = doctor::version(&["node", "--version"])?;
+    let version = version.trim_start_matches('v');
+    let mut numbers = version.split('.').map_while(|number| number.parse().ok());
+    let number = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+    let [first, next] = TYPESCRIPT_SINCE;
+    let runs_it = number >= next || (number >= first && number.0 == first.0);
+    (!runs_it).then(|| version.to_owned())
+}
+
+/// Fails if `path` is a TypeScript script that the installed Node cannot run without compilation.
+fn check_typescript(path: &Path) -> Result<(), Failure> {
+    let is_typescript = path.extension().is_some_and(|end| end == "ts" || end == "mts");
+    if !is_typescript || !path.is_file() || has_other_interpreter(path) {
+        return Ok(());
+    }
+    let Some(version) = node_without_typescript() else { return Ok(()) };
+    let shown = path.display().to_string();
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let folder = folder.unwrap_or(Path::new("."));
+    let compiled = path.with_extension("js").display().to_string();
+    let build = match fs::read_to_string(folder.join("package.json")) {
+        Ok(package) if package.contains("\"build\"") => {
+            let build = "npm install && npm run build";
+            let is_here = folder == Path::new(".");
+            let folder = folder.display().to_string();
+            if is_here {
+                build.to_owned()
+            } else {
+                format!("cd {} && {build}", shell_word(&folder))
+            }
+        }
+        _ => format!(
+            "npx --package typescript tsc --target es2022 --module commonjs {} && chmod +x {}",
+            shell_word(&shown),
+            shell_word(&compiled)
+        ),
+    };
+    Err(Failure::environment(format!(
+        "SQ09 --bin: Node {version} cannot run TypeScript (22.18 or newer can); compile {shown}, \
+         then use --bin {compiled}; try: {build}"
+    )))
+}
+
+/// Returns whether a script's shebang names an interpreter other than Node, such as Deno or tsx.
+fn has_other_interpreter(path: &Path) -> bool {
+    first_line(path).is_some_and(|line| line.starts_with("#!") && !line.contains("node"))
+}
+
+/// Returns the first line of a file, if it is valid text.
+fn first_line(path: &Path) -> Option<String> {
+    let mut line = String::new();
+    BufReader::new(File::open(path).ok()?.take(1_024)).read_line(&mut line).ok()?;
+    Some(line)
+}
+
+#[cfg(unix)]
+pub(super) fn is_executable(path: &Path) -> bool {
+    use std::os::unix::fs::PermissionsExt;
+    fs::metadata(path).is_ok_and(|data| data.is_file() && data.permissions().mode() & 0o111 != 0)
+}
+
+#[cfg(not(unix))]
+pub(super) fn is_executable(path: &Path) -> bool {
+    path.is_file()
+}

@@ -1,0 +1,188 @@
+//! Executes a plan, showing a progress line on the terminal during real-time runs.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use squall_workbench::Habitat;
+use squall_world::{Births, ClockKind, Guard, Plan, Processes, RecordedWhat, Report, World};
+
+use super::now;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::Status;
+use squall_terminal::stop;
+
+/// Temporary data directories for a run's processes, removed when the run ends.
+#[derive(Debug)]
+pub(crate) struct DataDirs {
+    root: PathBuf,
+    logs: PathBuf,
+    shows_stderr: bool,
+}
+
+impl DataDirs {
+    /// Creates the temporary directory for a run that writes its logs to `logs`.
+    pub(crate) fn new(logs: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
+        Ok(Self { root: create_temp_dir()?, logs, shows_stderr })
+    }
+}
+
+impl Drop for DataDirs {
+    fn drop(&mut self) {
+        fs::remove_dir_all(&self.root).ok();
+    }
+}
+
+pub(super) fn create_temp_dir() -> Result<PathBuf, Failure> {
+    let name = format!("squall-{}-{}", std::process::id(), now().as_nanos());
+    let path = std::env::temp_dir().join(name);
+    make(&std::env::temp_dir())?;
+    // Fail if the directory exists, so that cleanup never removes someone else's files.
+    fs::create_dir(&path).map_err(|error| cannot_create(&path, &error))?;
+    Ok(path)
+}
+
+fn make(path: &Path) -> Result<(), Failure> {
+    fs::create_dir_all(path).map_err(|error| cannot_create(path, &error))
+}
+
+fn cannot_create(path: &Path, error: &io::Error) -> Failure {
+    Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
+}
+
+/// Runs a plan in virtual time, discarding its programs' log output.
+pub fn in_virtual_time(
+    plan: &Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+) -> Result<Report, Failure> {
+    let mut world = squall_workbench::build(plan)?;
+    if let Some(trace) = trace {
+        world.record(trace, &squall_workbench::header(plan));
+    }
+    let doorbell = world.doorbell();
+stop::watch(move || doorbell.stop());
+    Ok(world.run())
+}
+
+/// Builds the World for a plan whose nodes are processes.
+pub(crate) fn with_processes(
+    plan: &Arc<Plan>,
+    homes: &DataDirs,
+) -> Result<(World, Processes), Failure> {
+    let mut guard = guard()?;
+    guard.owns(&homes.root);
+    let habitat = Habitat {
+        guard: Some(guard),
+        births: Births::Alone,
+        data: homes.root.join("data"),
+        logs: homes.logs.clone(),
+        shows_stderr: homes.shows_stderr,
+        env: Vec::new(),
+    };
+    Ok(squall_workbench::build_processes(plan, habitat)?)
+}
+
+/// Runs a plan whose nodes are external programs.
+pub(super) fn with_programs(
+    plan: &Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    homes: &DataDirs,
+) -> Result<Report, Failure> {
+    let (mut world, processes) = with_processes(plan, homes)?;
+    if let Some(trace) = trace {
+        world.record(trace, &squall_workbench::header(plan));
+    }
+    let doorbell = world.doorbell();
+stop::watch(move || doorbell.stop());
+    let ticker = (plan.clock == ClockKind::Wall).then(|| Ticker::start(plan));
+    let report = world.run();
+    drop(ticker);
+    processes.end();
+    match not_started(&report) {
+        Some(failure) => Err(failure),
+        None => Ok(report),
+    }
+}
+
+/// Returns an error if a node failed to start before any request was sent, since nothing was
+/// tested.
+fn not_started(report: &Report) -> Option<Failure> {
+    let was_asked = report.history.iter().any(|r| matches!(r.what, RecordedWhat::Op(_)));
+    let mut findings = report.findings.iter().map(|(_, finding)| finding);
+    let found = findings.find(|finding| finding.code == "SQ09").filter(|_| !was_asked)?;
+    Some(Failure::environment(format!("{found}; try: {}", found.help)))
+}
+
+/// Spawns this executable as the guard that cleans up a run's processes.
+pub fn guard() -> io::Result<Guard> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg("__guard");
+    Guard::spawn(command)
+}
+
+/// A progress line that is shown on the terminal during a real-time run.
+struct Ticker {
+    bell: Option<Sender<()>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Ticker {
+    fn start(plan: &Plan) -> Self {
+        let (bell, over) = channel::<()>();
+        let phases = [plan.phases.main_ms, plan.phases.recovery_ms].map(|ms| ms.div_ceil(1_000));
+        let thread = thread::spawn(move || {
+            let mut status = Status::new();
+            let begun = now();
+            while over.recv_timeout(Duration::from_millis(250)) == Err(RecvTimeoutError::Timeout) {
+                let seconds = now().saturating_sub(begun).as_secs();
+                status.set(&progress(seconds, phases));
+            }
+        });
+        Self { bell: Some(bell), thread: Some(thread) }
+    }
+}
+
+/// Describes the phase that a run is in after `seconds`, and how long the phase lasts.
+fn progress(seconds: u64, [main, recovery]: [u64; 2]) -> String {
+    let total = main + recovery;
+    let phase = if seconds < main {
+        format!("clients send requests for {main} s, then the nodes recover for {recovery} s")
+    } else if seconds < total {
+        format!("the nodes recover for {recovery} s, then clients do their final reads")
+    } else {
+        "clients do their final reads".to_owned()
+    };
+    format!("{seconds} of {total} s: {phase}")
+}
+
+impl Drop for Ticker {
+    fn drop(&mut self) {
+        self.bell.take();
+        if let Some(thread) = self.thread.take() {
+            thread.join().ok();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::progress;
+
+    #[test]
+    fn every_phase_of_a_run_says_how_long_it_takes() {
+        let told = [3, 5, 15].map(|seconds| progress(seconds, [5, 10]));
+        assert_eq!(
+            told,
+            [
+                "3 of 15 s: clients send requests for 5 s, then the nodes recover for 10 s",
+                "5 of 15 s: the nodes recover for 10 s, then clients do their final reads",
+                "15 of 15 s: clients do their final reads",
+            ]
+        );
+    }
+}

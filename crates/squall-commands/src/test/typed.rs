@@ -1,0 +1,169 @@
+//! Rewrites the user's command line with different flags, so that reports can suggest commands to
+//! copy.
+
+use squall_terminal::out::{COLUMNS, shell_word};
+
+/// Groups of flags in which setting one removes the others.
+const GROUPS: &[&[&str]] = &[
+    &["--seed", "--seeds", "--test-count"],
+    // Some workloads need a client count that depends on the node count.
+    &["--node-count", "--node", "-n", "--nodes", "--nodes-file", "--concurrency"],
+    &["--nemesis", "--faults", "--outage"],
+];
+
+/// A `squall test` command line, split into arguments.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CommandLine {
+    words: Vec<String>,
+    /// The `--` separator and the node arguments that follow it.
+    rest: Vec<String>,
+}
+
+impl CommandLine {
+    /// Returns the current command line, or `None` if it is not `squall test`, as in a demo.
+    pub(super) fn now() -> Option<Self> {
+        let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+        let typed = Self::of(words);
+        (typed.words.get(1)? == "test").then_some(typed)
+    }
+
+    fn of(words: impl Iterator<Item = String>) -> Self {
+        let mut words: Vec<String> = ["squall".to_owned()].into_iter().chain(words).collect();
+        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        let rest = words.split_off(end);
+        Self { words, rest }
+    }
+
+    /// Sets a flag, replacing any earlier value and any conflicting flags.
+    pub(super) fn with(self, flag: &str, value: &str) -> Self {
+        let group = GROUPS.iter().find(|group| group.contains(&flag));
+        let is_replaced = |word: &str| {
+            let name = word.split('=').next().unwrap_or(word);
+            name == flag || group.is_some_and(|group| group.contains(&name))
+        };
+        let (mut words, mut place) = (Vec::new(), None);
+        let mut typed = self.words.into_iter();
+        while let Some(word) = typed.next() {
+            if !is_replaced(&word) {
+                words.push(word);
+                continue;
+            }
+            place.get_or_insert(words.len());
+            if !word.contains('=') {
+                typed.next();
+            }
+        }
+        let place = place.unwrap_or(words.len());
+        words.splice(place..place, [flag.to_owned(), value.to_owned()]);
+        Self { words, rest: self.rest }
+    }
+
+    /// Inserts node arguments before the existing ones.
+    pub(super) fn with_arguments(mut self, words: Vec<String>) -> Self {
+        if self.rest.is_empty() {
+            self.rest.push("--".to_owned());
+        }
+        self.rest.splice(1..1, words);
+        self
+    }
+
+    /// Returns whether `flag` appears exactly once, with this value.
+    pub(super) fn has_only(&self, flag: &str, value: &str) -> bool {
+        let words = self.words.iter().zip(self.words.iter().skip(1).map(Some).chain([None]));
+        let mut values = words.filter_map(|(word, next)| match word.split_once('=') {
+            Some((name, value)) if name == flag => Some(value),
+            _ if word == flag => Some(next.map_or("", String::as_str)),
+            _ => None,
+        });
+        values.next() == Some(value) && values.next().is_none()
+    }
+
+    /// Returns whether `flag` appears in the command.
+    pub(super) fn has(&self, flag: &str) -> bool {
+        self.words.iter().any(|word| word.split('=').next() == Some(flag))
+    }
+
+    fn shell_words(&self) -> impl Iterator<Item = String> {
+        self.words.iter().chain(&self.rest).map(|word| shell_word(word).into_owned())
+    }
+
+    /// Formats the command on one line.
+    pub(super) fn line(&self) -> String {
+        self.shell_words().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Wraps the command to fit after `margin`, with backslash continuations so that it can be
+    /// pasted into a shell.
+    pub(super) fn lines(&self, margin: usize) -> Vec<String> {
+        const CONTINUED: &str = " \\";
+        let width = COLUMNS - margin - CONTINUED.len();
+        let mut lines: Vec<String> = Vec::new();
+        let mut words = self.shell_words().peekable();
+        while let Some(mut word) = words.next() {
+            // Keep a flag and its value on the same line.
+            if word.starts_with('-')
+                && let Some(value) = words.next_if(|next| !next.starts_with('-'))
+            {
+                word = format!("{word} {value}");
+            }
+            match lines.last_mut() {
+                Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
+                    line.push(' ');
+                    line.push_str(&word);
+                }
+                Some(line) => {
+                    line.push_str(CONTINUED);
+                    lines.push(format!("  {word}"));
+                }
+                None => lines.push(word),
+            }
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CommandLine;
+
+    fn typed(line: &str) -> CommandLine {
+        CommandLine::of(line.split(' ').map(str::to_owned))
+    }
+
+    #[test]
+    fn a_command_is_told_with_other_flags() {
+        let cases = [
+            ("test echo", "--seeds 0..9", "squall test echo --seeds 0..9"),
+            (
+                "test --seed 7 echo --rate 3",
+                "--seeds 0..9",
+                "squall test --seeds 0..9 echo --rate 3",
+            ),
+            (
+                "test echo --seeds=1..4 -- --seed 3",
+                "--seed 2",
+                "squall test echo --seed 2 -- --seed 3",
+            ),
+            (
+                "test echo --test-count 5 --seed=2 -- x",
+                "--seed 1",
+                "squall test echo --seed 1 -- x",
+            ),
+            ("test -n a --node b echo", "--node-count 3", "squall test --node-count 3 echo"),
+            ("test echo --recovery=1", "--recovery 5", "squall test echo --recovery 5"),
+        ];
+        for (line, flag, told) in cases {
+            let (flag, value) = flag.split_once(' ').unwrap();
+            assert_eq!(typed(line).with(flag, value).line(), told);
+        }
+    }
+
+    #[test]
+    fn a_long_command_is_told_in_lines_that_a_shell_joins() {
+        let lines = typed(&format!("test --bin {} --rate 10", "x".repeat(40))).lines(13);
+        assert_eq!(
+            lines,
+            [format!("squall test --bin {} \\", "x".repeat(40)), "  --rate 10".to_owned()]
+        );
+    }
+}

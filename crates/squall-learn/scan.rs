@@ -1,0 +1,28 @@
+//! Finds the files of the lessons, for the build script and at run time.
+
+use std::io;
+use std::path::Path;
+
+/// Each language, and the name of its program file.
+pub(crate) const LANGUAGES: &[(&str, &str)] =
+    &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "main.rs")];
+
+/// Returns the sorted paths, relative to `home`, of the files that learners see.
+pub(crate) fn paths(home: &Path) -> io::Result<Vec<String>> {
+    let mut paths = Vec::new();
+    for entry in home.read_dir()? {
+        let directory = entry?.path();
+        let Ok(files) = directory.read_dir() else { continue };
+        let mut own = vec!["lesson.md".to_owned(), "lesson.toml".to_owned()];
+        let names = files.flatten().map(|file| file.file_name().to_string_lossy().into_owned());
+        own.extend(names.filter(|name| name.ends_with(".svg")));
+        for (language, file) in LANGUAGES {
+            own.extend(["starter", "solution"].map(|kind| format!("{kind}/{language}/{file}")));
+        }
+        let lesson = directory.file_name().unwrap_or_default().to_string_lossy();
+        own.retain(|path| directory.join(path).is_file());
+        paths.extend(own.iter().map(|path| format!("{lesson}/{path}")));
+    }
+    paths.sort();
+    Ok(paths)
+}

@@ -1,0 +1,99 @@
+//! Arguments of `squall learn`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+pub const EXAMPLES: &str = "\
+Examples:
+  squall learn                          list the lessons and show the next one
+  squall learn 1                        read lesson 1
+  squall learn start 1 --lang python    write its starter code to 01-echo/
+  squall learn check                    check the program in this directory
+  squall learn watch                    check it each time you save";
+
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct LearnArgs {
+    /// Number or name of the lesson to read. If omitted, all lessons are listed.
+    #[arg(value_name = "LESSON")]
+    pub(crate) lesson: Option<String>,
+    /// Switch to a learning path: glomers, systems or weekend. Use all to return to the full
+    /// course.
+    #[arg(long, value_name = "NAME", conflicts_with = "lesson")]
+    pub(crate) path: Option<String>,
+    /// Reveal the lesson's hidden answer or hint with this number.
+    #[arg(long, value_name = "N", requires = "lesson")]
+    pub(crate) open: Option<usize>,
+    /// Show the lessons in a browser, with diagrams.
+    #[arg(long)]
+    pub(crate) web: bool,
+    /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
+    #[arg(long, value_name = "PORT", requires = "web")]
+    pub(crate) page: Option<u16>,
+    #[command(subcommand)]
+    pub(crate) verb: Option<LearnVerb>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum LearnVerb {
+    /// Write a lesson's starter code to a directory.
+    Start(StartArgs),
+    /// Check the program in the current directory.
+    Check(LessonArgs),
+    /// Check the program each time you save it.
+    Watch(LessonArgs),
+    /// Save the faults that you used to break a node, and test your program against them too.
+    Storm(StormArgs),
+    /// Show a sample solution for a lesson.
+    Solution(SolutionArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct StartArgs {
+    /// Lesson number or name.
+    pub(crate) lesson: String,
+    /// Programming language: python, typescript, go or rust, if the lesson supports it [default:
+    /// the previous lesson's language, or python].
+    #[arg(long = "lang", value_name = "LANGUAGE")]
+    pub(crate) language: Option<String>,
+    /// Output directory [default: the lesson's name].
+    #[arg(long, value_name = "DIR")]
+    pub(crate) dir: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct LessonArgs {
+    /// Lesson number or name [default: the lesson in the current directory].
+    pub(crate) lesson: Option<String>,
+    /// Program to check [default: node.py, node.ts, main.go or src/main.rs in the directory].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bin: Option<PathBuf>,
+    /// Run only the test for this star: 1, 2 or 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=3))]
+    pub(crate) star: Option<u8>,
+    /// Print machine-readable JSON lines.
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct StormArgs {
+    /// Lesson number or name [default: the lesson in the current directory].
+    pub(crate) lesson: Option<String>,
+    /// The failing run: its directory, latest, or -2 for the second most recent run.
+    #[arg(long, value_name = "RUN", default_value = "latest", allow_negative_numbers = true)]
+    pub(crate) run: String,
+}
+
+#[derive(Debug, Args)]
+pub struct SolutionArgs {
+    /// Lesson number or name [default: the lesson in the current directory].
+    pub(crate) lesson: Option<String>,
+    /// Programming language [default: your program's language, or python].
+    #[arg(long = "lang", value_name = "LANGUAGE")]
+    pub(crate) language: Option<String>,
+    /// Show the solution even if you have not completed the lesson.
+    #[arg(long)]
+    pub(crate) anyway: bool,
+}

@@ -1,0 +1,9 @@
+//! The arguments and help texts of `squall learn` and `squall new`.
+
+#![expect(missing_docs, reason = "clap would show the text in the help")]
+
+pub mod learn;
+pub mod new;
+
+pub(crate) use self::learn::{LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs};
+pub(crate) use self::new::NewArgs;

@@ -1,0 +1,25 @@
+//! Arguments of `squall new`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  squall new python echo
+  squall new go kafka --dir my-log
+  squall new python worker                a task worker for squall run queue
+  squall new typescript chat-client       a client for squall run chat";
+
+#[derive(Debug, Args)]
+pub struct NewArgs {
+    /// Programming language: python, javascript, typescript, go or rust.
+    pub(crate) language: String,
+    /// Workload that the node implements, such as echo or broadcast. In python and typescript, you
+    /// can also generate a worker for squall run queue, or a chat-client for squall run chat.
+    #[arg(default_value = "echo")]
+    pub(crate) workload: String,
+    /// Output directory [default: the workload's name].
+    #[arg(long, value_name = "DIR")]
+    pub(crate) dir: Option<PathBuf>,
+}

@@ -1,0 +1,195 @@
+//! The lessons' texts, metadata and programs, all compiled into the binary.
+//!
+//! Each lesson is a directory in `lessons/`, which the build script finds.
+
+mod files;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::OnceLock;
+
+use serde::Deserialize;
+
+use squall_terminal::names::unknown;
+use squall_terminal::exit::Failure;
+
+/// The contents of a lesson's directory.
+#[derive(Debug)]
+pub(crate) struct Lesson {
+    /// The directory name, which consists of a number and a topic.
+    pub(crate) name: &'static str,
+    /// The contents of `lesson.md`.
+    pub(crate) text: &'static str,
+    /// The contents of `lesson.toml`.
+    facts: &'static str,
+    /// The starter and solution in each language. Empty if the lesson has no program.
+    pub(crate) programs: &'static [Program],
+    /// The images in the text, by file name.
+    pictures: &'static [(&'static str, &'static str)],
+}
+
+/// A lesson's starter program and sample solution in one language.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Program {
+    pub(crate) language: &'static str,
+    pub(crate) starter: &'static str,
+    pub(crate) solution: &'static str,
+}
+
+/// A group of related lessons, as a range of lesson numbers.
+#[derive(Debug)]
+pub(crate) struct Part {
+    pub(crate) title: &'static str,
+    pub(crate) numbers: RangeInclusive<u32>,
+}
+
+/// The parts of the course, in order.
+pub(crate) const PARTS: &[Part] = &[
+    Part { title: "Messages", numbers: 0..=5 },
+    Part { title: "Gossip and convergence", numbers: 6..=10 },
+    Part { title: "Work queues", numbers: 11..=13 },
+    Part { title: "Key-value stores", numbers: 14..=17 },
+    Part { title: "Chat", numbers: 19..=20 },
+    Part { title: "Consensus", numbers: 22..=26 },
+];
+
+impl Part {
+    /// Returns the existing lessons in this part.
+    pub(crate) fn lessons(&self) -> impl Iterator<Item = &'static Lesson> {
+        lessons().filter(|lesson| self.numbers.contains(&lesson.number()))
+    }
+}
+
+
+
+
+/// A lesson's metadata, from `lesson.toml`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct LessonMetadata {
+    pub(crate) title: String,
+    /// The estimated duration.
+    pub(crate) minutes: u32,
+    /// The names of the prerequisite lessons.
+    #[serde(default)]
+    pub(crate) builds_on: Vec<String>,
+    pub(crate) workload: String,
+    /// Whether the lesson's programs use no library, which suppresses the note about running in
+    /// real time.
+    #[serde(default)]
+    pub(crate) without_library: bool,
+    /// The tests that a program must pass. Passing two completes the lesson.
+    #[serde(default)]
+    pub(crate) star: Vec<Star>,
+    /// The questions of a lesson that has no program.
+    #[serde(default)]
+    pub(crate) question: Vec<Question>,
+    /// Hints, keyed by anomaly name, `--assert` metric or finding code. A `NAME after FAULT` key
+    /// takes precedence if that fault occurred.
+    #[serde(default)]
+    pub(crate) hints: BTreeMap<String, String>,
+}
+
+/// A `squall test` run that earns a star.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Star {
+    pub(crate) title: String,
+    pub(crate) flags: String,
+    /// Flags of further runs that must hold as well.
+    #[serde(default)]
+    pub(crate) also: Vec<String>,
+    /// The expected result of the starter program: `held`, or the key of a hint.
+    #[allow(dead_code, reason = "verified by `cargo xtask lessons`")]
+    pub(crate) starter: String,
+    /// Overrides the lesson's workload.
+    pub(crate) workload: Option<String>,
+}
+
+/// A question with one correct answer, which a command demonstrates.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Question {
+    pub(crate) ask: String,
+    pub(crate) answer: String,
+    pub(crate) command: String,
+    #[allow(dead_code, reason = "verified by `cargo xtask lessons`")]
+    pub(crate) prints: Vec<String>,
+    /// The feedback for a wrong answer.
+    pub(crate) wrong: String,
+}
+
+/// Returns all lessons, in order.
+pub(crate) fn lessons() -> impl Iterator<Item = &'static Lesson> + Clone {
+    static LESSONS: OnceLock<Vec<Lesson>> = OnceLock::new();
+    LESSONS.get_or_init(files::lessons).iter()
+}
+
+impl Lesson {
+    /// Finds a lesson by number or name: `7`, `07`, `07-partitions` or `partitions`.
+    pub(crate) fn find(word: &str) -> Result<&'static Self, Failure> {
+        let word = word.trim().trim_end_matches('/').to_lowercase();
+        let number = word.trim_start_matches('l').parse::<u32>().ok();
+        let is_meant = |lesson: &&Self| {
+            number == Some(lesson.number()) || word == lesson.name || word == lesson.topic()
+        };
+        lessons().find(is_meant).ok_or_else(|| {
+            let known = lessons().map(|lesson| lesson.name).collect::<Vec<_>>();
+            Failure::usage(unknown("lesson", &word, &known))
+        })
+    }
+
+    pub(crate) fn number(&self) -> u32 {
+        let digits = self.name.split('-').next().unwrap_or_default();
+        digits.parse().expect("a lesson's name starts with its number")
+    }
+
+    /// Returns the lesson's name without its number.
+    fn topic(&self) -> &'static str {
+        self.name.split_once('-').map_or(self.name, |(_, topic)| topic)
+    }
+
+    pub(crate) fn facts(&self) -> LessonMetadata {
+        toml::from_str(self.facts).expect("every lesson.toml is tested")
+    }
+
+    /// Returns the lesson's image with the given file name.
+    pub(crate) fn picture(&self, file: &str) -> Option<&'static str> {
+        self.pictures.iter().find(|(name, _)| *name == file).map(|(_, picture)| *picture)
+    }
+
+    /// Returns the lesson's starter and solution in `language`.
+    pub(crate) fn program(&self, language: &str) -> Option<&Program> {
+        self.programs.iter().find(|program| program.language == language)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_lesson_has_readable_facts_and_follows_what_it_builds_on() {
+        let mut before: Vec<&str> = Vec::new();
+        for lesson in lessons() {
+            let facts: LessonMetadata = toml::from_str(lesson.facts)
+                .unwrap_or_else(|error| panic!("{}: {error}", lesson.name));
+            let number = lesson.number();
+            assert!(lesson.text.starts_with(&format!("# {number}. {}\n", facts.title)));
+            assert_eq!(lesson.programs.is_empty(), facts.star.is_empty(), "{}", lesson.name);
+            assert_eq!(facts.star.is_empty(), !facts.question.is_empty(), "{}", lesson.name);
+            let unknown = |name: &&String| !before.contains(&name.as_str());
+            assert_eq!(facts.builds_on.iter().find(unknown), None, "{}", lesson.name);
+            before.push(lesson.name);
+        }
+        assert!(lessons().map(Lesson::number).is_sorted());
+    }
+
+    #[test]
+    fn a_lesson_is_found_by_number_and_name() {
+        for word in ["7", "07", "L07", "partitions", "07-partitions", "07-partitions/"] {
+            assert_eq!(Lesson::find(word).unwrap().name, "07-partitions");
+        }
+        assert!(Lesson::find("77").unwrap_err().text().contains("lesson"));
+    }
+}

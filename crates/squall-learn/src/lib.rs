@@ -1,0 +1,79 @@
+//! `squall learn`: the course. Displays lessons, creates starter programs and checks solutions.
+//!
+//! ```text
+//! lessons/NN-name ─→ course ─┬→ text, diagram → terminal      squall learn 7
+//!                            ├→ web           → browser       squall learn --web
+//!                            ├→ start         → a directory   squall learn start 7
+//! the learner's program ─────┴→ check, watch  → stars, hint   squall learn check
+//! ```
+
+pub mod cli;
+pub mod new;
+
+mod check;
+mod course;
+mod diagram;
+mod map;
+mod layout;
+mod place;
+mod progress;
+mod questions;
+mod solution;
+mod start;
+mod storm;
+mod text;
+mod watch;
+mod web;
+
+use std::env;
+use std::path::PathBuf;
+
+use self::course::Lesson;
+use self::text::{Part, in_terminal};
+use crate::cli::{LearnArgs, LearnVerb};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{Paint, say};
+use squall_page::Port;
+
+/// Dispatches the subcommand.
+pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
+    args.path.as_deref().map_or(Ok(()), map::choose)?;
+    match &args.verb {
+        Some(LearnVerb::Start(args)) => start::run(args),
+        Some(LearnVerb::Check(args)) => check::run(args),
+        Some(LearnVerb::Watch(args)) => watch::run(args),
+        Some(LearnVerb::Storm(args)) => storm::run(args),
+        Some(LearnVerb::Solution(args)) => solution::run(args),
+        None if args.web => {
+            let lesson = args.lesson.as_deref().map(Lesson::find).transpose()?;
+            let port = args.page.map_or(Port::Usual, Port::Exactly);
+            web::run(port, place::home_of(&here()?), lesson)
+        }
+        None => match &args.lesson {
+            Some(word) => read(word, args.open),
+            None => map::run(),
+        },
+    }
+}
+
+/// Prints a lesson, or its collapsed section number `open`.
+fn read(word: &str, open: Option<usize>) -> Result<u8, Failure> {
+    let lesson = Lesson::find(word)?;
+    let number = lesson.number().to_string();
+    let part = open.map_or(Part::Open, Part::Folded);
+    let text = in_terminal(lesson.text, &number, part, Paint::stdout());
+    if text.is_empty() {
+        let folds = lesson.text.matches("<details>").count();
+        return Err(Failure::usage(format!("--open: lesson {number} has sections 1 to {folds}")));
+    }
+    say(&text)?;
+    if part == Part::Open && !lesson.programs.is_empty() {
+        say(&format!("\nTo start: squall learn start {number} --lang python"))?;
+    }
+    Ok(0)
+}
+
+/// Returns the current directory.
+fn here() -> Result<PathBuf, Failure> {
+    Ok(env::current_dir()?)
+}

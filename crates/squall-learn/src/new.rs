@@ -1,0 +1,396 @@
+//! The `squall new` command, which generates a starter node in a new directory.
+//!
+//! A starter is deliberately incomplete. It works as a single node, and the report of a three-node
+//! test shows what remains to be done. Only the echo starter is complete.
+//!
+//! All templates are compiled into the binary. A workload's descriptor supplies its starters, and
+//! [`LANGUAGES`] describes how each language is built and run.
+
+mod own;
+mod programs;
+
+use std::fs::{self, OpenOptions};
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+pub(crate) use self::own::{
+    build, create, language_in, language_name, library, main_file, main_in,
+};
+use squall_terminal::names::unknown;
+use crate::cli::{NewArgs};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{paragraph, say, shell_word};
+
+
+
+/// A workload's starter.
+struct Starter {
+    workload: &'static str,
+    does: &'static str,
+    to_do: Option<&'static str>,
+    programs: &'static [(&'static str, &'static str)],
+}
+
+fn starters() -> impl Iterator<Item = Starter> {
+    squall_workbench::workloads::DESCRIPTORS.iter().filter_map(|descriptor| {
+        let squall_workbench::workloads::Starter { does, to_do, programs } = descriptor.starter?;
+        Some(Starter { workload: descriptor.workload.name, does, to_do, programs })
+    })
+}
+
+/// How nodes are written, built and run in a language.
+struct Language {
+    name: &'static str,
+    short: &'static str,
+    /// Path of the starter's main source file.
+    main: &'static str,
+    is_program: bool,
+    adapt: fn(&str) -> String,
+    /// The extension of the starter that is adapted.
+    extension: &'static str,
+    /// Returns the supporting files, such as the library.
+    files: fn() -> Vec<(&'static str, String)>,
+    /// Example code that sends a request to the other nodes.
+    call: &'static str,
+    /// Where to find the library's documentation.
+    manual: &'static str,
+    /// The build command, or an empty string if none is needed.
+    build: &'static str,
+    program: &'static str,
+    /// A hint about another way to run the program, if any.
+    or: &'static str,
+}
+
+
+const PYTHON: &str = include_str!("../../../nodes/python/squall.py");
+const JAVASCRIPT: &str = include_str!("../../../nodes/javascript/squall.js");
+const JAVASCRIPT_TYPES: &str = include_str!("../../../nodes/javascript/squall.d.ts");
+const GO: &str = include_str!("../../../nodes/go/squall.go");
+
+const LANGUAGES: &[Language] = &[
+    Language {
+        name: "python",
+        short: "py",
+        main: "node.py",
+        is_program: true,
+        adapt: str::to_owned,
+        extension: "py",
+        files: || vec![("squall.py", PYTHON.to_owned())],
+        call: "```python\n\
+               from squall import FOREVER\n\n\
+               for peer in node.peers:\n    \
+               node.rpc(peer, {\"type\": \"gossip\", \"value\": 7}, tries=FOREVER)\n\
+               ```",
+        manual: "`squall.py`",
+        build: "",
+        program: "./node.py",
+        or: "",
+    },
+    Language {
+        name: "javascript",
+        short: "js",
+        main: "node.js",
+        is_program: true,
+        adapt: str::to_owned,
+        extension: "js",
+        files: || vec![("squall.js", JAVASCRIPT.to_owned())],
+        call: ASK_IN_JAVASCRIPT,
+        manual: "`squall.js`",
+        build: "",
+        program: "./node.js",
+        or: "",
+    },
+    Language {
+        name: "typescript",
+        short: "ts",
+        main: "node.ts",
+        is_program: true,
+        adapt: typed,
+        extension: "js",
+        files: || {
+            vec![
+                ("squall.js", module(JAVASCRIPT)),
+                ("squall.d.ts", JAVASCRIPT_TYPES.to_owned()),
+                ("package.json", PACKAGE.to_owned()),
+                ("tsconfig.json", TSCONFIG.to_owned()),
+            ]
+        },
+        call: ASK_IN_JAVASCRIPT,
+        manual: "`squall.js`",
+        build: "npm install && npm run build",
+        program: "./node.js",
+        or: "Node 22.18 and newer can run node.ts without compiling it: --bin ./node.ts",
+    },
+    Language {
+        name: "go",
+        short: "golang",
+        main: "main.go",
+        is_program: false,
+        adapt: str::to_owned,
+        extension: "go",
+        files: || vec![("squall/squall.go", GO.to_owned()), ("go.mod", GO_MOD.to_owned())],
+        call: "```go\n\
+               for _, peer := range node.Peers {\n\t\
+               node.RPC(peer, squall.Body{\"type\": \"gossip\", \"value\": 7}, 1, \
+               func(answer *squall.Message, err error) {})\n\
+               }\n\
+               ```",
+        manual: "`squall/squall.go`",
+        build: "go build -o node .",
+        program: "./node",
+        or: "",
+    },
+    Language {
+        name: "rust",
+        short: "rs",
+        main: "src/main.rs",
+        is_program: false,
+        adapt: str::to_owned,
+        extension: "rs",
+        files: || vec![("Cargo.toml", manifest())],
+        call: "",
+        manual: "`squall-node` (`cargo doc --open`)",
+        build: "cargo build --release",
+        program: "target/release/node",
+        or: "",
+    },
+];
+
+const ASK_IN_JAVASCRIPT: &str = "```js\n\
+    for (const peer of node.peers) {\n  \
+    node.rpc(peer, { type: \"gossip\", value: 7 }, { tries: Infinity });\n\
+    }\n\
+    ```";
+
+const PACKAGE: &str = r#"{
+  "private": true,
+  "type": "module",
+  "scripts": { "build": "tsc && chmod +x node.js" },
+  "devDependencies": { "@types/node": "^22", "typescript": "^5.8" }
+}
+"#;
+
+const TSCONFIG: &str = r#"{
+  "compilerOptions": {
+    "target": "es2022",
+    "module": "nodenext",
+    "strict": true,
+    "noImplicitAny": false,
+    "types": ["node"],
+    "erasableSyntaxOnly": true,
+    "rewriteRelativeImportExtensions": true
+  },
+  "files": ["node.ts"]
+}
+"#;
+
+const GO_MOD: &str = "module node\n\ngo 1.18\n";
+
+const MANIFEST: &str = r#"[package]
+name = "node"
+version = "0.1.0"
+edition = "2024"
+
+# Keep this package out of any enclosing workspace.
+[workspace]
+
+# squall's crates are not on a registry yet, so they come from squall's own source tree.
+[dependencies]
+serde_json = "1"
+"#;
+
+/// Converts a JavaScript starter to TypeScript. Only the import differs.
+fn typed(program: &str) -> String {
+    program
+        .replace("const {", "import {")
+        .replace("} = require(\"./squall\")", "} from \"./squall.js\"")
+}
+
+/// Converts the JavaScript library to an ECMAScript module, because Node treats TypeScript files
+/// with imports as modules.
+fn module(library: &str) -> String {
+    library
+        .replace("const { Node } = require(\"./squall\")", "import { Node } from \"./squall.js\"")
+        .replace("module.exports = {", "export {")
+}
+
+/// Returns a Cargo manifest that takes squall's crates from the source tree of this binary or, if
+/// that no longer exists, from the Git repository.
+fn manifest() -> String {
+    let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let source = |name: &str| match here.join(name).canonicalize() {
+        Ok(folder) => format!("{name} = {{ path = {folder:?} }}\n"),
+        Err(_) => format!("{name} = {{ git = {:?} }}\n", env!("CARGO_PKG_REPOSITORY")),
+    };
+    MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
+}
+
+/// Writes a starter and prints the next steps.
+pub fn run(args: &NewArgs) -> Result<u8, Failure> {
+    if let Some(done) = programs::run(args) {
+        return done;
+    }
+    let language = LANGUAGES
+        .iter()
+        .find(|it| [it.name, it.short].contains(&&*args.language))
+        .ok_or_else(|| not_known("language", &args.language, LANGUAGES.iter().map(|it| it.name)))?;
+    let starter = starters().find(|it| it.workload == args.workload).ok_or_else(|| {
+        not_known("workload", &args.workload, starters().map(|it| it.workload).chain(programs::names()))
+    })?;
+    let starter = &starter;
+    let folder = args.dir.clone().unwrap_or_else(|| default_folder(starter.workload));
+    let mut files = vec![(language.main, program(language, starter)?)];
+    files.extend((language.files)());
+    files.push(("README.md", readme(language, starter)));
+    let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
+    check_free(&folder, &names)?;
+    for (name, text) in &files {
+        write(&folder.join(name), text, language.is_program && *name == language.main)?;
+    }
+    say(&next(language, starter, &folder, &names))?;
+    Ok(0)
+}
+
+/// Returns a summary of the generated files, and the commands to run next.
+fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -> String {
+    let folder = folder.to_string_lossy();
+    let folder = shell_word(&folder);
+    let mut text = String::new();
+    let names = names
+        .split_last()
+        .map_or_else(String::new, |(last, names)| format!("{} and {last}", names.join(", ")));
+    let is_here = folder == ".";
+    let place = if is_here { "the current directory" } else { &folder };
+    paragraph(0, &format!("Created {names} in {place}."), &mut text);
+    text.push('\n');
+    let expected = match starter.to_do {
+        None => "This node is complete. Test it:",
+        Some(_) => {
+            "This node is incomplete: it works alone, but not yet in a cluster. Test three nodes, \
+             and the report will show what goes wrong:"
+        }
+    };
+    paragraph(0, expected, &mut text);
+    text.push('\n');
+    if !is_here {
+        text.push_str(&format!("  cd {folder}\n"));
+    }
+    for line in commands(language, starter, 3).lines() {
+        text.push_str(&format!("  {line}\n"));
+    }
+    if !language.or.is_empty() {
+        text.push_str(&format!("\n{}\n", language.or));
+    }
+    text
+}
+
+/// Fails if any of the files already exists, so that nothing is overwritten.
+fn check_free(folder: &Path, names: &[&str]) -> Result<(), Failure> {
+    let mut paths = names.iter().map(|name| folder.join(name));
+    match paths.find(|path| path.symlink_metadata().is_ok()) {
+        None => Ok(()),
+        Some(path) => Err(Failure::cannot_create(format!(
+            "{} already exists, so nothing was written; choose a different directory with --dir \
+             DIR",
+            path.display()
+        ))),
+    }
+}
+
+fn not_known(what: &str, name: &str, known: impl Iterator<Item = &'static str>) -> Failure {
+    Failure::usage(unknown(what, name, &known.collect::<Vec<_>>()))
+}
+
+/// Returns the starter's source, with its description inserted as the opening comment.
+fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
+    let found = starter.programs.iter().find(|(extension, _)| *extension == language.extension);
+    let missing = || Failure::usage(format!("{} has no starter in {}", starter.workload, language.name));
+    let text = (language.adapt)(found.ok_or_else(missing)?.1);
+    let line = text.lines().find(|line| line.contains("ABOUT")).unwrap_or_default();
+    // In Python, the opening comment is a docstring, whose lines need no prefix.
+    let start = line.split("ABOUT").next().unwrap_or_default();
+    let (start, end) = if start == "\"\"\"" { ("", "\n") } else { (start, "") };
+    let Starter { does, to_do, .. } = starter;
+    let blank = start.trim_end();
+    let about = match to_do {
+        None => (*does).to_owned(),
+        Some(to_do) => format!("{does}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}"),
+    };
+    Ok(text.replacen("ABOUT", &about, 1))
+}
+
+/// The notice in every incomplete starter.
+const INCOMPLETE_NOTICE: &str = "This starter works only as a single node, without faults.";
+
+fn readme(language: &Language, starter: &Starter) -> String {
+    let Starter { workload, does, to_do, .. } = starter;
+    let Language { main, call, manual, or, .. } = language;
+    let (alone, three) = (commands(language, starter, 1), commands(language, starter, 3));
+    let mut text = format!(
+        "# {workload}\n\n{does}\n`{main}` is the node; {manual} is the library that it uses.\n"
+    );
+    match to_do {
+        None => text.push_str(&format!("\n```sh\n{three}\n```\n")),
+        Some(to_do) => text.push_str(&format!(
+            "\nIt works as a single node:\n\n```sh\n{alone}\n```\n\nWith three nodes, the report \
+             shows what goes wrong:\n\n```sh\n{three}\n```\n\nTo do: {to_do}\n"
+        )),
+    }
+    if to_do.is_some() && !call.is_empty() {
+        text.push_str(&format!(
+            "\nA handler can send a request to all other nodes as shown below. Each of them needs \
+             a handler that replies to that message type.\n\n{call}\n"
+        ));
+    }
+    if !or.is_empty() {
+        text.push_str(&format!("\n{or}\n"));
+    }
+    text.push_str(
+        "\nOnce that test passes, inject network and node faults by adding `--nemesis \
+         partition,kill`.\n",
+    );
+    if language.name == "python" {
+        text.push_str(
+            "A killed node loses everything in memory, but `node.durable_set(\"values\")` returns \
+             a set that survives restarts. The `\"init\"` handler runs at every start, so it can \
+             resend anything that the other nodes may have missed.\n",
+        );
+    }
+    text
+}
+
+/// Returns the commands that build the node and test a cluster of the given size.
+fn commands(language: &Language, starter: &Starter, nodes: u8) -> String {
+    let Language { build, program, .. } = language;
+    let build = if build.is_empty() { String::new() } else { format!("{build}\n") };
+    let workload = starter.workload;
+    // The recovery time is long enough for the faults that the user will add next.
+    let load = format!("--node-count {nodes} --time-limit 5 --recovery 5");
+    format!("{build}squall test -w {workload} --bin {program} \\\n  {load}")
+}
+
+/// Creates a new file and its parent directories. Fails if the file exists.
+fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
+    let failed = |error: std::io::Error| {
+        let what = format!("cannot write {}: {error}", path.display());
+        match error.kind() {
+            ErrorKind::StorageFull => Failure::input_output(what),
+            _ => Failure::cannot_create(what),
+        }
+    };
+    if let Some(folder) = path.parent() {
+        fs::create_dir_all(folder).map_err(failed)?;
+    }
+    let mode = if is_program { 0o777 } else { 0o666 };
+    let mut file =
+        OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
+    file.write_all(text.as_bytes()).map_err(failed)
+}
+
+/// Returns a directory named after the workload, adding `-node` if that name is already a run
+/// directory, as `store` usually is.
+fn default_folder(workload: &str) -> PathBuf {
+    let has_runs = Path::new(workload).join("latest").symlink_metadata().is_ok();
+    if has_runs { format!("{workload}-node").into() } else { workload.into() }
+}

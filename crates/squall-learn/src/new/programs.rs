@@ -1,0 +1,127 @@
+//! `squall new LANGUAGE worker` and `chat-client`: client programs for the systems of `squall run`.
+
+use std::path::PathBuf;
+
+use super::{PACKAGE, TSCONFIG, check_free, not_known, write};
+use crate::cli::NewArgs;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{paragraph, say, shell_word};
+
+/// A client program template. Its name is given in place of a workload.
+struct Program {
+    name: &'static str,
+    /// Description, printed after the name of the generated file.
+    does: &'static str,
+    system: &'static str,
+    /// Arguments for the example command.
+    args: &'static str,
+    languages: [Language; 2],
+    /// Suggested next step.
+    more: &'static str,
+}
+
+struct Language {
+    names: [&'static str; 2],
+    /// Name and contents of the main source file.
+    main: (&'static str, &'static str),
+    /// Commands that build the program or install its dependencies.
+    prepare: &'static str,
+    /// Path of the executable.
+    program: &'static str,
+}
+
+const PYTHON: [&str; 2] = ["python", "py"];
+const TYPESCRIPT: [&str; 2] = ["typescript", "ts"];
+
+const PROGRAMS: &[Program] = &[
+    Program {
+        name: "worker",
+        does: "It processes tasks one at a time, in its work function. Start a queue, and then \
+             start the worker in another terminal:",
+        system: "queue --no-workers",
+        args: "",
+        languages: [
+            Language {
+                names: PYTHON,
+                main: ("worker.py", include_str!("../../../../nodes/python/worker.py")),
+                prepare: "",
+                program: "./worker.py",
+            },
+            Language {
+                names: TYPESCRIPT,
+                main: ("worker.ts", include_str!("../../../../nodes/typescript/worker.ts")),
+                prepare: "npm install && npm run build",
+                program: "./worker.js",
+            },
+        ],
+        more: "Submit a task:\n\n  curl http://127.0.0.1:3000/task \\\n    -d \
+             '{\"type\":\"email\",\"payload\":{\"to\":\"you@example.org\"}}'\n",
+    },
+    Program {
+        name: "chat-client",
+        does: "It sends the messages that you type, and reconnects to another server if its server \
+             fails. Start the chat, and then start the client in another terminal:",
+        system: "chat",
+        args: " ada",
+        languages: [
+            Language {
+                names: PYTHON,
+                main: ("chat.py", include_str!("../../../../nodes/python/chat-client.py")),
+                prepare: "pip install websockets",
+                program: "./chat.py",
+            },
+            Language {
+                names: TYPESCRIPT,
+                main: ("chat.ts", include_str!("../../../../nodes/typescript/chat-client.ts")),
+                prepare: "npm install && npm run build",
+                program: "./chat.js",
+            },
+        ],
+        more: "Then type kill n1 in the terminal that runs the chat, and keep chatting.\n",
+    },
+];
+
+/// Returns the program names that are accepted in place of a workload.
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    PROGRAMS.iter().map(|program| program.name)
+}
+
+/// Writes a program and prints the next steps. Returns `None` if no program has the requested name.
+pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
+    PROGRAMS.iter().find(|it| it.name == args.workload).map(|program| program.create(args))
+}
+
+impl Program {
+    fn create(&self, args: &NewArgs) -> Result<u8, Failure> {
+        let of = |it: &&Language| it.names.contains(&&*args.language);
+        let language = self.languages.iter().find(of).ok_or_else(|| {
+            let known = self.languages.iter().map(|it| it.names[0]);
+            not_known(&format!("{} language", self.name), &args.language, known)
+        })?;
+        let (main, text) = language.main;
+        let mut files = vec![(main, text.to_owned())];
+        if language.names == TYPESCRIPT {
+            // Adapt the node's configuration files to this program's file names.
+            let program = language.program.trim_start_matches("./");
+            let of_this = |text: &str| text.replace("node.ts", main).replace("node.js", program);
+            files.push(("package.json", of_this(PACKAGE)));
+            files.push(("tsconfig.json", of_this(TSCONFIG)));
+        }
+        let folder = args.dir.clone().unwrap_or_else(|| PathBuf::from(self.name));
+        check_free(&folder, &files.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
+        for (name, text) in &files {
+            write(&folder.join(name), text, *name == main)?;
+        }
+        let folder = folder.to_string_lossy();
+        let folder = shell_word(&folder);
+        let mut text = String::new();
+        paragraph(0, &format!("Created {main} in {folder}. {}", self.does), &mut text);
+        text.push_str(&format!("\n  squall run {}\n\n  cd {folder}\n", self.system));
+        if !language.prepare.is_empty() {
+            text.push_str(&format!("  {}\n", language.prepare));
+        }
+        text.push_str(&format!("  {}{}\n\n{}", language.program, self.args, self.more));
+        say(&text)?;
+        Ok(0)
+    }
+}

@@ -1,0 +1,108 @@
+//! The learner's progress, stored in a small text file next to the lesson directories.
+//!
+//! Each line holds a lesson and its stars. The highest count for a lesson wins, so files can be
+//! concatenated in any order, and merge conflict markers are harmless. A line `path NAME` records
+//! the chosen learning path.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use crate::course::{Lesson, lessons};
+use squall_terminal::exit::Failure;
+
+const FILE: &str = "squall-progress.txt";
+const ABOUT: &str = "# Stars awarded by `squall learn check`. You can delete or merge this file.";
+
+/// The number of stars needed to complete a lesson.
+pub(crate) const DONE: u8 = 2;
+/// The number of stars available per lesson.
+pub(crate) const STARS_MAX: u8 = 3;
+
+/// The stars earned in each lesson.
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    path: PathBuf,
+    stars: BTreeMap<&'static str, u8>,
+    /// The name of the chosen learning path.
+    pub(crate) chosen: Option<String>,
+}
+
+impl Progress {
+    /// Reads the progress file in `folder`. A missing file means no progress.
+    pub(crate) fn read(folder: &Path) -> Result<Self, Failure> {
+        let path = folder.join(FILE);
+        let text = match fs::read(&path) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+            Err(error) => {
+                let text = format!("cannot read {}: {error}", path.display());
+                return Err(Failure::input_output(text));
+            }
+        };
+        let mut progress = Self { path, stars: BTreeMap::new(), chosen: None };
+        for line in text.trim_start_matches('\u{feff}').lines() {
+            let mut words = line.split_whitespace();
+            let (Some(name), Some(stars)) = (words.next(), words.next()) else { continue };
+            if name == "path" {
+                progress.chosen = Some(stars.to_lowercase());
+            }
+            let lesson = lessons().find(|lesson| lesson.name.eq_ignore_ascii_case(name));
+            if let (Some(lesson), Ok(stars)) = (lesson, stars.parse()) {
+                progress.reach(lesson, stars);
+            }
+        }
+        Ok(progress)
+    }
+
+    pub(crate) fn stars(&self, lesson: &Lesson) -> u8 {
+        self.stars.get(lesson.name).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn is_done(&self, lesson: &Lesson) -> bool {
+        self.stars(lesson) >= DONE
+    }
+
+    /// Records `stars` if it beats the previous best. Returns whether it did.
+    pub(crate) fn reach(&mut self, lesson: &Lesson, stars: u8) -> bool {
+        let is_new = stars.min(STARS_MAX) > self.stars(lesson);
+        if is_new {
+            self.stars.insert(lesson.name, stars.min(STARS_MAX));
+        }
+        is_new
+    }
+
+    pub(crate) fn write(&self) -> Result<(), Failure> {
+        let mut text = format!("{ABOUT}\n");
+        text.extend(self.chosen.iter().map(|name| format!("path {name}\n")));
+        for (name, stars) in &self.stars {
+            text.push_str(&format!("{name} {stars}\n"));
+        }
+        fs::write(&self.path, text).map_err(|error| {
+            Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_best_line_of_a_merged_file_counts() {
+        let folder = std::env::temp_dir().join(format!("squall-progress-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        let merged = "\u{feff}# note\r\n<<<<<<< ours\r\n01-echo 3\r\n=======\r\n01-Echo 1\r\n\
+                      07-partitions 9\r\n99-gone 2\r\n>>>>>>> theirs 2";
+        fs::write(folder.join(FILE), merged).unwrap();
+        let mut progress = Progress::read(&folder).unwrap();
+        let [echo, partitions] = ["1", "7"].map(|word| Lesson::find(word).unwrap());
+        assert_eq!([echo, partitions].map(|lesson| progress.stars(lesson)), [3, 3]);
+        assert!(!progress.reach(echo, 2));
+        progress.write().unwrap();
+        let written = fs::read_to_string(folder.join(FILE)).unwrap();
+        fs::remove_dir_all(&folder).unwrap();
+        assert_eq!(written, format!("{ABOUT}\n01-echo 3\n07-partitions 3\n"));
+    }
+}

@@ -1,0 +1,31 @@
+//! `squall learn solution`: shows the sample solution of a completed lesson.
+
+use crate::place::Place;
+use crate::progress::Progress;
+use crate::start::in_language;
+use crate::cli::SolutionArgs;
+use squall_terminal::exit::Failure;
+use crate::new;
+use squall_terminal::out::say;
+
+/// Prints the sample solution.
+pub(crate) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
+    let place = Place::find(args.lesson.as_deref())?;
+    let (lesson, number) = (place.lesson, place.lesson.number());
+    if lesson.programs.is_empty() {
+        let text = format!("lesson {number} has no program; its answers are in the text");
+        return Err(Failure::usage(text));
+    }
+    if !args.anyway && !Progress::read(&place.home)?.is_done(lesson) {
+        return Err(Failure::usage(format!(
+            "lesson {number} is not complete yet: squall learn check gives a hint for your \
+             program; to see the solution now, add --anyway"
+        )));
+    }
+    let own = new::language_in(&place.folder).and_then(|language| lesson.program(language));
+    let program = match &args.language {
+        Some(language) => in_language(lesson, language)?,
+        None => own.unwrap_or(&lesson.programs[0]),
+    };
+    say(program.solution).map(|()| 0)
+}

@@ -1,0 +1,65 @@
+//! `squall learn watch`: checks a program each time it is saved.
+
+use std::fs;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, SystemTime};
+
+use crate::check::Grader;
+use crate::place::Place;
+use crate::cli::LessonArgs;
+use squall_terminal::exit::{Failure, INTERRUPTED};
+use squall_terminal::out::{is_interactive, remark, say};
+use squall_terminal::stop;
+
+/// How often to poll the files for changes.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Generated directories, which are not watched.
+const IGNORED_DIRS: &[&str] = &["store", "node_modules", "target", "__pycache__"];
+/// The extensions of the watched source files. Compiled programs do not match.
+const EXTENSIONS: &[&str] = &["py", "ts", "js", "go", "rs", "toml", "json"];
+
+/// Checks the program after every change, until interrupted.
+pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
+    let place = Place::find(args.lesson.as_deref())?;
+    let facts = place.lesson.facts();
+    if facts.star.is_empty() {
+        return Err(Failure::usage("this lesson has no program: use squall learn check"));
+    }
+    let (examiner, mut suspect) = (Grader { place: &place, facts: &facts, args }, None);
+    stop::listen();
+    while !stop::is_asked() {
+        let seen = newest(&place.folder);
+        if is_interactive(&std::io::stdout()) {
+            say("\x1b[2J\x1b[H")?;
+        }
+        // Report the error and keep watching, since the next save may fix it.
+        if let Err(failure) = examiner.judge(&mut suspect, true) {
+            remark(&format!("squall: {}", failure.into_text()));
+        }
+        if newest(&place.folder) == seen {
+            say("\nSave a file to check again, or press Ctrl-C to stop.")?;
+        }
+        while newest(&place.folder) == seen && !stop::is_asked() {
+            thread::sleep(POLL_INTERVAL);
+        }
+    }
+    Ok(INTERRUPTED)
+}
+
+/// Returns the latest modification time of the learner's source files.
+pub(crate) fn newest(folder: &Path) -> Option<SystemTime> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let written = entries.filter_map(|entry| {
+        let name = entry.file_name();
+        let is_own = !IGNORED_DIRS.iter().any(|left| name == *left);
+        let kind = entry.file_type().ok().filter(|_| is_own)?;
+        if kind.is_dir() {
+            return newest(&entry.path());
+        }
+        let path = entry.path();
+        let end = path.extension()?.to_str()?;
+        EXTENSIONS.contains(&end).then(|| entry.metadata().ok()?.modified().ok()).flatten()
+    });
+    written.max()
+}

@@ -1,0 +1,155 @@
+//! `squall learn --web`: serves the lessons as web pages for a local browser.
+//!
+//! ```text
+//! GET  /              the home page, with all lessons
+//! GET  /NN-name       a lesson               GET /NN-name/FILE   one of its images
+//! POST /watch         runs one of a lesson's commands and redirects to its live page
+//! ```
+//!
+//! A page can run only commands that appear in a lesson, and only with the access key.
+
+mod markup;
+mod page;
+mod picture;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+
+use axum::extract::{Form, Path, Request, State};
+use axum::http::header::REFERRER_POLICY;
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Router, middleware};
+use clap::Parser;
+use serde::Deserialize;
+use squall_web::Limits;
+
+use self::markup::Command;
+use crate::course::Lesson;
+use crate::progress::Progress;
+use squall_commands::cli::{Cli, Verb};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::say;
+use squall_page::{Port, key, listen, open};
+use squall_commands::play;
+
+/// The content security policy: pages may load resources from this server and submit forms to run
+/// commands.
+const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; \
+                      base-uri 'none'; form-action 'self' http://127.0.0.1:*; \
+                      frame-ancestors 'none'";
+/// Maximum size of a form submission, in bytes.
+const FORM_BYTES_MAX: usize = 4 << 10;
+
+#[derive(Debug)]
+struct Site {
+    /// The directory that holds the learner's progress.
+    home: PathBuf,
+    key: String,
+}
+
+/// Serves the lessons until the process is terminated.
+pub(super) fn run(port: Port, home: PathBuf, first: Option<&Lesson>) -> Result<u8, Failure> {
+    let listener = listen(port)?;
+    let address = listener.local_addr()?;
+    let site = Arc::new(Site { home, key: key()? });
+    let _running =
+        squall_web::start(listener, router(site), Limits { body_bytes: FORM_BYTES_MAX })?;
+    let lesson = first.map_or("", |lesson| lesson.name);
+    say(&format!("http://{address}/{lesson} shows the lessons; press Ctrl-C to stop"))?;
+    loop {
+        thread::park();
+    }
+}
+
+fn router(site: Arc<Site>) -> Router {
+    Router::new()
+        .route("/", get(all))
+        .route("/learn.css", get(|| async { ([("content-type", "text/css")], page::STYLE) }))
+        .route("/icon.svg", get(|| async { ([("content-type", "image/svg+xml")], page::ICON) }))
+        .route("/watch", post(watch))
+        .route("/{lesson}", get(one))
+        .route("/{lesson}/{file}", get(picture_of))
+        .layer(middleware::from_fn(guard))
+        .with_state(site)
+}
+
+async fn guard(request: Request, next: middleware::Next) -> Response {
+    if !squall_web::names_us(request.headers(), "localhost") {
+        return squall_web::misdirected();
+    }
+    let mut response = next.run(request).await;
+    squall_web::restrict(&mut response, POLICY);
+    // With `no-referrer`, browsers would hide the origin of form submissions.
+    response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    response
+}
+
+impl Site {
+    /// Returns the current progress. An unreadable file counts as no progress.
+    fn progress(&self) -> Progress {
+        Progress::read(&self.home).unwrap_or_default()
+    }
+}
+
+async fn all(State(site): State<Arc<Site>>) -> Response {
+    page::of_all(&site.progress()).into_response()
+}
+
+async fn one(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Response {
+    match Lesson::find(&name) {
+        Ok(lesson) if lesson.name == name => {
+            page::of(lesson, &site.progress(), &site.key).into_response()
+        }
+        // Redirect short forms such as `/7`.
+        Ok(lesson) => Redirect::to(&format!("/{}", lesson.name)).into_response(),
+        Err(_) => (StatusCode::NOT_FOUND, "there is no such lesson\n").into_response(),
+    }
+}
+
+async fn picture_of(Path((lesson, file)): Path<(String, String)>) -> Response {
+    let found = Lesson::find(&lesson).ok().and_then(|lesson| lesson.picture(&file));
+    match found {
+        Some(picture) => ([("content-type", "image/svg+xml")], picture).into_response(),
+        None => StatusCode::NOT_FOUND.into_response(),
+    }
+}
+
+/// A request to run one of a lesson's commands, identified by its index.
+#[derive(Debug, Deserialize)]
+struct Watched {
+    key: String,
+    lesson: String,
+    command: usize,
+}
+
+async fn watch(
+    State(site): State<Arc<Site>>,
+    headers: HeaderMap,
+    Form(asked): Form<Watched>,
+) -> Response {
+    if asked.key != site.key || !squall_web::is_from_us(&headers) {
+        return (StatusCode::FORBIDDEN, "reload the lesson and try again\n").into_response();
+    }
+    let command = Lesson::find(&asked.lesson)
+        .ok()
+        .and_then(|lesson| Command::all(lesson).into_iter().nth(asked.command))
+        .filter(Command::can_be_watched);
+    let Some(command) = command else { return StatusCode::NOT_FOUND.into_response() };
+    match tokio::task::spawn_blocking(move || live(&command)).await {
+        Ok(Ok(address)) => Redirect::to(&address).into_response(),
+        Ok(Err(failure)) => (StatusCode::BAD_REQUEST, failure.into_text()).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
+
+/// Runs a command interactively and returns the URL of its page.
+fn live(command: &Command) -> Result<String, Failure> {
+    let line = command.line.replacen("squall test", "squall play", 1);
+    match Cli::try_parse_from(line.split_whitespace()).map(|cli| cli.verb) {
+        Ok(Some(Verb::Play(args))) => open(Port::Exactly(0), play::source(*args)?),
+        other => Err(Failure::usage(format!("{line}: {other:?}"))),
+    }
+}

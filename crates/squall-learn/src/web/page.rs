@@ -1,0 +1,148 @@
+//! The course's web pages: the home page and the lessons, each with a sidebar that lists all
+//! lessons.
+
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use super::markup;
+use crate::course::{LessonMetadata, Lesson, lessons};
+use crate::map::sections;
+use crate::map::stars_of;
+use crate::progress::Progress;
+
+pub(super) const STYLE: &str = include_str!("style.css");
+pub(super) const ICON: &str = include_str!("../../../squall-commands/src/serve/icon.svg");
+
+/// Renders a lesson's page.
+pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
+    let (facts, number) = (lesson.facts(), lesson.number());
+    let others: Vec<_> = lessons().collect();
+    let at = others.iter().position(|other| other.name == lesson.name).unwrap_or(0);
+    let before = at.checked_sub(1).and_then(|at| others.get(at));
+    let content = html! {
+        p.meta { "Lesson " (number) }
+        h1 { (facts.title) }
+        (PreEscaped(markup::of(lesson, key)))
+        @if !lesson.programs.is_empty() { (begin(lesson, progress)) }
+        nav.on aria-label="Other lessons" {
+            @if let Some(lesson) = before { a href={ "/" (lesson.name) } { "← " (name(lesson)) } }
+            @if let Some(lesson) = others.get(at + 1) {
+                a href={ "/" (lesson.name) } { (name(lesson)) " →" }
+            }
+        }
+    };
+    whole(&format!("{number}. {}", facts.title), &content, progress, Some(lesson))
+}
+
+/// Renders the home page.
+pub(super) fn of_all(progress: &Progress) -> Markup {
+    let mut shown = sections(progress).into_iter().flat_map(|section| section.lessons);
+    let next = shown.find(|lesson| !progress.is_done(lesson));
+    let content = html! {
+        h1 { "Learn to build distributed systems" }
+        p.lead {
+            "Go from a program that answers a single message to a database that survives machine \
+             failures. Write it in your own language and get results in seconds."
+        }
+        ol {
+            li { "Read a lesson here. It shows how a system fails, and why." }
+            li { "Create its starter program in a terminal: " code { "squall learn start 1 \
+                 --lang python" } }
+            li {
+                "Write the few missing lines. " code { "squall learn watch" }
+                " checks them each time you save, and gives you a hint if they fail."
+            }
+        }
+        p { "Everything runs on your machine, with no account or network needed. Earn two of the \
+             three stars to complete a lesson." }
+        @if let Some(lesson) = next {
+            p { a.go href={ "/" (lesson.name) } { (name(lesson)) " →" } }
+        }
+    };
+    whole("Learn", &content, progress, None)
+}
+
+/// Renders the commands for starting the lesson's exercise.
+fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
+    let number = lesson.number();
+    let stars = progress.stars(lesson);
+    let told = format!("{stars} of 3 stars");
+    html! {
+        section.card.check aria-labelledby="begin" {
+            div.top {
+                h3 id="begin" { "Your program" }
+                span.stars role="img" aria-label=(told) { (stars_of(stars)) }
+            }
+            div {
+                p.command { "squall learn start " (number) " --lang python" }
+                p.command { "squall learn watch" }
+            }
+        }
+    }
+}
+
+fn name(lesson: &Lesson) -> String {
+    format!("{}. {}", lesson.number(), lesson.facts().title)
+}
+
+fn whole(title: &str, content: &Markup, progress: &Progress, here: Option<&Lesson>) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) " · squall" }
+                link rel="stylesheet" href="/learn.css";
+                link rel="icon" href="/icon.svg" type="image/svg+xml";
+            }
+            body {
+                header {
+                    a.brand href="/" { img src="/icon.svg" alt="" width="22" height="22"; "squall" }
+                    span { "Learn" }
+                    a.to-map href="#map" { "All lessons" }
+                }
+                div.columns {
+                    main { (content) }
+                    nav.map id="map" aria-label="All lessons" { (map(progress, here)) }
+                }
+            }
+        }
+    }
+}
+
+fn map(progress: &Progress, here: Option<&Lesson>) -> Markup {
+    let sections = sections(progress);
+    let shown = || sections.iter().flat_map(|section| &section.lessons);
+    let done = shown().filter(|lesson| progress.is_done(lesson)).count();
+    html! {
+        h2 { @if let Some(path) = &progress.chosen { "Path: " (path) } @else { "All lessons" } }
+        p { (done) " of " (shown().count()) " done" }
+        @for section in &sections {
+            h3 { (section.title) }
+            ul { @for lesson in &section.lessons { li { (entry(lesson, progress, here)) } } }
+        }
+    }
+}
+
+fn entry(lesson: &Lesson, progress: &Progress, here: Option<&Lesson>) -> Markup {
+    let LessonMetadata { title, minutes, .. } = lesson.facts();
+    let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
+    let is_here = here.is_some_and(|it| it.name == lesson.name);
+    html! {
+        a.done[is_done] href={ "/" (lesson.name) } aria-current=[is_here.then_some("page")] {
+            @if is_done {
+                span.number role="img" aria-label="done" { "✓" }
+            } @else {
+                span.number { (lesson.number()) }
+            }
+            span.name { (title) }
+            @if stars > 0 {
+                span.time role="img" aria-label=(format!("{stars} of 3 stars")) {
+                    ("★".repeat(stars.into()))
+                }
+            } @else {
+                span.time { (minutes) " min" }
+            }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The web page for watching a cluster and injecting faults interactively.
+//!
+//! ```text
+//! a saved run  ─┐
+//! a World      ─┼→ Source → rows → browser
+//! real members ─┘         ← commands ← browser, terminal
+//! ```
+//!
+//! - A [`Source`] runs on its own thread, because a World cannot move between threads. Other
+//!   threads access it by sending it a [job](Handle::with).
+//! - Every action on the page is a text command (`kill n2`) that can also be typed in a terminal.
+//! - A page is read-only unless it has the access key, which is part of the URL printed in the
+//!   terminal.
+
+pub mod assets;
+mod server;
+mod verdict;
+pub mod words;
+
+use std::fmt;
+use std::sync::mpsc;
+use std::thread;
+
+use serde_json::Value;
+
+use squall_terminal::exit::Failure;
+
+pub use self::server::{Port, key, listen, open, open_with};
+pub use self::verdict::of_results;
+
+/// The provider of the run that a page displays.
+pub trait Source {
+    /// Returns the metadata that stays constant while the page is open; see `ui/run.js`.
+    fn about(&self) -> Value;
+
+    /// Returns everything that has happened since the page last polled.
+    fn look(&mut self, ask: Ask) -> Look;
+
+    /// Executes a command at the given time in the run (µs; `None` means now). Returns a sentence
+    /// that describes the result, or an error that suggests valid commands.
+    fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String>;
+
+    /// Returns the result of the last typed command if `act` deferred it, or `None` while it is
+    /// pending. External programs can be slow to respond, and pages must be able to poll in the
+    /// meantime.
+    fn outcome(&mut self) -> Option<String> {
+        Some(String::new())
+    }
+
+    /// Returns the report to print in the terminal once the run is over.
+    fn report(&mut self) -> Option<String> {
+        None
+    }
+
+    /// Ends the session and saves the run if it was changed interactively.
+    fn end(&mut self) {}
+
+    /// Returns the exit code of the verdict, or of the error that ended the run.
+    fn exit(&self) -> u8 {
+        0
+    }
+}
+
+/// A poll request: the rows that a page already has, and how far ahead it needs the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Ask {
+    /// The branch that the page's rows belong to.
+    pub branch: u64,
+    /// The number of rows that the page has.
+    pub rows: usize,
+    /// The time that the page will display soon, in µs. A simulated World runs up to this time; 0
+    /// means that the page does not advance the run.
+    pub until_us: u64,
+}
+
+/// The response to a page's poll request.
+#[derive(Clone, Debug)]
+pub struct Look {
+    /// The current branch. An action in the past starts a new branch.
+    pub branch: u64,
+    /// The number of the page's rows that are still valid.
+    pub keep: usize,
+    /// The rows after the first `keep`, as a JSON array.
+    pub rows: String,
+    /// The time up to which the run is known, in µs.
+    pub end_us: u64,
+    /// Whether the run has ended.
+    pub is_over: bool,
+    /// The verdict so far; see [`of_results`].
+    pub verdict: Value,
+}
+
+impl Look {
+    /// Serializes the response as a JSON object. `about` is sent only with the first rows.
+    pub fn json(&self, about: Option<&Value>) -> String {
+        let Self { branch, keep, rows, end_us, is_over, verdict } = self;
+        let about = about.map(|about| format!("\"about\":{about},")).unwrap_or_default();
+        format!(
+            "{{{about}\"branch\":{branch},\"keep\":{keep},\"end\":{end_us},\"over\":{is_over},\
+             \"verdict\":{verdict},\"rows\":{rows}}}"
+        )
+    }
+}
+
+type Job = Box<dyn FnOnce(&mut dyn Source) + Send>;
+
+/// A handle for sending jobs to a source's thread.
+#[derive(Clone)]
+pub struct Handle(mpsc::Sender<Job>);
+
+impl Handle {
+    /// Creates a source on a new thread.
+    pub fn start<S: Source>(
+        make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
+    ) -> Result<Self, Failure> {
+        let (jobs, inbox) = mpsc::channel::<Job>();
+        let (made, is_made) = mpsc::channel();
+        thread::spawn(move || match make() {
+            Ok(mut source) => {
+                made.send(Ok(())).ok();
+                for job in inbox {
+                    job(&mut source);
+                }
+            }
+            Err(failure) => drop(made.send(Err(failure))),
+        });
+        let failed = || Failure::environment("the run ended during startup");
+        is_made.recv().unwrap_or_else(|_| Err(failed()))?;
+        Ok(Self(jobs))
+    }
+
+    /// Runs a job on the source's thread and waits for the result. Returns `None` if the thread has
+    /// exited.
+    pub fn with<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut dyn Source) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, done) = mpsc::channel();
+        self.0.send(Box::new(move |source| drop(answer.send(job(source))))).ok()?;
+        done.recv().ok()
+    }
+}
+
+impl fmt::Debug for Handle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Handle").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,167 @@
+//! The page's web server.
+//!
+//! ```text
+//! GET  /       the page                          GET /ui/…  its assets
+//! GET  /rows   new rows since the last poll: ?branch=…&rows=…&until=…
+//! POST /act    {"at": µs or null, "words": "kill n2"}, with the key in x-squall-key
+//! ```
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::sync::Arc;
+
+use axum::extract::{Query, Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Router, middleware};
+use serde::Deserialize;
+use squall_web::Limits;
+
+use super::{Ask, Handle, assets};
+use squall_terminal::exit::Failure;
+
+/// The default port.
+const USUAL_PORT: u16 = 7_777;
+/// The number of consecutive ports to try, starting at the default.
+const PORTS_TRIED: u16 = 100;
+/// Maximum size of a command request, in bytes.
+const ACT_BYTES_MAX: usize = 64 << 10;
+/// The header that carries the access key, which is required to change the run.
+const KEY_HEADER: &str = "x-squall-key";
+
+/// The port on which to serve the page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Port {
+    /// The default port, or the next free one.
+    Usual,
+    /// A specific port; 0 selects any free port.
+    Exactly(u16),
+}
+
+#[derive(Debug)]
+struct Site {
+    source: Handle,
+    /// The access key, which is required to change the run.
+    key: String,
+}
+
+impl Site {
+    /// Returns whether a request carries the access key.
+    fn knows(&self, headers: &HeaderMap) -> bool {
+        headers.get(KEY_HEADER).is_some_and(|key| key.as_bytes() == self.key.as_bytes())
+    }
+}
+
+/// Serves the page on localhost from a new thread. Returns its URL, including the access key.
+pub fn open(port: Port, source: Handle) -> Result<String, Failure> {
+    open_with(port, source, None)
+}
+
+/// Like [`open`], with the script and the style sheet of a system's own panel.
+pub fn open_with(port: Port, source: Handle, panel: Option<(&'static str, &'static str)>) -> Result<String, Failure> {
+    let listener = listen(port)?;
+    let address = listener.local_addr()?;
+    let key = key()?;
+    let url = format!("http://{address}/?key={key}");
+    let site = Arc::new(Site { source, key });
+    squall_web::start(listener, router(site, panel.unwrap_or_default()), Limits { body_bytes: ACT_BYTES_MAX })?.detach();
+    Ok(url)
+}
+
+/// Generates a random, unguessable access key.
+pub fn key() -> Result<String, Failure> {
+    let mut key = [0; 16];
+    getrandom::fill(&mut key).map_err(|error| Failure::environment(error.to_string()))?;
+    Ok(key.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
+/// Binds the port of a page on the loopback interface.
+pub fn listen(port: Port) -> Result<TcpListener, Failure> {
+    let bind = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    match port {
+        Port::Exactly(port) => bind(port).map_err(|error| {
+            Failure::environment(format!("cannot serve the page on port {port}: {error}"))
+        }),
+        Port::Usual => {
+            let mut ports = USUAL_PORT..USUAL_PORT + PORTS_TRIED;
+            ports.find_map(|port| bind(port).ok()).ok_or_else(|| {
+                Failure::environment(format!("cannot find a free port at or above {USUAL_PORT}"))
+            })
+        }
+    }
+}
+
+fn router(site: Arc<Site>, (script, style): (&'static str, &'static str)) -> Router {
+    Router::new()
+.route("/panel.js", get(move || async move { ([("content-type", "text/javascript")], script) }))
+.route("/panel.css", get(move || async move { ([("content-type", "text/css")], style) }))
+        .route("/", get(assets::index))
+        .route("/ui/{name}", get(assets::part))
+        .route("/rows", get(rows))
+        .route("/act", post(act))
+        .layer(middleware::from_fn(guard))
+        .with_state(site)
+}
+
+async fn guard(request: Request, next: middleware::Next) -> Response {
+    if !squall_web::names_us(request.headers(), "localhost") {
+        return squall_web::misdirected();
+    }
+    let mut response = next.run(request).await;
+    squall_web::restrict(&mut response, assets::POLICY);
+    response
+}
+
+#[derive(Debug, Deserialize)]
+struct Since {
+    #[serde(default)]
+    branch: u64,
+    #[serde(default)]
+    rows: usize,
+    #[serde(default)]
+    until: u64,
+}
+
+async fn rows(
+    State(site): State<Arc<Site>>,
+    Query(since): Query<Since>,
+    headers: HeaderMap,
+) -> Response {
+    // Any website can make a browser send this request, so only requests with the key advance the
+    // run.
+    let until_us = if site.knows(&headers) { since.until } else { 0 };
+    let ask = Ask { branch: since.branch, rows: since.rows, until_us };
+    let found = tokio::task::spawn_blocking(move || {
+        site.source.with(move |source| {
+            let about = (ask.rows == 0).then(|| source.about());
+            source.look(ask).json(about.as_ref())
+        })
+    });
+    match found.await {
+        Ok(Some(json)) => ([("content-type", "application/json")], json).into_response(),
+        _ => (StatusCode::GONE, "the run is over\n").into_response(),
+    }
+}
+
+#[derive(Debug, Deserialize)]
+struct Act {
+    at: Option<u64>,
+    words: String,
+}
+
+async fn act(State(site): State<Arc<Site>>, headers: HeaderMap, body: String) -> Response {
+    if !site.knows(&headers) || !squall_web::is_from_us(&headers) {
+        let text = "this page is read-only: open the URL shown in the terminal\n";
+        return (StatusCode::FORBIDDEN, text).into_response();
+    }
+    let Ok(Act { at, words }) = serde_json::from_str(&body) else {
+        return (StatusCode::BAD_REQUEST, "expected {\"at\":…,\"words\":…}\n").into_response();
+    };
+    let done =
+        tokio::task::spawn_blocking(move || site.source.with(move |source| source.act(at, &words)));
+    match done.await {
+        Ok(Some(Ok(sentence))) => sentence.into_response(),
+        Ok(Some(Err(why))) => (StatusCode::UNPROCESSABLE_ENTITY, why).into_response(),
+        _ => (StatusCode::GONE, "the run is over\n").into_response(),
+    }
+}

@@ -1,0 +1,108 @@
+//! Exit codes for commands that end without a verdict. The names and numbers follow `sysexits`.
+
+use std::io::Write as _;
+use std::process::ExitCode;
+
+use serde_json::json;
+
+use crate::out::plain;
+
+/// An error that ends a command, with its exit code.
+#[derive(Debug)]
+pub struct Failure {
+    code: u8,
+    text: String,
+}
+
+/// Invalid command-line usage.
+const USAGE: u8 = 64;
+/// Invalid input data.
+pub const DATA: u8 = 65;
+const NO_INPUT: u8 = 66;
+/// A required resource is unavailable.
+pub const ENVIRONMENT: u8 = 69;
+/// A bug in squall.
+pub const INTERNAL: u8 = 70;
+const CANNOT_CREATE: u8 = 73;
+const INPUT_OUTPUT: u8 = 74;
+const CONFIGURATION: u8 = 78;
+/// Interrupted by Ctrl-C.
+pub const INTERRUPTED: u8 = 130;
+
+impl Failure {
+    /// Conflicting or invalid arguments (exit code 64).
+    pub fn usage(text: impl Into<String>) -> Self {
+        Self { code: USAGE, text: text.into() }
+    }
+
+    /// A file is corrupt or has a newer format (exit code 65).
+    pub fn data(text: impl Into<String>) -> Self {
+        Self { code: DATA, text: text.into() }
+    }
+
+    /// An input does not exist (exit code 66).
+    pub fn no_input(text: impl Into<String>) -> Self {
+        Self { code: NO_INPUT, text: text.into() }
+    }
+
+    /// A node cannot be started (exit code 69).
+    pub fn environment(text: impl Into<String>) -> Self {
+        Self { code: ENVIRONMENT, text: text.into() }
+    }
+
+    /// A file or directory cannot be created (exit code 73).
+    pub fn cannot_create(text: impl Into<String>) -> Self {
+        Self { code: CANNOT_CREATE, text: text.into() }
+    }
+
+    /// A read or write failed (exit code 74).
+    pub fn input_output(text: impl Into<String>) -> Self {
+        Self { code: INPUT_OUTPUT, text: text.into() }
+    }
+
+    /// The configuration is invalid (exit code 78).
+    pub fn configuration(text: impl Into<String>) -> Self {
+        Self { code: CONFIGURATION, text: text.into() }
+    }
+
+    /// Returns the message.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns the exit code.
+    pub fn code(&self) -> u8 {
+        self.code
+    }
+
+    /// Converts the failure into its message.
+    pub fn into_text(self) -> String {
+        self.text
+    }
+
+    /// Returns the last line of `--json` output, which reports the error with an `unknown` verdict.
+    pub fn json_line(&self) -> String {
+        let Self { code, text } = self;
+        let verdict = "unknown";
+        json!({ "v": 1, "type": "verdict", "verdict": verdict, "exit": code, "error": text })
+            .to_string()
+    }
+
+    /// Prints the error to stderr and returns its exit code.
+    pub fn tell(&self) -> ExitCode {
+        let mut err = std::io::stderr().lock();
+        writeln!(err, "squall: {}", plain(&self.text)).ok();
+        ExitCode::from(self.code)
+    }
+}
+
+
+
+
+
+impl From<std::io::Error> for Failure {
+    fn from(error: std::io::Error) -> Self {
+        Self::input_output(error.to_string())
+    }
+}
+

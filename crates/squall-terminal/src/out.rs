@@ -1,0 +1,180 @@
+//! Results go to stdout, everything else to stderr.
+
+use std::borrow::Cow;
+use std::io::{IsTerminal, Write};
+
+use squall_history::wrapped;
+pub use squall_history::{grouped, plain};
+
+use crate::exit::Failure;
+
+/// Prints `text` to stdout. A closed pipe is not an error, so `squall test … | head` works.
+pub fn say(text: &str) -> Result<(), Failure> {
+    let mut out = std::io::stdout().lock();
+    let done = out.write_all(text.as_bytes()).and_then(|()| {
+        if !text.ends_with('\n') {
+            out.write_all(b"\n")?;
+        }
+        out.flush()
+    });
+    match done {
+        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
+        done => done.map_err(Failure::from),
+    }
+}
+
+/// Prints a message to stderr.
+pub fn remark(text: &str) {
+    let mut err = std::io::stderr().lock();
+    writeln!(err, "{text}").ok();
+}
+
+/// Terminal width that output must fit in.
+pub const COLUMNS: usize = 80;
+
+/// Appends `text`, word-wrapped and indented by `margin` columns.
+pub fn paragraph(margin: usize, text: &str, out: &mut String) {
+    let margin = " ".repeat(margin);
+    for line in wrapped(text, COLUMNS - margin.len(), "") {
+        out.push_str(&format!("{margin}{line}\n"));
+    }
+}
+
+/// Returns whether `stream` is an interactive terminal that allows color and progress updates.
+pub fn is_interactive(stream: &impl IsTerminal) -> bool {
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+    stream.is_terminal() && !is_set("CI") && !is_set("NO_COLOR") && !is_dumb
+}
+
+/// A status line that is updated in place on a terminal, and hidden otherwise.
+#[derive(Debug)]
+pub struct Status {
+    is_live: bool,
+    is_shown: bool,
+}
+
+impl Status {
+    /// Creates a status line that is not shown yet.
+    pub fn new() -> Self {
+        Self { is_live: is_interactive(&std::io::stderr()), is_shown: false }
+    }
+
+    /// Replaces the line.
+    pub fn set(&mut self, text: &str) {
+        if self.is_live {
+            let mut err = std::io::stderr().lock();
+            // Disable wrapping, so that a long line is truncated.
+            write!(err, "\r\x1b[2K\x1b[?7l{text}\x1b[?7h").and_then(|()| err.flush()).ok();
+            self.is_shown = true;
+        }
+    }
+
+    /// Removes the line.
+    pub fn clear(&mut self) {
+        if self.is_shown {
+            let mut err = std::io::stderr().lock();
+            write!(err, "\r\x1b[2K").and_then(|()| err.flush()).ok();
+            self.is_shown = false;
+        }
+    }
+}
+
+impl Default for Status {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Drop for Status {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
+/// Colors text if the output is a terminal that allows it.
+#[derive(Clone, Copy, Debug)]
+pub struct Paint(bool);
+
+impl Paint {
+    /// Returns the painter for standard output.
+    pub fn stdout() -> Self {
+        Self(is_interactive(&std::io::stdout()))
+    }
+
+    /// Returns a `Paint` that leaves text unchanged.
+    pub const fn none() -> Self {
+        Self(false)
+    }
+
+    /// Whether colors are enabled.
+    pub const fn is_on(self) -> bool {
+        self.0
+    }
+
+    /// Formats text in bold.
+    pub fn bold(self, text: &str) -> String {
+        self.with("1", text)
+    }
+
+    /// Formats a success in green.
+    pub fn good(self, text: &str) -> String {
+        self.with("1;32", text)
+    }
+
+    /// Formats a failure in red.
+    pub fn bad(self, text: &str) -> String {
+        self.with("1;31", text)
+    }
+
+    /// Formats a warning in yellow.
+    pub fn doubtful(self, text: &str) -> String {
+        self.with("1;33", text)
+    }
+
+    /// Formats text in italics.
+    pub fn italic(self, text: &str) -> String {
+        self.with("3", text)
+    }
+
+    /// Styles a command or code.
+    pub fn code(self, text: &str) -> String {
+        self.with("36", text)
+    }
+
+    /// Formats secondary text.
+    pub fn faint(self, text: &str) -> String {
+        self.with("2", text)
+    }
+
+
+    fn with(self, code: &str, text: &str) -> String {
+        if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+    }
+}
+
+
+
+
+/// Replaces negative client numbers, which mark requests made interactively, with "you".
+pub fn with_you(text: &str) -> Cow<'_, str> {
+    const BY_HAND: &str = "client -";
+    if !text.contains(BY_HAND) {
+        return Cow::Borrowed(text);
+    }
+    let mut parts = text.split(BY_HAND);
+    let first = parts.next().unwrap_or_default().to_owned();
+    let named = parts.fold(first, |text, rest| {
+        text + "you" + rest.trim_start_matches(|c: char| c.is_ascii_digit())
+    });
+    Cow::Owned(named)
+}
+
+/// Quotes a path or argument for the shell, if necessary.
+pub fn shell_word(text: &str) -> Cow<'_, str> {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%,".contains(c);
+    if !text.is_empty() && text.chars().all(is_safe) {
+        return Cow::Borrowed(text);
+    }
+    Cow::Owned(format!("'{}'", text.replace('\'', "'\\''")))
+}

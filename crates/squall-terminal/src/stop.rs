@@ -1,0 +1,146 @@
+//! Ctrl-C handling. The first signal stops the run and reports the verdict so far; a second one
+//! exits immediately.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, Once, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{SigSet, Signal};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+
+use crate::exit::INTERRUPTED;
+use crate::out::remark;
+
+/// A stop request flag, and the run to notify when it is set.
+struct Stop {
+    is_asked: AtomicBool,
+    doorbell: Mutex<Option<Notify>>,
+}
+
+/// Tells a run to stop.
+type Notify = Box<dyn Fn() + Send>;
+
+static STOP: Stop = Stop::new();
+/// When the first signal arrived.
+static FIRST: OnceLock<Instant> = OnceLock::new();
+/// Signals within this window count as one, because `timeout` signals both the process and its
+/// group.
+const DEBOUNCE_WINDOW: Duration = Duration::from_millis(500);
+
+impl Stop {
+    const fn new() -> Self {
+        Self { is_asked: AtomicBool::new(false), doorbell: Mutex::new(None) }
+    }
+
+    /// Requests a stop, and returns whether this is the first request.
+    fn ask(&self) -> bool {
+        let is_first = !self.is_asked.swap(true, Ordering::SeqCst);
+        self.ring();
+        is_first
+    }
+
+    /// Registers the run to notify. If a stop was already requested, the run is notified
+    /// immediately, so the order of the two calls does not matter.
+    fn watch(&self, bell: Notify) {
+        *self.doorbell.lock().unwrap_or_else(PoisonError::into_inner) = Some(bell);
+        if self.is_asked.load(Ordering::SeqCst) {
+            self.ring();
+        }
+    }
+
+    fn ring(&self) {
+        let doorbell = self.doorbell.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(doorbell) = doorbell.as_ref() {
+            doorbell();
+        }
+    }
+}
+
+
+/// Whether the parent, such as `nohup`, has set SIGHUP to be ignored.
+fn is_hangup_ignored() -> bool {
+    if let Ok(status) = std::fs::read_to_string("/proc/self/status") {
+        let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+        return mask.is_some_and(|mask| mask >> (SIGHUP - 1) & 1 == 1);
+    }
+    // Without /proc, test with a child process, which inherits the signal disposition.
+    let probe = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
+    probe.is_ok_and(|status| status.success())
+}
+
+/// Installs the Ctrl-C handler that stops runs.
+pub fn listen() {
+    static LISTENS: Once = Once::new();
+    LISTENS.call_once(set_handler);
+}
+
+fn set_handler() {
+    let hangup = (!is_hangup_ignored()).then_some(SIGHUP);
+    let mut signals = match Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup)) {
+        Ok(signals) => signals,
+        Err(error) => return remark(&format!("squall: Ctrl-C will end this test without a verdict: {error}")),
+    };
+    std::thread::spawn(move || {
+        for _ in &mut signals {
+            let first = FIRST.get_or_init(Instant::now);
+            if !STOP.ask() && first.elapsed() > DEBOUNCE_WINDOW {
+                std::process::exit(i32::from(INTERRUPTED));
+            }
+        }
+    });
+}
+
+/// Makes this thread's reads from the terminal fail while squall is a background job. Otherwise
+/// SIGTTIN would stop the whole process.
+pub fn fail_background_reads() {
+    SigSet::from(Signal::SIGTTIN).thread_block().ok();
+}
+
+/// Requests a stop, as Ctrl-C does.
+pub fn ask() {
+    STOP.ask();
+}
+
+/// Registers the run that Ctrl-C stops.
+pub fn watch(notify: impl Fn() + Send + 'static) {
+    STOP.watch(Box::new(notify));
+}
+
+/// Returns whether a stop has been requested.
+pub fn is_asked() -> bool {
+    flag().load(Ordering::SeqCst)
+}
+
+/// Blocks until a stop is requested.
+pub fn wait() {
+    listen();
+    while !is_asked() {
+        std::thread::park_timeout(Duration::from_millis(100));
+    }
+}
+
+/// Returns the flag that is set once a stop has been requested.
+pub fn flag() -> &'static AtomicBool {
+    &STOP.is_asked
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn a_run_is_stopped_whether_it_registers_before_or_after_the_request() {
+        for asks_first in [true, false] {
+            let (stop, (notify, notified)) = (Stop::new(), mpsc::channel());
+            assert!(!asks_first || stop.ask());
+            stop.watch(Box::new(move || notify.send(()).unwrap()));
+            assert_eq!(notified.try_recv().is_ok(), asks_first);
+            assert_eq!(stop.ask(), !asks_first, "only the first request is reported as such");
+            assert!(notified.try_recv().is_ok());
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! A blocking HTTP client for the JSON APIs of a system's members.
+
+use std::fmt;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::{Method, Request, Uri};
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Runtime};
+
+/// Maximum size of a response body. A larger one counts as no response.
+const BODY_BYTES_MAX: usize = 10 << 20;
+
+/// An HTTP client for the members of a system.
+#[derive(Debug)]
+pub struct Client {
+    /// Created by the first request.
+    runtime: Option<Runtime>,
+    /// The idle connection to the current member.
+    connection: Option<SendRequest<String>>,
+    members: Vec<String>,
+    /// Index of the member that receives the next request.
+    at: usize,
+}
+
+/// A member's HTTP response.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reply {
+    /// The HTTP status code, such as 200 or 404.
+    pub status: u16,
+    /// The body; null if there is none.
+    pub body: Value,
+}
+
+/// The reason why no response was received.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NoReply {
+    /// The request did not reach any member.
+    Refused(String),
+    /// The request may have taken effect, or may still do so.
+    Unknown(String),
+}
+
+impl fmt::Display for NoReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Refused(why) | Self::Unknown(why)) = self;
+        f.write_str(why)
+    }
+}
+
+impl Client {
+    /// Creates a client for these member URLs, such as `http://127.0.0.1:3000`. It keeps using one
+    /// member for as long as that member responds.
+    #[must_use]
+    pub fn new(members: Vec<String>) -> Self {
+        Self { runtime: None, connection: None, members, at: 0 }
+    }
+
+    /// Sends one request without retrying: a `POST` of `body`, or a `GET` if `body` is `None`.
+    /// After an error, the next request goes to the next member.
+    ///
+    /// # Errors
+    /// Returns [`NoReply`] if no response was received.
+    pub fn ask(
+        &mut self,
+        path: &str,
+        body: Option<&Value>,
+        patience: Duration,
+    ) -> Result<Reply, NoReply> {
+        let refused = |error: &dyn fmt::Display| NoReply::Refused(error.to_string());
+        let url = format!("{}{path}", self.members[self.at]);
+        let url: Uri = url.parse().map_err(|error| refused(&error))?;
+        let runtime = match &mut self.runtime {
+            Some(runtime) => runtime,
+            none => none.insert(Builder::new_current_thread().enable_all().build().map_err(|error| refused(&error))?),
+        };
+        let exchange = exchange(&mut self.connection, &url, body);
+        let reply = runtime.block_on(async { tokio::time::timeout(patience, exchange).await });
+        let reply = reply.unwrap_or_else(|_| Err(NoReply::Unknown("no response".to_owned())));
+        if !matches!(&reply, Ok(reply) if reply.status < 500) {
+            (self.at, self.connection) = ((self.at + 1) % self.members.len(), None);
+            // Lets the connection's task close its socket, which cancels the request.
+            runtime.block_on(tokio::task::yield_now());
+        }
+        reply
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        // An ordinary drop would panic inside another runtime.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// Sends one request, on the idle connection if it is still open.
+async fn exchange(idle: &mut Option<SendRequest<String>>, url: &Uri, body: Option<&Value>) -> Result<Reply, NoReply> {
+    let unknown = |error: &dyn fmt::Display| NoReply::Unknown(error.to_string());
+    // The first yield polls the sockets, and the second lets a closed connection's task end.
+    tokio::task::yield_now().await;
+    tokio::task::yield_now().await;
+    let mut sender = match idle.take().filter(SendRequest::is_ready) {
+        Some(sender) => sender,
+        None => connect(url).await?,
+    };
+    let request = Request::builder()
+        .method(if body.is_some() { Method::POST } else { Method::GET })
+        .uri(url.path_and_query().map_or("/", |path| path.as_str()))
+        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+        .header(CONTENT_TYPE, "application/json")
+        .body(body.map(Value::to_string).unwrap_or_default())
+        .map_err(|error| NoReply::Refused(error.to_string()))?;
+    let response = sender.send_request(request).await.map_err(|error| unknown(&error))?;
+    let status = response.status().as_u16();
+    let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await;
+    let body = body.map_err(|error| unknown(&error))?.to_bytes();
+    *idle = Some(sender);
+    Ok(Reply { status, body: serde_json::from_slice(&body).unwrap_or(Value::Null) })
+}
+
+async fn connect(url: &Uri) -> Result<SendRequest<String>, NoReply> {
+    let host = url.host().filter(|_| url.scheme_str() == Some("http"));
+    let host = host.ok_or_else(|| NoReply::Refused(format!("{url} is not an http:// URL")))?;
+    let address = (host.trim_matches(['[', ']']), url.port_u16().unwrap_or(80));
+    let stream = TcpStream::connect(address).await.map_err(|error| match error.kind() {
+        ErrorKind::ConnectionRefused => NoReply::Refused("the member is not running".to_owned()),
+        _ => NoReply::Refused(error.to_string()),
+    })?;
+    stream.set_nodelay(true).ok();
+    let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| NoReply::Refused(error.to_string()))?;
+    tokio::spawn(connection);
+    Ok(sender)
+}

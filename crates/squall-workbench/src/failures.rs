@@ -1,0 +1,33 @@
+//! The exit code and message for each error of this crate.
+
+use squall_terminal::exit::Failure;
+
+use crate::{KeptError, RunError, StoreError};
+
+impl From<RunError> for Failure {
+    fn from(error: RunError) -> Self {
+        match error {
+            RunError::Plan(text) => Self::data(text),
+            RunError::Node(text) => Self::usage(text),
+            RunError::Environment(text) => Self::environment(text),
+        }
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        match &error {
+            StoreError::Create(..) => Self::cannot_create(error.to_string()),
+            StoreError::Write(..) => Self::input_output(error.to_string()),
+        }
+    }
+}
+
+impl From<KeptError> for Failure {
+    fn from(error: KeptError) -> Self {
+        match &error {
+            KeptError::Read(..) => Self::no_input(error.to_string()),
+            KeptError::Damaged(..) => Self::data(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Background load for a chat server. Each client posts messages in sequence, rotating through the
+//! members and retrying unacknowledged ones. Every member's history is read and checked.
+
+mod judge;
+
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Instant;
+
+use squall_cluster::Client;
+
+use self::judge::{Judge, Page};
+use squall_cluster::RequestOutcome;
+use squall_cluster::Cluster;
+use crate::cluster::requests::{LOAD_ROOM, RoomRequest};
+use squall_cluster::load::Slot;
+use squall_cluster::load::{Tally, User};
+use squall_cluster::load::{Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY, now_ms};
+use squall_cluster::lock;
+
+/// The guarantee that the load checks.
+const PROMISE: &str =
+    "every acknowledged message is stored exactly once and is the same on every member";
+/// Maximum number of acknowledged messages not yet read from any member. At this limit, posting
+/// pauses, because a room retains only its newest messages and evicted ones cannot be checked.
+const UNREAD_MAX: u64 = crate::HISTORY_MAX / 2;
+
+#[derive(Debug)]
+struct Shared {
+    tally: Arc<Tally>,
+    /// The members' names, by index.
+    names: Vec<String>,
+    judge: Mutex<Judge>,
+    /// The prefix of this run's message ids.
+    run: u128,
+}
+
+/// Starts the clients of a chat server.
+pub(super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
+    let names = lock(&cluster).names.clone();
+    let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
+    let (judge, run) = (Mutex::default(), now_ms());
+    let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, judge, run });
+    tally.start_clients(|| {
+        let (shared, mut unsaid) = (Arc::clone(&shared), None);
+        move |user, slot| shared.say(user, slot, &mut unsaid)
+    });
+    // Use one reader per member, so that an unresponsive member does not block the others.
+    for (at, client) in tally.clients().into_iter().enumerate() {
+        let shared = Arc::clone(&shared);
+        thread::spawn(move || shared.follow(at, client));
+    }
+    shared
+}
+
+impl Clients for Shared {
+    /// Rereads the whole room from each member.
+    fn finish(&self) -> bool {
+        let deadline = Instant::now() + FINISH_MAX;
+        let wait = || {
+            thread::sleep(RETRY_DELAY);
+            Instant::now() < deadline
+        };
+        while self.tally.is_busy() && wait() {}
+        let is_whole = self.tally.clients().iter_mut().enumerate().all(|(at, client)| {
+            let mut cursor = 0;
+            while !self.read(at, client, &mut cursor) {
+                if !wait() {
+                    return false;
+                }
+            }
+            true
+        });
+        self.tally.tell(0);
+        is_whole
+    }
+}
+
+impl Shared {
+    /// Posts a new message or retries an unacknowledged one, which is deduplicated by its id.
+    fn say(&self, user: &mut User, slot: Slot, unsaid: &mut Option<u64>) {
+        if lock(&self.judge).unread() >= UNREAD_MAX {
+            return;
+        }
+        let number = unsaid.take().unwrap_or(slot.number);
+        let id = format!("{}-{number}", self.run);
+        let request = RoomRequest::Say {
+            room: LOAD_ROOM.to_owned(),
+            sender: LOAD_ROOM,
+            text: format!("message {number}"),
+            id: id.clone(),
+        };
+        let RequestOutcome::Done(found) = user.change(&request, slot.number, slot) else {
+            *unsaid = Some(number);
+            return;
+        };
+        if let Some(place) = found.and_then(|place| place.parse().ok()) {
+            let key = judge::key(LOAD_ROOM, &id);
+            self.judge(|judge| judge.acknowledge(place, &key).into_iter().collect());
+        }
+    }
+
+    /// Runs a check and counts its violations while still holding the lock, since each is reported
+    /// only once.
+    fn judge(&self, find: impl FnOnce(&mut Judge) -> Vec<String>) {
+        let mut judge = lock(&self.judge);
+        let faults = find(&mut judge);
+        self.tally.lose(&faults);
+    }
+
+    /// Keeps reading new messages from a member, and sleeps while there are none.
+    fn follow(&self, at: usize, mut client: Client) {
+        let mut cursor = 0;
+        loop {
+            let is_read = || !self.tally.is_busy() && lock(&self.judge).newest() <= cursor;
+            self.tally.pacer.rest(JUDGED_EVERY, is_read);
+            self.read(at, &mut client, &mut cursor);
+        }
+    }
+
+    /// Reads from a member, starting at `cursor`, up to the newest acknowledged message. Returns
+    /// whether the member responded.
+    fn read(&self, at: usize, client: &mut Client, cursor: &mut u64) -> bool {
+        let newest = lock(&self.judge).newest();
+        loop {
+            let path = format!("/rooms/{LOAD_ROOM}/messages?since={cursor}");
+            let reply = client.ask(&path, None, TIMEOUT).ok().filter(|it| it.status == 200);
+            let Some(page) = reply.and_then(|it| Page::of(&it.body)) else { return false };
+            self.judge(|judge| judge.read(&self.names[at], *cursor, newest, &page));
+            let before = std::mem::replace(cursor, page.end());
+            if *cursor >= newest.min(page.last) || *cursor <= before {
+                return true;
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Chat requests: posting a message to a room, and reading a room's history.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use squall_cluster::Client;
+
+use squall_cluster::{RequestOutcome, Request, WebRequest};
+
+/// The room and the sender name that the background load uses.
+pub(super) const LOAD_ROOM: &str = "squall-load";
+/// The sender name for typed messages. No user can claim it.
+const SENDER: &str = "Anonymous";
+/// The number of messages that `history` shows.
+const SHOWN: usize = 5;
+
+/// A request to a chat server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum RoomRequest {
+    /// Posts a message. `id` deduplicates retries, unless it is empty.
+    Say {
+        room: String,
+        sender: &'static str,
+        text: String,
+        id: String,
+    },
+    History {
+        room: String,
+    },
+}
+
+impl RoomRequest {
+    /// Parses `say` or `history` and its arguments.
+    pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
+        match (f, args) {
+            ("say", [room, text @ ..]) if !text.is_empty() => Ok(Box::new(Self::Say {
+                room: room.clone(),
+                sender: SENDER,
+                text: text.join(" "),
+                id: String::new(),
+            })),
+            ("say", _) => {
+                Err("expected a room, a message and a node, as in: say lobby hello at n1"
+                    .to_owned())
+            }
+            (_, [room]) => Ok(Box::new(Self::History { room: room.clone() })),
+            _ => Err("expected a room and a node, as in: history lobby at n2".to_owned()),
+        }
+    }
+}
+
+/// Returns the URL path of a room's messages.
+fn path(room: &str) -> String {
+    format!("/rooms/{}/messages", utf8_percent_encode(room, NON_ALPHANUMERIC))
+}
+
+impl WebRequest for RoomRequest {
+    /// Sends the request. The result is the new message's sequence number, or the history as JSON.
+    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
+        match self {
+            Self::Say { room, sender, text, id } => {
+                let message = json!({ "sender": sender, "content": text, "clientMsgId": id });
+                let reply = client.ask(&path(room), Some(&message), patience);
+                RequestOutcome::of(reply, true, |body| Some(body["sequence"].to_string()))
+            }
+            Self::History { room } => {
+                let reply = client.ask(&format!("{}?limit={SHOWN}", path(room)), None, patience);
+                let shown = |it: &Value| json!([it["sequence"], it["user"], it["content"]]);
+                RequestOutcome::of(reply, false, |body| {
+                    let messages = body["messages"].as_array()?.iter().map(shown);
+                    Some(messages.collect::<Value>().to_string())
+                })
+            }
+        }
+    }
+}
+
+impl Request for RoomRequest {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
+        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
+    }
+
+    fn event(&self, found: Option<&str>) -> (&'static str, Value) {
+        let found = found.and_then(|found| serde_json::from_str(found).ok()).unwrap_or(Value::Null);
+        match self {
+            Self::Say { room, text, .. } => {
+                ("say", json!({ "room": room, "text": text, "sequence": found }))
+            }
+            Self::History { room } => ("history", json!({ "room": room, "messages": found })),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Background load for a queue: clients add tasks, and check on other members that they complete.
+
+mod batch;
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Instant;
+
+use self::batch::Batch;
+use squall_cluster::{RequestOutcome, WebRequest};
+use squall_cluster::Cluster;
+use crate::cluster::requests::TaskRequest;
+use squall_cluster::load::Slot;
+use squall_cluster::load::{Tally, User};
+use squall_cluster::load::{Clients, FINISH_MAX, TIMEOUT, Pacer, RETRY_DELAY};
+use squall_cluster::lock;
+
+/// The type of the load's tasks.
+const KIND: &str = "squall-load";
+/// The guarantee that the load checks.
+const PROMISE: &str = "every accepted task is completed";
+/// Maximum number of accepted tasks not yet known to be complete. At this limit, no more are added.
+const OPEN_MAX: usize = 10_000;
+
+#[derive(Debug)]
+struct Shared {
+    tally: Arc<Tally>,
+    /// Accepted tasks not yet known to be complete, least recently checked first.
+    open: Mutex<VecDeque<String>>,
+}
+
+/// Starts the clients of a queue.
+pub(super) fn tasks(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
+    let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
+    let shared = Arc::new(Shared { tally: Arc::clone(&tally), open: Mutex::default() });
+    tally.start_clients(|| {
+        let shared = Arc::clone(&shared);
+        move |user, slot| shared.act(user, slot)
+    });
+    shared
+}
+
+impl Clients for Shared {
+    fn put(self: Arc<Self>, count: u64) {
+        thread::spawn(move || Batch::new(&self.tally).follow(count));
+    }
+
+    /// Waits until every accepted task has finished.
+    fn finish(&self) -> bool {
+        let deadline = Instant::now() + FINISH_MAX;
+        let mut client = self.tally.client();
+        let is_over = || !self.tally.is_busy() && lock(&self.open).is_empty();
+        while !is_over() && Instant::now() < deadline {
+            let Some(id) = self.next_open() else {
+                thread::sleep(RETRY_DELAY);
+                continue;
+            };
+            let known = TaskRequest::Look { id: id.clone() }.ask_by(&mut client, TIMEOUT);
+            if !self.settle(id, &known) {
+                thread::sleep(RETRY_DELAY);
+            }
+        }
+        self.tally.tell(0);
+        is_over()
+    }
+}
+
+impl Shared {
+    fn next_open(&self) -> Option<String> {
+        lock(&self.open).pop_front()
+    }
+
+    /// Records the status of an accepted task. Returns `true` if it needs no further checks.
+    fn settle(&self, id: String, known: &RequestOutcome) -> bool {
+        let is_gone = matches!(known, RequestOutcome::Refused(why) if why == "Task not found");
+        let is_over = |status: &str| ["completed", "failed"].contains(&status);
+        let is_settled = is_gone || matches!(known, RequestOutcome::Done(Some(it)) if is_over(it));
+        if is_gone {
+            self.tally.lose(&[format!("{id} was accepted but has been lost.")]);
+        } else if !is_settled {
+            lock(&self.open).push_back(id);
+        }
+        is_settled
+    }
+
+    fn act(&self, user: &mut User, slot: Slot) {
+        // Rotate each kind of request across all members.
+        let at = slot.number / 3 + slot.number % 3;
+        // Do two lookups per new task, so that the backlog does not grow.
+        let adds = slot.number.is_multiple_of(3);
+        let open = if adds { None } else { self.next_open() };
+        if let Some(id) = open {
+            let known = user.ask(&TaskRequest::Look { id: id.clone() }, at, slot);
+            self.settle(id, &known);
+        } else if lock(&self.open).len() < OPEN_MAX {
+            let (kind, payload) = (KIND.to_owned(), slot.number.into());
+            let task = TaskRequest::Enqueue { kind, payload, key: None };
+            if let RequestOutcome::Done(id) = user.change(&task, at, slot) {
+                lock(&self.open).extend(id);
+            }
+        }
+    }
+}

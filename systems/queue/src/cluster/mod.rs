@@ -1,0 +1,62 @@
+//! The queue as `squall run` sees it.
+
+mod load;
+mod panel;
+mod requests;
+mod worker;
+
+use std::env;
+
+use crate::beanstalk::Limits;
+use crate::http::Settings;
+use crate::server::{Http, serve_with};
+use squall_tcp::Handle;
+use squall_view::wording::short;
+
+use self::requests::TaskRequest;
+
+use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
+use squall_cluster::Failure;
+use squall_cluster::stop;
+
+/// The system's descriptor.
+pub static DESCRIPTOR: Descriptor = Descriptor {
+    clients: ClientProfile {
+    functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
+    parse: TaskRequest::parse,
+    load: Some(load::tasks),
+    // No default load, since it would distort the user's task counts.
+    page_rate: 0,
+    things: "tasks",
+    example: "put 100, kill worker-2, load 12",
+hint: "add 100 tasks, then kill a worker.",
+wording,
+..ClientProfile::EXTERNAL
+},
+    panel: Some(panel::PANEL),
+    worker: Some(worker::work),
+    ..Descriptor::new("queue", "a work queue over HTTP and the beanstalk protocol", DOORS, serve)
+};
+
+const DOORS: &[Door] = &[
+    Door::http(3_000),
+    Door { protocol: "beanstalk", port: 11_300, client: "beanstalk ", has_passwords: false, is_extra: false },
+];
+
+fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
+    let (id, detail) = value.as_pair()?;
+    let (id, detail) = (short(id), short(detail));
+    Some(if f == "enqueue" { format!("added {id} ({detail})") } else { format!("saw that {id} is {detail}") })
+}
+
+/// Runs a member.
+fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+    let settings = Settings::read(|name| env::var(name).ok()).map_err(Failure::configuration)?;
+    let http = Http { address: start.doors[0], settings, entry: start.entry };
+    let mut options = start.options;
+    let beanstalk = start.doors.get(1).map(|address| {
+        options.clients = *address;
+        Limits { waiting: settings.waiting_max, bytes: settings.bytes_max, ..Limits::default() }
+    });
+    serve_with(options, beanstalk, http, stop::flag(), ready).map_err(serve_failure)
+}

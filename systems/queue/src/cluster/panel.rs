@@ -1,0 +1,40 @@
+//! The queue's panel: the number of tasks in each state, and the task that each worker holds.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use squall_cluster::{Client, Panel};
+
+pub(super) const PANEL: Panel = Panel {
+    name: "tasks",
+    script: include_str!("../../panel/panel.js"),
+    style: include_str!("../../panel/panel.css"),
+    fetch,
+};
+
+/// Timeout for a member's response.
+const TIMEOUT: Duration = Duration::from_millis(800);
+/// The route that lists the first 50 running tasks.
+const RUNNING: &str = "/running?limit=50";
+
+/// Fetches the queue's state. Returns `None` if the member cannot provide it; the next request then
+/// goes to the next member.
+fn fetch(client: &mut Client) -> Option<Value> {
+    let mut known = |path| {
+        let reply = client.ask(path, None, TIMEOUT).ok()?;
+        (reply.status == 200).then_some(reply.body)
+    };
+    let (stats, running) = (known("/stats")?, known(RUNNING)?);
+    let task = |task: &Value| {
+        let (id, lease) = (&task["id"], &task["lease"]);
+        json!({ "id": id, "worker": lease["workerId"], "attempt": lease["attempt"] })
+    };
+    let running: Vec<_> = running["tasks"].as_array()?.iter().map(task).collect();
+    Some(json!({
+        "waiting": stats["pending"],
+        "running": stats["processing"],
+        "done": stats["completed"],
+        "failed": stats["failed"],
+        "held": running,
+    }))
+}

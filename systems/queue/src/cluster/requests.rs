@@ -1,0 +1,67 @@
+//! Queue requests: enqueuing a task, and looking up its status.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use crate::client::Client;
+
+use squall_cluster::{RequestOutcome, Request, WebRequest};
+
+/// A request to a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum TaskRequest {
+    Enqueue { kind: String, payload: Value, key: Option<String> },
+    Look { id: String },
+}
+
+impl TaskRequest {
+    /// Parses `enqueue` or `look` and its arguments.
+    pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
+        match (f, args) {
+            ("enqueue", [kind, payload @ ..]) => {
+                let text = payload.join(" ");
+                let payload = serde_json::from_str(&text).unwrap_or_else(|_| text.into());
+                Ok(Box::new(Self::Enqueue { kind: kind.clone(), payload, key: None }))
+            }
+            ("enqueue", _) => {
+                Err("expected a type, a payload and a node, as in: enqueue email you at n1".into())
+            }
+            (_, [id]) => {
+                let number = id.trim_start_matches("task-");
+                Ok(Box::new(Self::Look { id: format!("task-{number}") }))
+            }
+            _ => Err("expected a task and a node, as in: look task-1 at n2".to_owned()),
+        }
+    }
+}
+
+impl WebRequest for TaskRequest {
+    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
+        let text = |value: &Value| value.as_str().map(str::to_owned);
+        match self {
+            Self::Enqueue { kind, payload, key } => {
+                let task = json!({ "type": kind, "payload": payload, "idempotencyKey": key });
+                let reply = client.ask("/task", Some(&task), patience);
+                RequestOutcome::of(reply, true, |body| text(&body["taskId"]))
+            }
+            Self::Look { id } => {
+                let reply = client.ask(&format!("/task/{id}"), None, patience);
+                RequestOutcome::of(reply, false, |body| text(&body["status"]))
+            }
+        }
+    }
+}
+
+impl Request for TaskRequest {
+    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
+        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
+    }
+
+    fn event(&self, found: Option<&str>) -> (&'static str, Value) {
+        match self {
+            Self::Enqueue { kind, .. } => ("enqueue", json!([found, kind])),
+            Self::Look { id } => ("look", json!([id, found])),
+        }
+    }
+}

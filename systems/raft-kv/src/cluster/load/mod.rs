@@ -1,0 +1,203 @@
+//! Background load for a key-value store: clients that write and read its keys.
+//!
+//! Requests come in threes. The first writes a key, the second reads it from another member right
+//! away, and the third reads a key written half a round earlier from a third member. Every
+//! acknowledged write is therefore checked before its key is overwritten.
+
+mod user;
+
+mod judge;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::thread;
+use std::time::Instant;
+
+use serde_json::{Value as Json, json};
+use squall_history::{Event, Kind};
+use crate::client::{Answer, Client};
+use squall_cluster::load::Tone;
+
+use self::judge::Judge;
+use self::user::{User, key_name};
+use squall_cluster::Cluster;
+use crate::cluster::requests::LOAD_KEYS;
+use squall_cluster::load::{CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY};
+use squall_cluster::lock;
+
+/// The number of keys that the clients share.
+const KEYS: u64 = 16;
+
+#[derive(Debug)]
+struct Shared {
+    cluster: Arc<Mutex<Cluster>>,
+    members: Vec<SocketAddr>,
+    pacer: Arc<Pacer>,
+    /// For each unresponsive member, the time until which it is avoided.
+    avoided: Mutex<Vec<Option<Instant>>>,
+    /// The key prefix, which is set once the keys have been cleared.
+    prefix: OnceLock<String>,
+    seen: Mutex<Seen>,
+    begun: Instant,
+}
+
+/// The clients' history and the outcomes of their writes.
+#[derive(Debug, Default)]
+struct Seen {
+    /// Events that have not been checked yet.
+    events: Vec<Event>,
+    /// The total number of events, and how many of them have been checked.
+    count: u64,
+    judged: u64,
+    /// The number of pending requests.
+    open: u64,
+    acknowledged: u64,
+    refused: u64,
+    unknown: u64,
+}
+
+/// Starts the clients of a key-value store.
+pub(super) fn registers(
+    cluster: Arc<Mutex<Cluster>>,
+    pacer: Arc<Pacer>,
+) -> Arc<dyn Clients> {
+    let members: Vec<_> = lock(&cluster).addresses();
+    let shared = Arc::new(Shared {
+        cluster,
+        pacer,
+        avoided: Mutex::new(vec![None; members.len()]),
+        members,
+        prefix: OnceLock::new(),
+        seen: Mutex::default(),
+        begun: Instant::now(),
+    });
+    let starter = Arc::clone(&shared);
+    thread::spawn(move || {
+        starter.prepare();
+        for number in 1..=CLIENTS {
+            let shared = Arc::clone(&starter);
+            thread::spawn(move || User::new(shared, number).work());
+        }
+        starter.judge();
+    });
+    Arc::new(Users(shared))
+}
+
+/// A handle for finishing the load.
+#[derive(Debug)]
+struct Users(Arc<Shared>);
+
+impl Clients for Users {
+    /// Reads every key from every member one last time.
+    fn finish(&self) -> bool {
+        let Self(shared) = self;
+        let deadline = Instant::now() + FINISH_MAX;
+        let wait = || {
+            thread::sleep(RETRY_DELAY);
+            Instant::now() < deadline
+        };
+        while lock(&shared.seen).open > 0 && wait() {}
+        if shared.prefix.get().is_some() {
+            // No other client uses this id; see `User::forget`.
+            let mut last = User::new(Arc::clone(shared), CLIENTS + 1);
+            let members = shared.members.len();
+            let mut all = (0..KEYS).flat_map(|key| (0..members).map(move |at| (key, at)));
+            let is_whole = all.all(|(key, at)| {
+                while !last.finds(key, at) {
+                    if !wait() {
+                        return false;
+                    }
+                }
+                true
+            });
+            if !is_whole {
+                return false;
+            }
+        }
+        let is_judged = || {
+            // The checker sleeps while the load is idle.
+            shared.pacer.wake();
+            let seen = lock(&shared.seen);
+            seen.judged == seen.count
+        };
+        while !is_judged() && wait() {}
+        is_judged()
+    }
+}
+
+impl Shared {
+    /// Deletes the keys left by earlier runs. A deletion with an unknown outcome could still take
+    /// effect later, so each retry uses a new prefix.
+    fn prepare(&self) {
+        for (attempt, at) in (1_u64..).zip(self.members.iter().cycle()) {
+            let prefix =
+                if attempt == 1 { LOAD_KEYS.to_owned() } else { format!("{LOAD_KEYS}{attempt}") };
+            // Delete the keys one at a time, since a sharded store keeps them in different groups.
+            let remove = |client: &mut Client, key| {
+                let name = key_name(&prefix, key);
+                matches!(client.ask(&[b"DEL", name.as_bytes()]), Ok(Answer::Number(_)))
+            };
+            let client = Client::connect(*at, TIMEOUT);
+            if client.is_ok_and(|mut client| (0..KEYS).all(|key| remove(&mut client, key))) {
+                self.prefix.set(prefix).ok();
+                return;
+            }
+            thread::sleep(RETRY_DELAY);
+        }
+    }
+
+    /// Records a client event and returns its index in the history.
+    fn note(&self, mut event: Event) -> u64 {
+        let mut seen = lock(&self.seen);
+        // Indices start at 1. Interactive requests are not part of the history and use 0.
+        seen.count += 1;
+        event.index = seen.count;
+        event.time = u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        let is_write = event.f == "write";
+        match event.kind {
+            Kind::Invoke => seen.open += 1,
+            kind => {
+                seen.open -= 1;
+                seen.acknowledged += u64::from(is_write && kind == Kind::Ok);
+                seen.refused += u64::from(is_write && kind == Kind::Fail);
+                seen.unknown += u64::from(is_write && kind == Kind::Info);
+            }
+        }
+        seen.events.push(event);
+        seen.count
+    }
+
+    /// Checks the clients' history in an endless loop.
+    fn judge(&self) {
+        let mut judge = Judge::default();
+        loop {
+            let is_all_seen = || {
+                let seen = lock(&self.seen);
+                seen.open == 0 && seen.events.is_empty()
+            };
+            let rate = self.pacer.rest(JUDGED_EVERY, is_all_seen);
+            let events = std::mem::take(&mut lock(&self.seen).events);
+            let count = events.len() as u64;
+            let broken = judge.hear(events);
+            let mut verdict = judge.verdict();
+            let mut seen = lock(&self.seen);
+            seen.judged += count;
+            let Seen { acknowledged, refused, unknown, .. } = *seen;
+            drop(seen);
+            let lost = judge.lost();
+            verdict["counts"] = json!({
+                "acknowledged": acknowledged, "refused": refused, "unknown": unknown, "lost": lost,
+            });
+            verdict["load"] = rate.into();
+            self.tell(verdict, broken);
+        }
+    }
+
+    fn tell(&self, verdict: Json, broken: Option<String>) {
+        let mut cluster = lock(&self.cluster);
+        cluster.verdict = verdict;
+        if let Some(text) = broken {
+            cluster.report(Tone::Broken, &text);
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! A single client of the key-value load.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use squall_history::{Event, Kind, Process, Value};
+use crate::client::Client;
+
+use squall_cluster::{Invocation, RequestOutcome};
+use crate::cluster::requests::KeyRequest;
+use squall_cluster::load::Slot;
+use squall_cluster::load::{KEPT_RATE_MAX, TOLD_RATE_MAX};
+use super::judge::number;
+use squall_cluster::load::{CLIENTS, TIMEOUT};
+use squall_cluster::lock;
+use super::{KEYS, Shared};
+
+/// How long all clients avoid an unresponsive member, if another is available.
+const AVOIDED_FOR: Duration = Duration::from_secs(2);
+
+/// A client that sends one request at a time.
+pub(super) struct User {
+    shared: Arc<Shared>,
+    process: u64,
+    connections: Vec<Option<Client>>,
+}
+
+/// The parameters of one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Plan {
+    key: u64,
+    /// The value to write, or `None` for a read.
+    value: Option<u64>,
+    /// The member to try first.
+    at: usize,
+}
+
+/// Returns the name of key number `key`.
+pub(super) fn key_name(prefix: &str, key: u64) -> String {
+    format!("{prefix}:{key}")
+}
+
+/// Returns the parameters of request number `slot`, given the number of members.
+fn plan(slot: u64, members: usize) -> Plan {
+    // Offset by whole cycles over all keys and members, so that an earlier round always exists.
+    let (round, part) = (slot / 3 + KEYS * members as u64, slot % 3);
+    let (written, value) = match part {
+        // Values are unique, so every read identifies the write that it observed.
+        0 => (round, Some(slot / 3 + 1)),
+        1 => (round, None),
+        _ => (round - KEYS / 2, None),
+    };
+    let at = usize::try_from(written + part).unwrap_or(0) % members;
+    Plan { key: written % KEYS, value, at }
+}
+
+impl User {
+    pub(super) fn new(shared: Arc<Shared>, number: u64) -> Self {
+        let connections = shared.members.iter().map(|_| None).collect();
+        Self { shared, process: number, connections }
+    }
+
+    pub(super) fn work(mut self) {
+        loop {
+            let Slot { number, rate } = self.shared.pacer.next();
+            let is_told = rate <= KEPT_RATE_MAX
+                || rate <= TOLD_RATE_MAX && lock(&self.shared.cluster).is_watched();
+            let plan = plan(number, self.connections.len());
+            self.ask(plan, is_told);
+        }
+    }
+
+    /// Reads a key from a member. Returns whether that member responded.
+    pub(super) fn finds(&mut self, key: u64, at: usize) -> bool {
+        let answered = self.ask(Plan { key, value: None, at }, false);
+        answered == Some(at)
+    }
+
+    /// Sends a request to the first reachable member. Returns that member's index if the request
+    /// succeeded.
+    fn ask(&mut self, plan: Plan, is_told: bool) -> Option<usize> {
+        let shared = Arc::clone(&self.shared);
+        let key = key_name(shared.prefix.get()?, plan.key);
+        let request = match plan.value {
+            Some(value) => KeyRequest::Set { key: key.clone(), value: value.to_string() },
+            None => KeyRequest::Get { key: key.clone() },
+        };
+        let asked = plan.value.map_or(Value::Nil, Value::uint);
+        let f = if plan.value.is_some() { "write" } else { "read" };
+        let process = self.process.cast_signed();
+        let note = |kind: Kind, value: Value| {
+            let value = Value::list([Value::str(&*key), value]);
+            shared.note(Event::new(kind, Process::Client(process), f, value))
+        };
+        let Some((at, client)) = self.connect(plan.at) else {
+            // No member is reachable and nothing was sent, so record a definite failure.
+            note(Kind::Invoke, asked.clone());
+            note(Kind::Fail, asked);
+            return None;
+        };
+        let asking = Invocation { process, at, request: &request };
+        let index = note(Kind::Invoke, asked.clone());
+        if is_told {
+            lock(&shared.cluster).note_asked(asking, index);
+        }
+        let mut connection = Some(client);
+        let known = request.ask_on(shared.members[at], &mut connection, TIMEOUT);
+        let index = match &known {
+            RequestOutcome::Done(found) if plan.value.is_none() => {
+                note(Kind::Ok, found.as_deref().map_or(Value::Nil, number))
+            }
+            RequestOutcome::Done(_) => note(Kind::Ok, asked),
+            RequestOutcome::Refused(_) => note(Kind::Fail, asked),
+            RequestOutcome::Unknown(_) => note(Kind::Info, asked),
+        };
+        if is_told {
+            lock(&shared.cluster).note_known(asking, &known, index);
+        }
+        if connection.is_none() {
+            self.avoid(at);
+        }
+        self.connections[at] = connection;
+        if matches!(known, RequestOutcome::Unknown(_)) {
+            self.forget();
+        }
+        matches!(known, RequestOutcome::Done(_)).then_some(at)
+    }
+
+    /// Switches to a new, unique client id. An id cannot be reused after an operation with an
+    /// unknown outcome.
+    const fn forget(&mut self) {
+        self.process += CLIENTS + 1;
+    }
+
+    /// Connects to member `first`, or else to the next reachable one. Recently unresponsive members
+    /// are tried last.
+    fn connect(&mut self, first: usize) -> Option<(usize, Client)> {
+        let count = self.connections.len();
+        let now = Instant::now();
+        let is_avoided: Vec<_> = lock(&self.shared.avoided)
+            .iter()
+            .map(|until| until.is_some_and(|it| it > now))
+            .collect();
+        let mut order: Vec<_> = (first..first + count).map(|at| at % count).collect();
+        order.sort_by_key(|at| is_avoided[*at]);
+        order.into_iter().find_map(|at| {
+            let open = self.connections[at].take().filter(Client::is_open);
+            let open = open.or_else(|| Client::connect(self.shared.members[at], TIMEOUT).ok());
+            if open.is_none() {
+                self.avoid(at);
+            }
+            Some((at, open?))
+        })
+    }
+
+    fn avoid(&self, at: usize) {
+        lock(&self.shared.avoided)[at] = Some(Instant::now() + AVOIDED_FOR);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_write_is_looked_for_at_two_other_members_before_the_next_one() {
+        for slot in (0..300).step_by(3) {
+            let written = plan(slot, 3);
+            assert!(written.value.is_some());
+            let later = (slot + 1..).map(|slot| plan(slot, 3)).filter(|it| it.key == written.key);
+            let readers: Vec<_> =
+                later.take_while(|it| it.value.is_none()).map(|it| it.at).collect();
+            assert_eq!(readers.len(), 2);
+            assert!(!readers.contains(&written.at) && readers[0] != readers[1], "{readers:?}");
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The key-value store as `squall run` sees it, with its Redis and HTTP listeners.
+
+mod load;
+mod requests;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use crate::http::routes;
+use crate::message::Knows;
+use crate::server::serve_guarded;
+use crate::state::VALUE_BYTES_MAX;
+use squall_tcp::{Handle, Options, ServeError};
+
+use self::requests::KeyRequest;
+pub use self::requests::SingleReplicaRequest;
+use squall_web::{Limits, start_api, start_tunnel};
+
+use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
+use squall_cluster::listen;
+use squall_cluster::Failure;
+use squall_cluster::out::remark;
+use squall_cluster::stop;
+
+/// An HTTP request body holds one value, so it has the same size limit.
+const LIMITS: Limits = Limits { body_bytes: VALUE_BYTES_MAX };
+
+/// The system's descriptor.
+pub static DESCRIPTOR: Descriptor = Descriptor {
+    clients: CLIENTS,
+    ..Descriptor::new("raft-kv", "a key-value store for Redis clients", DOORS, serve)
+};
+
+const DOORS: &[Door] = &[Door::redis(7_001, "redis-cli -p "), Door::http(3_101).extra()];
+
+/// The clients of a key-value store.
+pub const CLIENTS: ClientProfile = ClientProfile {
+    functions: &[("set", &["key", "value"]), ("get", &["key"]), ("peek", &["key"])],
+    parse: KeyRequest::parse,
+    load: Some(load::registers),
+    page_rate: 12,
+    things: "writes",
+    example: "set x 7 at n3, load 12",
+table: "keys",
+..ClientProfile::EXTERNAL
+};
+
+/// Runs a member.
+fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+    serve_redis(start, ready, &|options, knows, stop, ready| serve_guarded(options, knows, stop, ready))
+}
+
+/// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With
+/// TLS, Redis clients connect through a tunnel, and the plaintext port is bound to localhost only.
+pub fn serve_redis(
+    start: Start,
+    ready: &mut dyn FnMut(Handle),
+    member: ServeMember<'_>,
+) -> Result<(), Failure> {
+    let Start { mut options, doors, entry, .. } = start;
+    let mut listener = None;
+    if entry.tls.is_some() {
+        listener = Some(listen(doors[0]).map_err(serve_failure)?);
+        options.clients = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    }
+    let mut web = doors.get(1).map(|address| listen(*address)).transpose().map_err(serve_failure)?;
+    let (mut tunnel, mut api, mut tls) = (None, None, entry.tls.clone());
+    member(options, entry.knows.clone(), stop::flag(), &mut |handle, inside| {
+        if let (Some(listener), Some(tls)) = (listener.take(), tls.take()) {
+            match start_tunnel(listener, tls, inside) {
+                Ok(running) => tunnel = Some(running),
+                Err(error) => remark(&format!("squall: cannot accept TLS connections: {error}")),
+            }
+        }
+        if let Some(listener) = web.take() {
+            let routes = routes(handle.requests());
+            match start_api(listener, routes, LIMITS, entry.clone()) {
+                Ok(running) => api = Some(running),
+                Err(error) => remark(&format!("squall: cannot serve HTTP: {error}")),
+            }
+        }
+        ready(handle);
+    }).map_err(serve_failure)?;
+    drop((tunnel, api));
+    Ok(())
+}
+
+/// Runs a member with a Redis listener, given its options, password check and stop flag. The
+/// callback receives the member's handle and the listener's address.
+pub type ServeMember<'a> = &'a dyn Fn(Options, Option<Arc<Knows>>, &AtomicBool, &mut dyn FnMut(Handle, SocketAddr)) -> Result<(), ServeError>;
