@@ -17,10 +17,13 @@ pub(crate) fn panicked(info: &PanicHookInfo<'_>) {
     let args: Vec<_> = std::env::args_os().collect();
     writeln!(report, "arguments: {args:?}").ok();
     writeln!(report, "{}", std::backtrace::Backtrace::force_capture()).ok();
-    let path = std::env::temp_dir().join(format!("squall-report-{}.txt", std::process::id()));
-    let kept = std::fs::write(&path, report);
+    let file = tempfile::Builder::new().prefix("squall-report-").suffix(".txt").tempfile();
+    let kept = file.and_then(|file| {
+        std::fs::write(&file, report)?;
+        Ok(file.keep()?.1)
+    });
     let place = match kept {
-        Ok(()) => format!("please report it and attach {}", path.display()),
+        Ok(path) => format!("please report it and attach {}", path.display()),
         Err(_) => "please report it and include this line and your command".to_owned(),
     };
     let what = format!("{info}").split_whitespace().collect::<Vec<_>>().join(" ");

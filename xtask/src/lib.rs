@@ -5,7 +5,6 @@
 //! - [`fuzz`]: short fuzzing runs.
 //! - [`lessons`]: tests of the course.
 //! - [`long`]: long-running tests under faults.
-//! - [`mutants`]: mistakes in the checkers, and whether their tests notice them.
 //! - [`scorecard`]: benchmarks for every performance claim.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 
@@ -17,7 +16,6 @@ pub mod fuzz;
 pub mod lessons;
 pub mod long;
 pub mod measure;
-pub mod mutants;
 pub mod scorecard;
 
 use std::fmt;

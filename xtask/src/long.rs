@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use crate::measure::{Program, Scratch, command, example, squall};
+use crate::measure::{Program, Scratch, command, benchmark, squall};
 use crate::{Error, tell};
 
 /// A short, intense run: three nodes and two seconds of faults, followed by recovery.
@@ -25,7 +25,7 @@ pub fn soak(seeds: u64) -> Result<bool, Error> {
     #[allow(clippy::cast_precision_loss, reason = "seed counts are small enough to be exact")]
     let pace = seeds as f64 / minutes / cores as f64;
     tell(&format!("{seeds} seeds in {minutes:.1} min on {cores} cores: {pace:.0}/min/core"));
-    let ran_alone = Program::new(example("squall-workbench", "pace")?).run_checked()?;
+    let ran_alone = Program::new(benchmark("pace")?).run_checked()?;
     let said = ran_alone.json_lines()?.pop().unwrap_or_default();
     let (with, without) = (&said["with"], &said["without"]);
     tell(&format!("single core: {with}/min, or {without}/min without cross-checking the members"));
@@ -51,7 +51,7 @@ pub fn bugs(seconds: u64) -> Result<bool, Error> {
 
 /// Runs a workbench example, which prints its own results, and returns whether it succeeded.
 fn shown(name: &str, args: &[u64]) -> Result<bool, Error> {
-    let mut command = command(example("squall-workbench", name)?);
+    let mut command = command(benchmark(name)?);
     let status = command.args(args.iter().map(u64::to_string)).status();
     Ok(status.map_err(|error| Error::Io(name.into(), error))?.success())
 }
@@ -83,4 +83,14 @@ pub fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
     cargo.args(["--", "--nocapture", "--test-threads=1", tests]);
     let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;
     Ok(status.success())
+}
+
+/// Runs `cargo mutants` on the checkers, and returns whether the tests caught every mutant.
+///
+/// # Errors
+/// Fails if `cargo` cannot be started.
+pub fn mutants(args: &[String]) -> Result<bool, Error> {
+    let mut cargo = command("cargo");
+    let status = cargo.args(["mutants", "--package", "squall-check"]).args(args).status();
+    Ok(status.map_err(|error| Error::Io("cargo mutants".into(), error))?.success())
 }

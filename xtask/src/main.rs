@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Options};
-use xtask::{Error, cases, challenges, checks, control, fuzz, long, mutants, tell};
+use xtask::{Error, cases, challenges, checks, control, fuzz, long, tell};
 
 /// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
@@ -25,17 +25,11 @@ enum Verb {
     Fix,
     /// Compares the checkers with brute force on millions of histories. Takes half an hour.
     Oracles,
-    /// Puts mistakes into the checkers, one at a time, and tells which of them no test notices.
+    /// Runs `cargo mutants` on the checkers, to find bugs that no test would catch.
     Mutants {
-        /// Instead of the list that is kept, so many of those that `cargo mutants` would try.
-        #[arg(long, value_name = "COUNT")]
-        drawn: Option<usize>,
-        /// Which ones.
-        #[arg(long, default_value_t = 1)]
-        seed: u64,
-        /// Only those of them that survive in this file, which holds what an earlier run printed.
-        #[arg(long, value_name = "FILE", requires = "drawn")]
-        again: Option<PathBuf>,
+        /// Arguments for `cargo mutants`, such as `--shard 0/20`.
+        #[arg(allow_hyphen_values = true)]
+        args: Vec<String>,
     },
     /// Fuzzes the parsers and checkers. Exits with 1 if an input makes one fail.
     Fuzz {
@@ -186,10 +180,7 @@ fn run(verb: Verb) -> Result<bool, Error> {
         Verb::Verify => checks::verify(),
         Verb::Fix => checks::fix(),
         Verb::Oracles => checks::oracles(),
-        Verb::Mutants { drawn: Some(count), seed, again } => {
-            mutants::run_drawn(count, seed, again.as_deref())
-        }
-        Verb::Mutants { drawn: None, .. } => mutants::run(),
+        Verb::Mutants { args } => long::mutants(&args),
         Verb::Soak { seeds, .. } => long::soak(seeds),
         Verb::Matrix { seeds, mixed } => long::matrix(seeds, mixed),
         Verb::Bugs { seconds } => long::bugs(seconds),

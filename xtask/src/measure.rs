@@ -220,12 +220,13 @@ pub fn squall_for_debugging() -> Result<PathBuf, Error> {
     build(&["--package", "squall"])
 }
 
-/// Builds a package's example in release mode if necessary and returns its path.
+/// Builds a program of `versus/benchmarks` in release mode, and returns its path.
 ///
 /// # Errors
 /// Fails if the build fails.
-pub fn example(package: &str, name: &str) -> Result<PathBuf, Error> {
-    build(&["--release", "--package", package, "--example", name])
+pub fn benchmark(name: &str) -> Result<PathBuf, Error> {
+    let switches: &[&str] = if name == "bugs" { &["--features", "switches"] } else { &[] };
+    build(&[&["--release", "--package", "squall-benchmarks", "--bin", name], switches].concat())
 }
 
 /// Runs `cargo build` and returns the path of the resulting executable.
@@ -283,11 +284,9 @@ impl Scratch {
     /// # Errors
     /// Fails if the directory cannot be created.
     pub fn new(purpose: &str) -> Result<Self, Error> {
-        let name = format!("squall-xtask-{purpose}-{}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        drop(fs::remove_dir_all(&path));
-        fs::create_dir_all(&path).map_err(|error| Error::Io(path.display().to_string(), error))?;
-        Ok(Self { path })
+        let directory = tempfile::TempDir::with_prefix(format!("squall-xtask-{purpose}-"));
+        let failed = |error| Error::Io("a temporary directory".to_owned(), error);
+        Ok(Self { path: directory.map_err(failed)?.keep() })
     }
 
     /// Returns the directory's path.

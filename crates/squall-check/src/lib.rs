@@ -50,95 +50,25 @@
 //! ```
 //!
 //! Checking a history incrementally, while it is being recorded, is not supported yet.
+//!
+//! # Layers
+//!
+//! The code is in five layers, and each imports only from those before it: `base`, `engines`,
+//! `models`, `foreign` and `explain`.
 
-mod verdict;
-
-mod anomaly;
-
-mod faults;
-
-mod requests;
-
-mod independent;
-
-mod key_types;
-
-mod acknowledged;
-
-mod nil_reads;
-
-mod parallel;
-
-mod others;
-
-mod outcomes;
-
-mod refusals;
-
-mod spellings;
-
-mod arguments;
-
-mod sight;
-
-mod phrases;
-
-mod doubts;
-
-pub mod answers;
-
-pub mod progress;
-
-pub mod serving;
-
-pub mod echo;
-
-pub mod unique_ids;
-
-pub mod counter;
-
-pub mod bank;
-
-pub mod set_full;
-
-pub mod lock;
-
-pub mod linear;
-
-pub mod consistency;
-
-pub mod isolation;
-
-pub mod kafka;
-
-pub mod clocks;
-
-pub mod election;
-
-pub mod presence;
-
-pub mod store;
-
-pub mod placement;
-
-pub mod chat;
-pub mod queue;
-
-pub mod statistics;
+mod base;
+mod engines;
+mod explain;
+mod foreign;
+mod models;
 
 pub mod checkers;
 
-pub mod text;
-
-mod minimal;
-
-mod intern;
-
-mod lengths;
-
-pub use anomaly::{ANOMALIES, Anomaly, Class, Edge, EdgeKind, OpRef};
-pub use faults::{FaultSpan, cut_off, in_force};
-pub use minimal::Core;
+pub use base::anomaly::{ANOMALIES, Anomaly, Class, Core, Edge, EdgeKind, OpRef};
+pub use base::faults::{FaultSpan, cut_off, in_force};
+pub use base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+pub use engines::{consistency, isolation, linear};
+pub use models::{answers, bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence, progress, queue, serving, set_full, statistics, store, unique_ids};
+pub use explain::{text};
 #[doc(no_inline)]
 pub use squall_history::History;
-pub use verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};

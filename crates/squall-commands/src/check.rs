@@ -567,7 +567,7 @@ fn ask(
 /// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
 /// `history.txt` lacks.
 fn point_to_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
-    let is_timed = ["presence", "queue"].contains(&checker.name);
+    let is_timed = checker.needs_times();
     let reason = outcome.reason.as_mut().filter(|_| format.name == "history-txt");
     let reason = reason.filter(|reason| {
         is_timed || matches!(reason.code, ReasonCode::NoFinalRead | ReasonCode::NoRealTime)
@@ -783,7 +783,7 @@ impl Checked {
                 let mb = self.memory_max.saturating_mul(4);
                 next.push((format!("{same} --memory {mb}"), "allows four times as much memory"));
             }
-            Some(ReasonCode::Empty) if self.checker.name == "register" => {
+            Some(ReasonCode::Empty) if self.checker.is_register() => {
                 let initial = self.flags_if_initial.as_ref().map(|flags| again(flags));
                 let what = "if a nil read means that nothing has been written";
                 next.extend(initial.map(|command| (command, what)));

@@ -27,18 +27,8 @@ pub fn plain(text: &str) -> Cow<'_, str> {
 /// but the first start with `indent`.
 #[must_use]
 pub fn wrapped(text: &str, chars_max: usize, indent: &str) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    for (at, word) in text.split(' ').enumerate() {
-        if at > 0 && line.chars().count() + 1 + word.chars().count() > chars_max {
-            lines.push(std::mem::replace(&mut line, indent.to_owned()));
-        } else if at > 0 {
-            line.push(' ');
-        }
-        line.push_str(word);
-    }
-    lines.push(line);
-    lines
+    let options = textwrap::Options::new(chars_max).subsequent_indent(indent).break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(text, options).into_iter().map(Cow::into_owned).collect()
 }
 
 /// Formats a number with commas as thousands separators.

@@ -151,7 +151,7 @@ impl Diagram {
 }
 
 fn width(text: impl AsRef<str>) -> usize {
-    text.as_ref().chars().count()
+    textwrap::core::display_width(text.as_ref())
 }
 
 /// A line of characters that can be overwritten.

@@ -91,7 +91,8 @@ mod tests {
 
     #[test]
     fn the_best_line_of_a_merged_file_counts() {
-        let folder = std::env::temp_dir().join(format!("squall-progress-{}", std::process::id()));
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let folder = scratch.path().join("files");
         fs::create_dir_all(&folder).unwrap();
         let merged = "\u{feff}# note\r\n<<<<<<< ours\r\n01-echo 3\r\n=======\r\n01-Echo 1\r\n\
                       07-partitions 9\r\n99-gone 2\r\n>>>>>>> theirs 2";
@@ -102,7 +103,6 @@ mod tests {
         assert!(!progress.reach(echo, 2));
         progress.write().unwrap();
         let written = fs::read_to_string(folder.join(FILE)).unwrap();
-        fs::remove_dir_all(&folder).unwrap();
         assert_eq!(written, format!("{ABOUT}\n01-echo 3\n07-partitions 3\n"));
     }
 }

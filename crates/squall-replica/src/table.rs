@@ -91,6 +91,13 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         Some(&leaf[search(leaf, key).ok()?])
     }
 
+    /// Returns the value of a key for modification.
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V> where K: Borrow<Q> {
+        let at = self.leaf_of(key)?;
+        let place = search(&self.leaves[at].1, key).ok()?;
+        Some(&mut Arc::make_mut(&mut Arc::make_mut(&mut self.leaves)[at].1)[place].1)
+    }
+
     /// Iterates over the entries in ascending order, starting at `key`.
     pub fn range_from<'t, Q: Ord + ?Sized>(
         &'t self,

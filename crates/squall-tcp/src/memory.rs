@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn the_lowest_limit_of_a_cgroup_and_its_ancestors_counts() {
-        let mount = std::env::temp_dir().join(format!("squall-cgroup-{}", std::process::id()));
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let mount = scratch.path().join("files");
         for (file, limit) in [
             ("app/member/memory.max", "max\n"),
             ("app/memory.max", "5000\n"),
@@ -70,6 +71,5 @@ mod tests {
         assert_eq!(cgroup_limit(&mount, "0::/app/member\n"), Some(5000));
         assert_eq!(cgroup_limit(&mount, "3:cpu:/app\n4:memory:/docker/1\n"), Some(3000));
         assert_eq!(cgroup_limit(&mount, "0::/other\n"), None);
-        fs::remove_dir_all(&mount).unwrap();
     }
 }

@@ -4,7 +4,6 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use squall_world::{Births, Guard, Plan, Processes, World};
@@ -33,14 +32,9 @@ struct TempDir(PathBuf);
 
 impl TempDir {
     fn new() -> io::Result<Self> {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("squall-{}-turns-{number}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        // Remove any directory left by a killed process that had the same pid.
-        fs::remove_dir_all(&path).ok();
-        fs::create_dir_all(&path)?;
-        Ok(Self(path))
+        let prefix = format!("squall-{}-turns-", std::process::id());
+        fs::create_dir_all(std::env::temp_dir())?;
+        Ok(Self(tempfile::TempDir::with_prefix(prefix)?.keep()))
     }
 }
 

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::Value;
 
@@ -17,20 +16,15 @@ pub(crate) const UNKNOWN: &str = "Errors occurred during analysis, but no anomal
 
 /// A temporary working directory, removed on drop.
 #[derive(Debug)]
-pub(crate) struct Shell(PathBuf);
+pub(crate) struct Shell(tempfile::TempDir);
 
 impl Shell {
     pub(crate) fn new() -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("squall-shell-{}-{count}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
+        Self(tempfile::tempdir().expect("a temporary directory"))
     }
 
     pub(crate) fn path(&self, inside: &str) -> PathBuf {
-        self.0.join(inside)
+        self.0.path().join(inside)
     }
 
     pub(crate) fn read(&self, inside: &str) -> String {
@@ -42,9 +36,9 @@ impl Shell {
     /// contain spaces.
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = Command::new(SQUALL);
-        command.args(line.split_whitespace()).current_dir(&self.0).stdin(Stdio::null());
+        command.args(line.split_whitespace()).current_dir(self.0.path()).stdin(Stdio::null());
         // Ensures that leftover temporary files are removed with the directory.
-        command.env("TMPDIR", &self.0);
+        command.env("TMPDIR", self.0.path());
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("SQUALL_") {
                 command.env_remove(name);
@@ -58,11 +52,6 @@ impl Shell {
     }
 }
 
-impl Drop for Shell {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.0).ok();
-    }
-}
 
 /// The exit code and output of a finished command.
 #[derive(Debug)]

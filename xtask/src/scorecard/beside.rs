@@ -7,11 +7,10 @@ use serde_json::Value;
 
 use super::Effort;
 use crate::Error;
-use crate::measure::{Program, example, load, squall};
+use crate::measure::{Program, benchmark, load, squall};
 
 /// A benchmark example that takes the path of the squall binary and one more argument.
 pub(super) struct Benchmark {
-    package: &'static str,
     example: &'static str,
     /// The extra argument for a quick run and for a full run.
     arguments: [&'static str; 2],
@@ -21,11 +20,10 @@ pub(super) struct Benchmark {
 
 impl Benchmark {
     pub(super) const fn new(
-        package: &'static str,
         example: &'static str,
         arguments: [&'static str; 2],
     ) -> Self {
-        Self { package, example, arguments, said: Mutex::new(None) }
+        Self { example, arguments, said: Mutex::new(None) }
     }
 
     /// Returns the example's output and the machine's load. Only the first call runs the example.
@@ -38,7 +36,7 @@ impl Benchmark {
             return Ok(said.clone());
         }
         let argument = self.arguments[usize::from(effort != Effort::Quick)];
-        let program = Program::new(example(self.package, self.example)?);
+        let program = Program::new(benchmark(self.example)?);
         let ran = program.args([squall()?.as_os_str(), argument.as_ref()]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         Ok(said.insert((value, load())).clone())

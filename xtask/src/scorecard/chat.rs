@@ -5,7 +5,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
 
-static BENCHMARK: Benchmark = Benchmark::new("squall-chat", "crowd", ["1", "2"]);
+static BENCHMARK: Benchmark = Benchmark::new("crowd", ["1", "2"]);
 
 /// Returns the throughput relative to ngircd in a room of 100 clients.
 pub(super) fn beside_ngircd(effort: Effort) -> Result<Figure, Error> {

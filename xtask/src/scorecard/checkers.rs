@@ -6,7 +6,7 @@ use std::sync::Mutex;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{self, Program, Scratch, example, histories, load};
+use crate::measure::{self, Program, Scratch, benchmark, histories, load};
 
 /// The checker names that the example uses. Rows refer to them by index.
 const CHECKERS: [&str; 5] =
@@ -36,7 +36,7 @@ const LARGE: [usize; 3] = [0, 1, 8];
 
 /// Checks a case's history in memory and returns the milliseconds, megabytes and verdict.
 fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
-    let ran = Program::new(example("squall-check", "cost")?).args(["case", name]).run_checked()?;
+    let ran = Program::new(benchmark("cost")?).args(["case", name]).run_checked()?;
     let wrong = || Error::Answer(format!("unexpected output for case {name}: {:?}", ran.stdout));
     let said: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
     let [ms, mb, verdict] = said[..] else { return Err(wrong()) };
@@ -73,7 +73,7 @@ pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
 
 /// Returns the slowest checker's time for 1,000 operations, in milliseconds.
 pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
-    let cost = example("squall-check", "cost")?;
+    let cost = benchmark("cost")?;
     let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_checked());
     let said: String = all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?;
     let names: BTreeSet<&str> =
@@ -130,7 +130,7 @@ pub(super) fn write_transactions(path: &Path) -> Result<(), Error> {
 }
 
 fn write_case(case: &str, path: &Path) -> Result<(), Error> {
-    let write = Program::new(example("squall-check", "cost")?).args(["write", case]);
+    let write = Program::new(benchmark("cost")?).args(["write", case]);
     write.args([path]).run_checked().map(drop)
 }
 
@@ -237,7 +237,7 @@ fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error>
         Effort::Full => "10000 100000 1000000",
     };
     if said.is_none() {
-        let cost = example("squall-check", "cost")?;
+        let cost = benchmark("cost")?;
         let all = (0..RUNS).map(|_| Program::new(&cost).args(sizes.split(' ')).run_checked());
         *said = Some(all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?);
     }
@@ -246,7 +246,7 @@ fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error>
         let Cost { operations, ms, verdict } = cost;
         format!("{operations} operations {ms} ms {verdict}")
     });
-    let command = format!("`cargo run --release -p squall-check --example cost -- {sizes}`");
+    let command = format!("`cargo run --release -p squall-benchmarks --bin cost -- {sizes}`");
     let note =
         format!("{command}: {}; best of {RUNS}; {}", each.collect::<Vec<_>>().join(", "), load());
     Ok((costs, note))

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, example, load, number_at};
+use crate::measure::{Program, benchmark, load, number_at};
 
 /// The example's cached output, with the machine's load at the time.
 static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
@@ -43,12 +43,12 @@ fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figu
         CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
     if said.is_none() {
-        let ran = Program::new(example("squall-world", "engine")?).args(quick).run_checked()?;
+        let ran = Program::new(benchmark("engine")?).args(quick).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         *said = Some((value, load()));
     }
     let (said, load) = said.as_ref().expect("the cache was just filled");
-    let command = "`cargo run --release -p squall-world --example engine";
+    let command = "`cargo run --release -p squall-benchmarks --bin engine";
     let quick = if effort == Effort::Quick { " -- --quick`" } else { "`" };
     let note = format!("{command}{quick}: {}; {load}", note(said));
     Ok(Figure { value: number_at(said, &format!("/{name}"))?, note })

@@ -7,9 +7,9 @@ use super::beside::Benchmark;
 use super::peers::versus;
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, example, load, number_at, squall};
+use crate::measure::{Program, benchmark, load, number_at, squall};
 
-static BENCHMARK: Benchmark = Benchmark::new("squall-raft-kv", "members", ["1", "3"]);
+static BENCHMARK: Benchmark = Benchmark::new("members", ["1", "3"]);
 
 /// Returns the write throughput relative to Redis.
 pub(super) fn beside_redis(effort: Effort) -> Result<Figure, Error> {
@@ -35,7 +35,7 @@ pub(super) fn fail_over(effort: Effort) -> Result<Figure, Error> {
 /// without the page.
 pub(super) fn watched(effort: Effort) -> Result<Figure, Error> {
     let seconds = if effort == Effort::Quick { "1" } else { "3" };
-    let program = Program::new(example("squall-raft-kv", "watched")?);
+    let program = Program::new(benchmark("watched")?);
     let ran = program.args([squall()?.as_os_str(), seconds.as_ref()]).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (alone, looks) = (&said["alone"], &said["looks"]);
@@ -62,7 +62,7 @@ pub(super) fn beside_raft(_effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the throughput of `squall-disk`'s log on real files, relative to plain writes.
 pub(super) fn append(_effort: Effort) -> Result<Figure, Error> {
-    let ran = Program::new(example("squall-disk", "append")?).run_checked()?;
+    let ran = Program::new(benchmark("append")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (ours, files) = (&said["ours"], &said["files"]);
     let note = format!("{ours} syncs/s, plain file {files}; median of 15 pairs; {}", load());

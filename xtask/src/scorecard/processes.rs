@@ -8,18 +8,18 @@ use serde_json::Value;
 
 use super::trial::{Trial, how_many_held, number, test};
 use super::{Effort, Figure};
-use crate::measure::{self, Median, Program, example, load, number_at};
+use crate::measure::{self, Median, Program, benchmark, load, number_at};
 use crate::{Error, root};
 
 /// Runs squall-world's `processes` example with these arguments and returns its result.
 fn said(words: &[&str]) -> Result<Value, Error> {
-    let ran = Program::new(example("squall-world", "processes")?).args(words).run_checked()?;
+    let ran = Program::new(benchmark("processes")?).args(words).run_checked()?;
     let last = ran.stdout.lines().last().unwrap_or_default();
     serde_json::from_str(last).map_err(|error| Error::Answer(format!("{error}: {last:?}")))
 }
 
 fn note(word: &str, made_of: &str) -> String {
-    let command = "`cargo run --release -p squall-world --example processes --";
+    let command = "`cargo run --release -p squall-benchmarks --bin processes --";
     format!("{command} {word}`: {made_of}; {}", load())
 }
 

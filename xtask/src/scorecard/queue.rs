@@ -5,7 +5,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
 
-static BENCHMARK: Benchmark = Benchmark::new("squall-queue", "cycles", ["1", "3"]);
+static BENCHMARK: Benchmark = Benchmark::new("cycles", ["1", "3"]);
 
 /// Returns the throughput relative to beanstalkd with one member and 64 clients.
 pub(super) fn alone(effort: Effort) -> Result<Figure, Error> {

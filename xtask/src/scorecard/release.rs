@@ -2,7 +2,7 @@
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, example, number_at};
+use crate::measure::{Program, benchmark, number_at};
 
 /// Returns the p99 latency of reads answered with `reply_after`, in virtual milliseconds.
 pub(super) fn reply_after(_effort: Effort) -> Result<Figure, Error> {
@@ -15,10 +15,10 @@ pub(super) fn reply(_effort: Effort) -> Result<Figure, Error> {
 }
 
 fn read(verb: &str) -> Result<Figure, Error> {
-    let ran = Program::new(example("squall-world", "release")?).run_checked()?;
+    let ran = Program::new(benchmark("release")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let value = number_at(&said, &format!("/{verb}_p99_ms"))?;
-    let command = "`cargo run --release -p squall-world --example release`";
+    let command = "`cargo run --release -p squall-benchmarks --bin release`";
     Ok(Figure {
         value,
         note: format!("{command}: {said}, round trip 1 ms, sync 4 ms, virtual time"),

@@ -6,7 +6,7 @@ use crate::Error;
 use crate::measure::number_at;
 
 const fn beside(what: &'static str) -> Benchmark {
-    Benchmark::new("squall-store", "beside", [what; 2])
+    Benchmark::new("beside", [what; 2])
 }
 
 static SPEED: Benchmark = beside("speed");

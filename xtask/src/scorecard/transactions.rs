@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, Scratch, example, load, squall};
+use crate::measure::{Program, Scratch, benchmark, load, squall};
 
 /// The names of the histories in squall-check's `cost` example.
 const RIGHT: &str = "list-append";
@@ -68,7 +68,7 @@ fn measured(effort: Effort) -> Result<Vec<Cost>, Error> {
     let names: Vec<&str> = [RIGHT].into_iter().chain(BROKEN).collect();
     let path = |name: &str| scratch.path().join(name).with_extension("jsonl");
     for name in &names {
-        let write = Program::new(example("squall-check", "cost")?).args(["write", name]);
+        let write = Program::new(benchmark("cost")?).args(["write", name]);
         write.args([path(name)]).args([operations]).run_checked()?;
     }
     let mut costs = vec![Cost { seconds: f64::INFINITY, bytes: 0.0 }; names.len()];

@@ -1,17 +1,12 @@
-//! Tidy tests: what a program can check about the shape of this repository.
+//! Checks the layout of this repository, where no lint can.
 //!
-//! [`rules::RULES`] is the list. Each rule looks at the whole tree of tracked files and carries
-//! samples that it must reject and accept, so that a rule that can no longer fail is found.
-//! [`exceptions::EXCEPTIONS`] is the list of what may be otherwise; it only shrinks.
+//! Each of the [`rules::RULES`] inspects all tracked files. It has samples that it must reject and
+//! accept, so that a rule that can no longer fail is noticed.
 
-mod exceptions;
-mod ratchet;
 mod rules;
 mod source;
 mod tree;
 
-use crate::exceptions::EXCEPTIONS;
-use crate::ratchet::judge;
 use crate::rules::{RULES, Rule};
 use crate::tree::{Finding, Tree};
 
@@ -19,8 +14,10 @@ use crate::tree::{Finding, Tree};
 #[test]
 fn the_repository_keeps_its_rules() {
     let tree = Tree::of_this_repository();
-    let findings = RULES.iter().map(|rule| (rule.name, (rule.check)(&tree))).collect::<Vec<_>>();
-    let complaints = judge(&findings, EXCEPTIONS);
+    let of_rule = |rule: &Rule| {
+ let name = rule.name;
+(rule.check)(&tree).into_iter().map(move |finding| format!("{finding}  [{name}]")) };
+    let complaints: Vec<_> = RULES.iter().flat_map(of_rule).collect();
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
@@ -47,14 +44,6 @@ fn every_rule_can_hold() {
     }
 }
 
-#[test]
-fn exceptions_name_rules_that_exist() {
-    for exception in EXCEPTIONS {
-        let known = RULES.iter().any(|rule| rule.name == exception.rule);
-        assert!(known, "no rule is called {:?}", exception.rule);
-        assert!(exception.reason.len() > 20, "{exception:?} needs a sentence of why");
-    }
-}
 
 #[test]
 fn rules_have_names_of_their_own() {

@@ -2,9 +2,9 @@
 
 #![allow(dead_code, reason = "the tests need less than the checkers")]
 
-#[path = "../../src/isolation/components.rs"]
+#[path = "../../src/engines/isolation/components.rs"]
 mod components;
-#[path = "../../src/linear/lately.rs"]
+#[path = "../../src/engines/linear/lately.rs"]
 mod lately;
-#[path = "../../src/linear/memo.rs"]
+#[path = "../../src/engines/linear/memo.rs"]
 mod memo;

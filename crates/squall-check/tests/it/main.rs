@@ -25,7 +25,7 @@ mod generate;
 mod internals;
 
 #[allow(dead_code, reason = "the tests need less than the checkers")]
-#[path = "../../src/intern.rs"]
+#[path = "../../src/base/intern.rs"]
 mod intern;
 
 mod isolation;

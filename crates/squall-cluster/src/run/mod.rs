@@ -153,7 +153,8 @@ mod tests {
 
     #[test]
     fn data_do_not_go_into_the_folder_of_a_program() {
-        let at = std::env::temp_dir().join(format!("squall-usual-data-{}", std::process::id()));
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let at = scratch.path().join("files");
         let folder = at.join("chat");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
         std::fs::create_dir_all(&folder).expect("the directory is created");
@@ -166,6 +167,5 @@ mod tests {
         std::fs::remove_file(folder.join("chat.py")).expect("the path exists");
         std::fs::remove_file(folder.join("anna/LOCK")).expect("the path exists");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
-        std::fs::remove_dir_all(&at).expect("the path exists");
     }
 }

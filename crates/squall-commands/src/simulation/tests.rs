@@ -134,7 +134,8 @@ fn a_run_that_could_not_be_kept_is_told_and_can_be_kept_later() {
     let report = play.report().expect("the failure is reported");
     assert!(report.starts_with("cannot create /dev/null/echo: "), "{report}");
     assert_eq!(play.exit(), 73);
-    play.store = std::env::temp_dir().join(format!("squall-play-{}", std::process::id()));
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    play.store = scratch.path().join("files");
     let kept = play.act(None, "finish");
     std::fs::remove_dir_all(&play.store).expect("the run directory exists");
     assert!(kept.is_ok_and(|said| said.starts_with("The run is over: held.")));

@@ -39,12 +39,10 @@ impl Drop for DataDirs {
 }
 
 pub(super) fn create_temp_dir() -> Result<PathBuf, Failure> {
-    let name = format!("squall-{}-{}", std::process::id(), now().as_nanos());
-    let path = std::env::temp_dir().join(name);
-    make(&std::env::temp_dir())?;
-    // Fail if the directory exists, so that cleanup never removes someone else's files.
-    fs::create_dir(&path).map_err(|error| cannot_create(&path, &error))?;
-    Ok(path)
+    let parent = std::env::temp_dir();
+    make(&parent)?;
+    let directory = tempfile::TempDir::with_prefix(format!("squall-{}-", std::process::id()));
+    Ok(directory.map_err(|error| cannot_create(&parent, &error))?.keep())
 }
 
 fn make(path: &Path) -> Result<(), Failure> {

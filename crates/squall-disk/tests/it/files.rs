@@ -6,15 +6,12 @@ use squall_disk::{Device, FileDevice, Store};
 use squall_node::{Bounds, Disk};
 
 /// An empty temporary directory that is removed on drop.
-pub(crate) struct Directory(pub(crate) PathBuf);
+pub(crate) struct Directory(pub(crate) PathBuf, #[expect(dead_code, reason = "removed on drop")] tempfile::TempDir);
 
 impl Directory {
     pub(crate) fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("squall-disk-{name}-{}", std::process::id()));
-        if path.exists() {
-            std::fs::remove_dir_all(&path).unwrap();
-        }
-        Self(path)
+        let scratch = tempfile::TempDir::with_prefix(name).unwrap();
+        Self(scratch.path().join("files"), scratch)
     }
 
     pub(crate) fn store(&self) -> Store<FileDevice> {
@@ -22,11 +19,6 @@ impl Directory {
     }
 }
 
-impl Drop for Directory {
-    fn drop(&mut self) {
-        std::fs::remove_dir_all(&self.0).unwrap();
-    }
-}
 
 pub(crate) fn sync(store: &mut Store<FileDevice>) {
     let mark = store.begin_sync();

@@ -131,11 +131,11 @@ mod tests {
 
     #[test]
     fn the_program_of_a_folder_is_found() {
-        let folder = std::env::temp_dir().join(format!("squall-own-{}", std::process::id()));
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let folder = scratch.path().join("files");
         assert_eq!(main_in(&folder), None);
         create(&folder, &[("node.ts", "1".to_owned())], "typescript").unwrap();
         let found = (language_in(&folder), build(&folder.join("node.ts")).unwrap());
-        fs::remove_dir_all(&folder).unwrap();
         assert_eq!(found, (Some("typescript"), folder.join("node.ts")));
         assert_eq!(language_name("Py"), Some("python"));
     }

@@ -6,8 +6,8 @@ use crate::outside::{INIT, in_directory, lines, run};
 
 #[test]
 fn data_directory_persists_and_counts_incarnations() {
-    let directory: PathBuf =
-        std::env::temp_dir().join(format!("squall-stdio-lives-{}", std::process::id()));
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let directory: PathBuf = scratch.path().join("files");
     let keep = r#"{"src":"c1","dest":"n2","body":{"type":"keep","msg_id":1,"text":"x"}}"#;
     let who = r#"{"src":"c1","dest":"n2","body":{"type":"who","msg_id":2}}"#;
     let ask = r#"{"src":"c1","dest":"n2","body":{"type":"ask","msg_id":2,"text":"lin-kv"}}"#;
@@ -20,16 +20,15 @@ fn data_directory_persists_and_counts_incarnations() {
         assert!(script.said[3].contains(&id), "{}", script.said[3]);
         assert!(script.remarks.iter().all(|it| !it.contains("SQUALL_DATA")));
     }
-    std::fs::remove_dir_all(&directory).unwrap();
 }
 
 #[test]
 fn a_directory_that_cannot_be_used_is_an_error() {
-    let file = std::env::temp_dir().join(format!("squall-stdio-file-{}", std::process::id()));
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let file = scratch.path().join("files");
     std::fs::write(&file, b"").unwrap();
     let mut script = crate::outside::Script::default();
     let options = in_directory(&file.join("below"));
     let error = squall_stdio::serve_in(&mut script, || crate::outside::Parrot, &options);
     assert!(matches!(error, Err(squall_stdio::ServeError::Disk(_))), "{error:?}");
-    std::fs::remove_file(&file).unwrap();
 }

@@ -58,9 +58,7 @@ fn local(port: u16) -> SocketAddr {
 
 impl Service {
     fn start() -> Self {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let folder = env::temp_dir().join(format!("squall-web-{}-{count}", std::process::id()));
+        let folder = tempfile::tempdir().expect("a temporary directory").keep();
         let peer = Peer { name: "n1".to_owned(), address: local(0).to_string() };
         let options = Options {
             members: vec![peer],

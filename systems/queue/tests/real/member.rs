@@ -20,13 +20,10 @@ pub(crate) struct Running {
     thread: Option<JoinHandle<()>>,
 }
 
-static COUNT: AtomicU32 = AtomicU32::new(0);
 
 impl Running {
     pub(crate) fn start(limits: Limits) -> Self {
-        let name =
-            format!("squall-queue-{}-{}", process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
-        let data = env::temp_dir().join(name);
+        let data = tempfile::tempdir().expect("a temporary directory").keep();
         let local_port = "127.0.0.1:0";
         let options = Options {
             members: vec![Peer { name: "n1".to_owned(), address: local_port.to_owned() }],

@@ -39,7 +39,7 @@ impl Group {
 
     /// Creates a group without starting any members.
     pub(crate) fn new(name: &str, members: &[&str]) -> Self {
-        let folder = env::temp_dir().join(format!("squall-{name}-{}", std::process::id()));
+        let folder = tempfile::TempDir::with_prefix(name).expect("a temporary directory").keep();
         let free: Vec<SocketAddr> = (0..2 * members.len()).map(|_| free_address()).collect();
         let (inside, clients) = free.split_at(members.len());
         let peer = |(name, address): (&&str, &SocketAddr)| Peer {

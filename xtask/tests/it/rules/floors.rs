@@ -20,7 +20,7 @@ macro_rules! member {
     };
 }
 
-/// Crates and their floors. Folders of `systems/` are on floor 5 without a line here. A new line
+/// Crates and their floors. Folders of `systems/` are on floor 8 without a line here. A new line
 /// is a decision: a crate is one sentence, on one floor, with two users or a reason to be
 /// published.
 const FLOORS: &[(&str, u8)] = &[
@@ -38,13 +38,21 @@ const FLOORS: &[(&str, u8)] = &[
     ("squall-stdio", 3),
     ("squall-tcp", 3),
     ("squall-web", 3),
-    ("squall-system", 4),
+    ("squall-terminal", 4),
     ("squall-view", 4),
-    ("squall-workbench", 6),
-    ("squall", 7),
+    ("squall-page", 5),
+    ("squall-cluster", 6),
+    ("squall-workload", 5),
+    ("squall-system", 7),
+    ("squall-workloads", 9),
+    ("squall-workbench", 10),
+    ("squall-commands", 11),
+    ("squall-benchmarks", 11),
+    ("squall-learn", 12),
+    ("squall", 13),
 ];
 
-const SYSTEMS_FLOOR: u8 = 5;
+const SYSTEMS_FLOOR: u8 = 8;
 
 /// The only arrows within a floor.
 const WITHIN_A_FLOOR: &[(&str, &str)] =
@@ -142,7 +150,9 @@ fn homes(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for Member { name, folder, .. } in &members(tree) {
         let home = match floor(name) {
-            Some(7) => String::from("squall"),
+            Some(_) if name == "squall" => String::from("squall"),
+ Some(_) if name == "squall-workloads" => String::from("workloads"),
+ Some(_) if name == "squall-benchmarks" => String::from("versus/benchmarks"),
             Some(_) => format!("crates/{name}"),
             None if name == "xtask" => String::from("xtask"),
             None if is_system(folder) => continue,
@@ -212,7 +222,8 @@ struct Few {
 
 /// Who serves others by sockets: two crates for all systems, these, and the binary.
 fn serves(member: &Member) -> bool {
-    ["squall-tcp", "squall-web", "squall-system", "squall"].contains(&member.name.as_str())
+    let name = member.name.strip_prefix("squall-").unwrap_or(&member.name);
+    ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"].contains(&name)
         || is_system(&member.folder)
 }
 
@@ -244,8 +255,8 @@ const FEW: &[Few] = &[
     },
     Few {
         names: &["clap"],
-        may: |member| floor_of(member) == Some(7),
-        why: "what a user types is the binary's",
+        may: |member| floor_of(member) > Some(10) || member.name == "squall-cluster",
+        why: "only the crates of commands parse arguments",
     },
     Few {
         names: &["proptest", "expect-test", "goldenscript"],

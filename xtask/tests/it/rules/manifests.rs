@@ -141,85 +141,9 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The lints of clippy that the whole workspace has on.
-pub(super) const LINTS: &[&str] = &[
-    "iter_over_hash_type",
-    "disallowed_types",
-    "disallowed_methods",
-    "float_cmp",
-    "too_many_lines",
-    "too_many_arguments",
-    "cognitive_complexity",
-    "large_types_passed_by_value",
-    "unwrap_used",
-    "allow_attributes_without_reason",
-    "undocumented_unsafe_blocks",
-    "dbg_macro",
-    "todo",
-    "unimplemented",
-    "print_stdout",
-    "print_stderr",
-    "let_underscore_must_use",
-    "cast_possible_truncation",
-    "cast_sign_loss",
-    "enum_glob_use",
-    "match_wildcard_for_single_variants",
-    "manual_let_else",
-    "use_self",
-    "uninlined_format_args",
-    "semicolon_if_nothing_returned",
-    "str_to_string",
-    "unused_async",
-];
 
-/// The lints of the compiler that the whole workspace has on.
-const RUST_LINTS: &[&str] = &[
-    "unsafe_code",
-    "missing_docs",
-    "unreachable_pub",
-    "unused_qualifications",
-    "missing_debug_implementations",
-];
 
-/// The root names edition, oldest Rust and lints, and pins no toolchain.
-pub(crate) const WORKSPACE: Rule = Rule {
-    name: "workspace",
-    check: workspace,
-    bad: &[
-        &[("rust-toolchain.toml", "[toolchain]\nchannel = \"nightly\"")],
-        &[("Cargo.toml", "[workspace.package]\nedition = '2024'\nrust-version = '1.90'")],
-    ],
-    good: &[],
-};
 
-fn workspace(tree: &Tree) -> Vec<Finding> {
-    let root = parse("Cargo.toml", tree.text("Cargo.toml").unwrap_or_default());
-    let mut findings = Vec::new();
-    let mut expect = |holds: bool, text: &str| {
-        if !holds {
-            findings.push(Finding::about("Cargo.toml", text));
-        }
-    };
-    let package = |key| text_at(&root, &["workspace", "package", key]);
-    expect(package("edition") == Some("2024"), "the edition is 2024");
-    expect(package("rust-version").is_some(), "say the oldest Rust that builds this");
-    expect(package("license") == Some("MIT OR Apache-2.0"), "the licence is MIT OR Apache-2.0");
-    let default = value_at(&root, &["workspace", "default-members"]).and_then(Value::as_array);
-    let binary = [Value::String("squall".into())];
-    expect(default.is_some_and(|it| it[..] == binary), "`cargo run` at the root runs squall");
-    for (tool, lints) in [("rust", RUST_LINTS), ("clippy", LINTS)] {
-        for lint in lints {
-            let lint_at = value_at(&root, &["workspace", "lints", tool, lint]);
-            let level = lint_at.and_then(|it| it.as_str().or_else(|| it.get("level")?.as_str()));
-            let is_on = level.is_some_and(|level| level != "allow");
-            expect(is_on, &format!("the lint {tool}::{lint} is on in the whole workspace"));
-        }
-    }
-    for pin in ["rust-toolchain", "rust-toolchain.toml"] {
-        expect(!tree.has(pin), &format!("`rust-version` is enough: remove {pin}"));
-    }
-    findings
-}
 
 const METHODS: &[&str] =
     &["std::time::Instant::now", "std::time::SystemTime::now", "std::thread::spawn"];

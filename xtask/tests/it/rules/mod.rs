@@ -15,7 +15,7 @@ pub(crate) type Sample = &'static [(&'static str, &'static str)];
 /// One rule.
 #[derive(Debug)]
 pub(crate) struct Rule {
-    /// What exceptions call it.
+    /// The name that is shown with its findings.
     pub(crate) name: &'static str,
     /// Finds every place where it is not kept.
     pub(crate) check: fn(&Tree) -> Vec<Finding>,
@@ -34,18 +34,15 @@ pub(crate) const RULES: &[Rule] = &[
     floors::OUTSIDERS,
     // What every manifest says.
     manifests::MEMBERS,
-    manifests::WORKSPACE,
     manifests::BANS,
     // How sources look.
     sources::FILE_LINES,
     sources::LINE_WIDTH,
     sources::NAMES,
     sources::PROSE,
-    sources::REASONS,
-    sources::UNWRAP,
-    sources::HASH_TABLES,
     sources::UNSAFE,
     sources::NO_STD,
+    sources::LAYERS,
     // How tests look.
     proofs::INLINE_TESTS,
     proofs::BINARIES,

@@ -30,7 +30,7 @@ fn inline_tests(tree: &Tree) -> Vec<Finding> {
         let lines = source.count(LineKind::Test);
         if lines > INLINE_TEST_LINES_MAX {
             let text = format!("{lines} lines of tests: put them into a `tests.rs` beside it");
-            findings.push(Finding::about(&source.path, text).with_amount(lines));
+            findings.push(Finding::about(&source.path, text));
         }
     }
     findings

@@ -1,7 +1,7 @@
 //! How sources look.
 
 use super::{Rule, floors};
-use crate::source::{LineKind, Source, places_in};
+use crate::source::{LineKind, Source};
 use crate::tree::{Finding, Tree};
 
 const PRODUCTION_LINES_MAX: usize = 800;
@@ -43,7 +43,7 @@ fn file_lines(tree: &Tree) -> Vec<Finding> {
         let lines = source.count(LineKind::Production);
         if lines > PRODUCTION_LINES_MAX {
             let text = format!("{lines} production lines are more than {PRODUCTION_LINES_MAX}");
-            findings.push(Finding::about(&source.path, text).with_amount(lines));
+            findings.push(Finding::about(&source.path, text));
         }
     }
     findings
@@ -159,96 +159,12 @@ fn prose(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Whoever silences a lint says why.
-pub(crate) const REASONS: Rule = Rule {
-    name: "reasons",
-    check: reasons,
-    bad: &[
-        &[("squall/src/a.rs", "//! A\n#[allow(dead_code)]\nfn f() {}\n")],
-        &[("squall/src/a.rs", "//! A\n#![allow(dead_code)]\n")],
-        &[("squall/src/a.rs", "//! A\n#[expect(\n    dead_code,\n)]\nfn f() {}\n")],
-        &[("squall/src/a.rs", "//! A\n#[cfg_attr(unix, allow(dead_code))]\nfn f() {}\n")],
-        &[(
-            "squall/tests/it/main.rs",
-            "//! A\n#[allow(dead_code)] // reason = \"no\"\nfn f() {}\n",
-        )],
-    ],
-    good: &[
-        &[("squall/src/a.rs", "//! A\n#[allow(dead_code, reason = \"why\")]\nfn f() {}\n")],
-        &[("squall/src/a.rs", "//! A\n#[expect(\n    dead_code,\n    reason = \"why\",\n)]\n")],
-        &[("squall/src/a.rs", "//! A\nfn f() { g.expect(\"why\"); self.allow(1); }\n")],
-    ],
-};
 
-fn reasons(tree: &Tree) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for source in tree.sources() {
-        for open in places_in(&source.code, "#").collect::<Vec<_>>() {
-            let attribute = &source.code[open..];
-            if !attribute.starts_with("#[") && !attribute.starts_with("#![") {
-                continue;
-            }
-            let bracket = open + attribute.find('[').unwrap_or_default();
-            let inside = source.inside(bracket);
-            for word in ["allow(", "expect("] {
-                if places_in(inside, word).next().is_some() && !has_reason(inside) {
-                    let text = "say why: `reason = \"…\"`";
-                    findings.push(Finding::at(&source.path, source.line_of(open), text));
-                }
-            }
-        }
-    }
-    findings
-}
 
-fn has_reason(attribute: &str) -> bool {
-    places_in(attribute, "reason")
-        .any(|place| attribute[place + "reason".len()..].trim_start().starts_with('='))
-}
 
-/// What can fail is a value, or says why it can't.
-pub(crate) const UNWRAP: Rule = Rule {
-    name: "unwrap",
-    check: unwrap,
-    bad: &[
-        &[("squall/src/a.rs", "//! A\nfn f() { g().unwrap(); }\n")],
-        &[("squall/src/a.rs", "//! A\n#[test]\nfn f() {}\nfn g() {\n    h()\n    .unwrap()\n}\n")],
-    ],
-    good: &[
-        &[("squall/src/a.rs", "//! A\n\n/// `g().unwrap()`\nfn f() { g().unwrap_or(1); }\n")],
-        &[("squall/src/a.rs", "//! A\n#[cfg(test)]\nmod tests { fn f() { g().unwrap(); } }\n")],
-    ],
-};
 
-fn unwrap(tree: &Tree) -> Vec<Finding> {
-    let text = "no `unwrap`: return an error, or `expect` with why it cannot fail";
-    production(tree, |_| true, &[".unwrap()", ".unwrap_err()", "::unwrap"], text)
-}
 
-/// Nothing below floor 4 depends on the order of a hash table.
-pub(crate) const HASH_TABLES: Rule = Rule {
-    name: "hash-tables",
-    check: hash_tables,
-    bad: &[
-        &[("crates/squall-world/src/a.rs", "//! A\nuse std::collections::{BTreeMap, HashMap};\n")],
-        &[("crates/squall-wire/src/a.rs", "//! A\ntype A = std::collections::HashSet<u8>;\n")],
-    ],
-    good: &[
-        &[("crates/squall-check/src/a.rs", "//! A\nuse std::collections::HashMap;\n")],
-        &[("crates/squall-workbench/src/a.rs", "//! A\nuse std::collections::HashMap;\n")],
-        &[("crates/squall-world/src/a/tests.rs", "use std::collections::HashMap;\n")],
-        &[("crates/squall-world/src/a.rs", "//! A `HashMap` is none of ours.\n")],
-    ],
-};
 
-fn hash_tables(tree: &Tree) -> Vec<Finding> {
-    let is_bound = |source: &Source| {
-        let name = crate_of(&source.path);
-        floors::floor(name).is_some_and(|floor| floor < 4) && name != "squall-check"
-    };
-    let text = "iteration order is no order: use BTreeMap, BTreeSet or Vec";
-    production(tree, is_bound, &["HashMap", "HashSet"], text)
-}
 
 /// Only files and sockets need it.
 pub(crate) const UNSAFE: Rule = Rule {
@@ -298,7 +214,7 @@ fn no_std(tree: &Tree) -> Vec<Finding> {
             findings.push(Finding::about(&source.path, "a core says `#![no_std]`"));
         }
     }
-    findings.extend(production(tree, is_core, &["std::"], "a core has `core` and `alloc` only"));
+    findings.extend(production(tree, is_core, &["std::", "extern crate std"], "a core has `core` and `alloc` only"));
     let text = "a core computes with integers: floats differ between machines";
     findings.extend(production(tree, is_core, &["f32", "f64"], text));
     findings
@@ -321,6 +237,36 @@ fn production(
         for word in words {
             let places = source.production_places_of(word);
             findings.extend(places.map(|at| Finding::at(&source.path, source.line_of(at), text)));
+        }
+    }
+    findings
+}
+
+/// The layers of `squall-check`, from the bottom up.
+const CHECK_LAYERS: [&str; 5] = ["base", "engines", "models", "foreign", "explain"];
+
+/// A layer of `squall-check` imports only from itself and the layers below it.
+pub(crate) const LAYERS: Rule = Rule {
+    name: "check-layers",
+    check: layers,
+    bad: &[
+        &[("crates/squall-check/src/engines/a.rs", "//! A\nuse crate::models::queue;\n")],
+        &[("crates/squall-check/src/base/a.rs", "//! A\nuse crate::queue;\n")],
+    ],
+    good: &[&[("crates/squall-check/src/models/a.rs", "//! A\nuse crate::engines::linear;\n")]],
+};
+
+fn layers(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for source in tree.sources() {
+        let inside = source.path.strip_prefix("crates/squall-check/src/").unwrap_or_default();
+        let layer_of = |path: &str| CHECK_LAYERS.iter().position(|layer| path.starts_with(layer));
+        let Some(own) = layer_of(inside) else { continue };
+        for place in source.production_places_of("crate::") {
+            if layer_of(&source.code[place + "crate::".len()..]).is_none_or(|other| other > own) {
+                let text = format!("import through one of {:?}", &CHECK_LAYERS[..=own]);
+                findings.push(Finding::at(&source.path, source.line_of(place), text));
+            }
         }
     }
     findings

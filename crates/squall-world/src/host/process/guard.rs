@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     fn folder(name: &str) -> PathBuf {
-        let path = std::env::temp_dir().join(format!("guard-{}-{name}", std::process::id()));
+        let path = tempfile::TempDir::with_prefix(name).expect("a temporary directory").keep();
         fs::create_dir_all(path.join("data/n0")).expect("a folder");
         fs::write(path.join("data/n0/kept"), "much").expect("a file");
         path

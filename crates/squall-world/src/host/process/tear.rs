@@ -98,14 +98,14 @@ mod tests {
 
     /// Runs `step` on a directory with one file, `log`, and returns that file if it was torn.
     fn torn_by(name: &str, step: impl Fn(&Path)) -> Option<String> {
-        let root = std::env::temp_dir().join(format!("squall-tear-{}-{name}", std::process::id()));
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let root = scratch.path().join("files");
         fs::create_dir_all(&root).unwrap();
         fs::write(root.join("log"), "first\n").unwrap();
         let snapshot = Snapshot::take(&root).unwrap();
         step(&root);
         let is_torn = snapshot.tear(7).unwrap();
         let content = fs::read_to_string(root.join("log")).unwrap();
-        fs::remove_dir_all(&root).unwrap();
         is_torn.then_some(content)
     }
 

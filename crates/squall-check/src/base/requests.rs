@@ -1,0 +1,30 @@
+//! Checks that each completion repeats its request's argument. Only the results of reads may
+//! differ.
+
+use squall_history::{Kind, Operation};
+
+use crate::base::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, client};
+
+/// Finds successful operations whose completion does not match their invocation. `fs` lists the
+/// functions that return no result.
+pub(crate) fn mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
+    let mut found = Anomalies::default();
+    let asked = operations.iter().filter(|operation| fs.contains(&operation.f()));
+    for operation in asked.filter(|operation| operation.outcome() == Kind::Ok) {
+        if *operation.value() != operation.invocation.value {
+            found.add(&REQUEST_MISMATCH, || mismatch(operation));
+        }
+    }
+    found
+}
+
+/// Creates the anomaly for a response that does not match its request.
+pub(crate) fn mismatch(operation: &Operation<'_>) -> Anomaly {
+    let title = format!(
+        "{} requested {} but received a response for {}",
+        client(operation),
+        operation.invocation.text(),
+        operation.last_event().text()
+    );
+    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::of(operation)])
+}

@@ -1,0 +1,577 @@
+//! Finds the shortest cycle of each class, following Adya (1999) and Elle (2020).
+//!
+//! | class | edges |
+//! |---|---|
+//! | `G0` | ww |
+//! | `G1c` | ww, wr; at least one wr |
+//! | `G-single-item` | ww, wr, exactly one rw |
+//! | `G-nonadjacent-item` | ww, wr, rw; at least two rw, no two of them adjacent |
+//! | `G2-item` | ww, wr, rw; at least two rw |
+//!
+//! Each class also has a `-process` and a `-realtime` form, for cycles that need at least one such
+//! edge. The search for the last three classes starts from every rw edge: a path from its target
+//! back to its source closes a cycle. Strongly connected components show in advance whether such a
+//! path exists. The exception is `G-single-item`, whose path may not use a second rw edge; for it,
+//! they only narrow the search. A class is skipped if it is implied by one already found in the
+//! same component.
+//!
+//! For `G-nonadjacent-item`, every vertex has two states: reached by an rw edge, which no other rw
+//! edge may follow, and reached by any other edge. If the component also contains `G0` or `G1c`,
+//! the shortest return path may visit a transaction twice, in which case no cycle of this class is
+//! reported.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use crate::base::sort;
+use super::components::components;
+use super::graph::{Arc, CLEAN, Graph, PROCESS, REALTIME, RW, TAINT, WR, WW};
+use super::transactions::{NONE, number};
+use crate::base::anomaly::{
+    Class, EdgeKind, G_NONADJACENT_ITEM, G_NONADJACENT_ITEM_PROCESS, G_NONADJACENT_ITEM_REALTIME,
+    G_SINGLE_ITEM, G_SINGLE_ITEM_PROCESS, G_SINGLE_ITEM_REALTIME, G0, G0_PROCESS, G0_REALTIME, G1C,
+    G1C_PROCESS, G1C_REALTIME, G2_ITEM, G2_ITEM_PROCESS, G2_ITEM_REALTIME,
+};
+use crate::engines::consistency;
+
+/// The search parameters for one class of cycle.
+struct Search {
+    /// Indexed by form: plain, process, realtime.
+    classes: [&'static Class; 3],
+    /// The edge kind that a cycle must contain.
+    anchor: u8,
+    /// The edge kinds allowed in the rest of the cycle.
+    path: u8,
+    /// Whether adjacent rw edges are forbidden.
+    is_layered: bool,
+}
+
+/// The searches, in order of decreasing severity.
+const SEARCHES: [Search; 5] = [
+    Search { classes: [&G0, &G0_PROCESS, &G0_REALTIME], anchor: WW, path: WW, is_layered: false },
+    Search {
+        classes: [&G1C, &G1C_PROCESS, &G1C_REALTIME],
+        anchor: WR,
+        path: WW | WR,
+        is_layered: false,
+    },
+    Search {
+        classes: [&G_SINGLE_ITEM, &G_SINGLE_ITEM_PROCESS, &G_SINGLE_ITEM_REALTIME],
+        anchor: RW,
+        path: WW | WR,
+        is_layered: false,
+    },
+    Search {
+        classes: [&G_NONADJACENT_ITEM, &G_NONADJACENT_ITEM_PROCESS, &G_NONADJACENT_ITEM_REALTIME],
+        anchor: RW,
+        path: WW | WR | RW,
+        is_layered: true,
+    },
+    Search {
+        classes: [&G2_ITEM, &G2_ITEM_PROCESS, &G2_ITEM_REALTIME],
+        anchor: RW,
+        path: WW | WR | RW,
+        is_layered: false,
+    },
+];
+
+/// The edge kinds common to all forms.
+const DEPENDENCIES: u8 = WW | WR | RW;
+/// The edge kinds that each form adds.
+const FORMS: [u8; 3] = [0, PROCESS, REALTIME];
+
+/// Returns the `-realtime` form of a class.
+pub(super) fn in_real_time(class: &'static Class) -> &'static Class {
+    let search = SEARCHES.iter().find(|search| search.classes.contains(&class));
+    search.map_or(class, |search| search.classes[2])
+}
+
+/// Returns the `-process` form of a class.
+pub(super) fn in_sessions(class: &'static Class) -> &'static Class {
+    let search = SEARCHES.iter().find(|search| search.classes[0] == class);
+    search.map_or(class, |search| search.classes[1])
+}
+
+/// A cycle, as a list of transactions, each with the kind of its edge to the next. The last edge
+/// leads back to the first transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Cycle {
+    pub class: &'static Class,
+    pub steps: Vec<(u32, EdgeKind)>,
+    /// Whether the cycle needs an edge from a key whose order is unreliable.
+    pub is_tainted: bool,
+}
+
+impl Cycle {
+    /// Maximum number of transactions in a short cycle, one that is easy to follow in a report.
+    pub(super) const SHORT_MAX: usize = 4;
+
+    /// Returns a cycle of just two of the transactions, if time order alone contradicts one of the
+    /// edges. `time` returns the kind of edge, if any, that orders its first argument before its
+    /// second.
+    pub(super) fn shortcut(&self, time: impl Fn(u32, u32) -> Option<EdgeKind>) -> Option<Self> {
+        let next = self.steps.iter().cycle().skip(1);
+        self.steps.iter().zip(next).find_map(|(&(from, kind), &(to, _))| {
+            if matches!(kind, EdgeKind::Process | EdgeKind::Realtime) {
+                return None;
+            }
+            let steps = vec![(from, kind), (to, time(to, from)?)];
+            Some(Self { class: class_of(&steps), steps: rotated(steps), ..*self })
+        })
+    }
+}
+
+/// The result of a cycle search.
+#[derive(Default)]
+pub(crate) struct Cycles {
+    /// The shortest cycle of each class in each component.
+    pub list: Vec<Cycle>,
+    /// Whether a search ran out of budget, so that cycles may have been missed.
+    pub is_exhausted: bool,
+}
+
+/// Searches every component for cycles. The first `txns_count` vertices are transactions.
+pub(crate) fn find(graph: &Graph, txns_count: usize, steps_max: u64) -> Cycles {
+    let component = components(graph.vertices_count(), |vertex, cursor| {
+        let arc = graph.arcs_of(vertex).get(*cursor as usize)?;
+        *cursor += 1;
+        Some(arc.to)
+    });
+    let mut cycles = Cycles::default();
+    let mut local = vec![NONE; graph.vertices_count()];
+    for members in groups(&component, txns_count) {
+        let mut found = BTreeSet::new();
+        for is_tainted in [false, true] {
+            let Some(part) = Part::of(graph, &members, &mut local, txns_count, is_tainted) else {
+                continue;
+            };
+            part.search(steps_max, is_tainted, &mut found, &mut cycles);
+        }
+    }
+    cycles
+}
+
+/// Returns the components that contain at least two of the first `txns_count` vertices, sorted by
+/// size and then by first member.
+pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
+    let mut sizes = vec![0_u32; component.len()];
+    for &number in &component[..txns_count] {
+        sizes[number as usize] += 1;
+    }
+    let mut places = vec![NONE; component.len()];
+    let mut groups: Vec<Vec<u32>> = Vec::new();
+    for (vertex, &number_of) in (0..).zip(component) {
+        if sizes[number_of as usize] < 2 {
+            continue;
+        }
+        let place = &mut places[number_of as usize];
+        if *place == NONE {
+            *place = number(groups.len());
+            groups.push(Vec::new());
+        }
+        groups[*place as usize].push(vertex);
+    }
+    sort::by_key(&mut groups[..], |members| (members.len(), members[0]));
+    groups
+}
+
+/// A component of the graph, with locally numbered vertices.
+struct Part {
+    /// Maps local vertex numbers to those in the full graph.
+    members: Vec<u32>,
+    graph: Graph,
+    /// Local vertices below this number are transactions.
+    txns_count: u32,
+    /// The union of all edge kinds in the component.
+    kinds: u8,
+    /// For each transaction, the barrier after its completion and the last one before its
+    /// invocation.
+    barriers: Vec<[u32; 2]>,
+}
+
+impl Part {
+    /// Extracts a component. Returns `None` if `with_tainted` is set but it has no tainted edges.
+    fn of(
+        graph: &Graph,
+        members: &[u32],
+        local: &mut [u32],
+        txns_count: usize,
+        with_tainted: bool,
+    ) -> Option<Self> {
+        for (own, &member) in (0..).zip(members) {
+            local[member as usize] = own;
+        }
+        let own_graph = Self::graph(graph, members, local, with_tainted);
+        for &member in members {
+            local[member as usize] = NONE;
+        }
+        let own_txns = members.partition_point(|&member| (member as usize) < txns_count);
+        let mut part = Self {
+            members: members.to_vec(),
+            graph: own_graph?,
+            txns_count: number(own_txns),
+            kinds: 0,
+            barriers: Vec::new(),
+        };
+        part.note_kinds();
+        Some(part)
+    }
+
+    /// Builds the subgraph induced by `members`, with local numbering. See [`Part::of`].
+    fn graph(graph: &Graph, members: &[u32], local: &[u32], with_tainted: bool) -> Option<Graph> {
+        let arcs = || {
+            let arcs = (0..).zip(members).flat_map(|(own, &member)| {
+                let arcs = graph.arcs_of(member).iter();
+                arcs.map(move |arc| (own, Arc { to: local[arc.to as usize], kinds: arc.kinds }))
+            });
+            arcs.filter(|(_, arc)| arc.to != NONE)
+        };
+        if with_tainted && !arcs().any(|(_, arc)| arc.kinds >> TAINT != 0) {
+            return None;
+        }
+        Graph::of(members.len(), usize::MAX, |tell| {
+            for (from, Arc { to, kinds }) in arcs() {
+                let kinds = kinds & CLEAN | if with_tainted { kinds >> TAINT } else { 0 };
+                if kinds != 0 {
+                    tell(from, Arc { to, kinds });
+                }
+            }
+        })
+    }
+
+    /// Computes `kinds` and `barriers` from the edges.
+    fn note_kinds(&mut self) {
+        let is_txn = |vertex: u32| vertex < self.txns_count;
+        let has_barriers = self.members.len() > self.txns_count as usize;
+        if has_barriers {
+            self.barriers = vec![[NONE; 2]; self.txns_count as usize];
+        }
+        for from in 0..number(self.members.len()) {
+            for arc in self.graph.arcs_of(from) {
+                self.kinds |= arc.kinds;
+                match (is_txn(from), is_txn(arc.to)) {
+                    (true, false) => self.barriers[from as usize][0] = arc.to,
+                    (false, true) => self.barriers[arc.to as usize][1] = from,
+                    (true, true) | (false, false) => {}
+                }
+            }
+        }
+    }
+
+    fn search(
+        &self,
+        steps_max: u64,
+        is_tainted: bool,
+        found: &mut BTreeSet<&'static str>,
+        cycles: &mut Cycles,
+    ) {
+        let mut paths = Paths::of(self, steps_max);
+        for (form, extra) in FORMS.into_iter().enumerate() {
+            let is_done = SEARCHES.iter().all(|search| found.contains(search.classes[form].name));
+            // A form that adds no edges has the same cycles as the previous form.
+            if is_done || extra & self.kinds != extra {
+                continue;
+            }
+            // Every cycle of this form lies within one of these components.
+            let circles = self.ranks(DEPENDENCIES | extra, false);
+            if circles.iter().max().is_none_or(|&last| last as usize + 1 == circles.len()) {
+                continue;
+            }
+            for search in &SEARCHES {
+                if found.contains(search.classes[form].name) {
+                    continue;
+                }
+                let Some(path) = self.shortest(search, extra, &circles, &mut paths) else {
+                    continue;
+                };
+                let steps: Vec<(u32, EdgeKind)> =
+                    path.iter().map(|&(own, kind)| (self.members[own as usize], kind)).collect();
+                let class = class_of(&steps);
+                if !found.contains(class.name) {
+                    cycles.list.push(Cycle { class, steps: rotated(steps), is_tainted });
+                    found.extend(consistency::implied([class.name]));
+                }
+            }
+        }
+        cycles.is_exhausted |= paths.is_exhausted;
+    }
+
+    /// Returns the first two-transaction cycle of a class, which can be found without a search.
+    fn pair(&self, search: &Search, extra: u8) -> Option<Vec<(u32, EdgeKind)>> {
+        let allowed = (search.path | extra) & if search.is_layered { !RW } else { CLEAN };
+        let back = |from: u32, to: u32| {
+            let arcs = self.graph.arcs_of(to);
+            let direct = arcs.binary_search_by_key(&from, |arc| arc.to);
+            let kinds = direct.map_or(0, |place| arcs[place].kinds & allowed);
+            if kinds != 0 {
+                return Some(kind_of(kinds));
+            }
+            let [end, begin] =
+                [self.barriers.get(to as usize)?[0], self.barriers[from as usize][1]];
+            let has_ended = end != NONE && begin != NONE && end <= begin;
+            (has_ended && allowed & REALTIME != 0).then_some(EdgeKind::Realtime)
+        };
+        (0..self.txns_count).find_map(|from| {
+            let mut anchors =
+                self.graph.arcs_of(from).iter().filter(|arc| arc.kinds & search.anchor != 0);
+            anchors.find_map(|arc| {
+                Some(vec![(from, kind_of(search.anchor)), (arc.to, back(from, arc.to)?)])
+            })
+        })
+    }
+
+    /// Returns the shortest cycle of a class, in local numbering. `circles` maps each vertex to its
+    /// component in this form's graph.
+    fn shortest(
+        &self,
+        search: &Search,
+        extra: u8,
+        circles: &[u32],
+        paths: &mut Paths<'_>,
+    ) -> Option<Vec<(u32, EdgeKind)>> {
+        if let Some(pair) = self.pair(search, extra) {
+            return Some(pair);
+        }
+        let allowed = search.path | extra;
+        let own_rank;
+        let rank = if allowed == DEPENDENCIES | extra && !search.is_layered {
+            circles
+        } else {
+            own_rank = self.ranks(allowed, search.is_layered);
+            &own_rank
+        };
+        let mut best: Option<Vec<(u32, EdgeKind)>> = None;
+        // If the return path may use the anchor's edge kind, the components prove that a cycle
+        // exists, so the search for the first one ignores the budget.
+        let mut is_sure = allowed & search.anchor != 0;
+        for from in 0..self.txns_count {
+            let is_anchor = |arc: &&Arc| {
+                let is_in_circle = circles[from as usize] == circles[arc.to as usize];
+                arc.kinds & search.anchor != 0 && is_in_circle
+            };
+            for arc in self.graph.arcs_of(from).iter().filter(is_anchor) {
+                let bound = match &best {
+                    None => u32::MAX,
+                    Some(best) if best.len() <= 2 || paths.is_exhausted => {
+                        return Some(best.clone());
+                    }
+                    Some(best) => number(best.len()) - 2,
+                };
+                if paths.is_exhausted && !is_sure {
+                    return best;
+                }
+                // In a layered search, vertex v has the states 2v and 2v + 1.
+                let (begin, end) = match search.is_layered {
+                    true => (2 * arc.to + 1, 2 * from),
+                    false => (arc.to, from),
+                };
+                let way = PathConstraints { allowed, rank, circles, is_layered: search.is_layered, bound };
+                let Some(back) = paths.back(begin, end, &way) else { continue };
+                is_sure = false;
+                let mut cycle = vec![(from, kind_of(search.anchor))];
+                cycle.extend(back);
+                if is_simple(&cycle) {
+                    best = Some(cycle);
+                }
+            }
+        }
+        best
+    }
+
+    /// Returns the component number of each state, considering only the `allowed` edge kinds.
+    fn ranks(&self, allowed: u8, is_layered: bool) -> Vec<u32> {
+        if !is_layered {
+            return components(self.members.len(), |vertex, cursor| {
+                let arcs = &self.graph.arcs_of(vertex)[*cursor as usize..];
+                let place = arcs.iter().position(|arc| arc.kinds & allowed != 0)?;
+                *cursor += number(place) + 1;
+                Some(arcs[place].to)
+            });
+        }
+        components(2 * self.members.len(), |state, cursor| {
+            let arcs = self.graph.arcs_of(state / 2);
+            loop {
+                let arc = arcs.get((*cursor / 2) as usize)?;
+                let is_second = *cursor % 2 == 1;
+                *cursor += 1;
+                if is_second && state % 2 == 0 && arc.kinds & RW != 0 {
+                    return Some(2 * arc.to + 1);
+                }
+                if !is_second && arc.kinds & allowed & !RW != 0 {
+                    return Some(2 * arc.to);
+                }
+            }
+        })
+    }
+}
+
+/// Constraints on a path search.
+struct PathConstraints<'r> {
+    allowed: u8,
+    /// The component of each state. Arcs never lead to a higher-numbered component.
+    rank: &'r [u32],
+    /// For each vertex, the component that contains every cycle through it.
+    circles: &'r [u32],
+    is_layered: bool,
+    /// Maximum path length.
+    bound: u32,
+}
+
+/// Breadth-first search. Edges that leave a barrier cost nothing, so a path through consecutive
+/// barriers counts as one step.
+struct Paths<'p> {
+    part: &'p Part,
+    steps_left: u64,
+    is_exhausted: bool,
+    /// For each state, its distance from the start. `before` holds its predecessor and the kinds of
+    /// the arc between them.
+    distance: Vec<u32>,
+    before: Vec<(u32, u8)>,
+    touched: Vec<u32>,
+}
+
+impl<'p> Paths<'p> {
+    fn of(part: &'p Part, steps_max: u64) -> Self {
+        let states_count = 2 * part.members.len();
+        Self {
+            part,
+            steps_left: steps_max,
+            is_exhausted: false,
+            distance: vec![NONE; states_count],
+            before: vec![(NONE, 0); states_count],
+            touched: Vec::new(),
+        }
+    }
+
+    /// Returns the transactions on the shortest path, excluding `end`, each with the kind of its
+    /// outgoing edge.
+    fn back(&mut self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Option<Vec<(u32, EdgeKind)>> {
+        for state in self.touched.drain(..) {
+            self.distance[state as usize] = NONE;
+        }
+        let floor = way.rank[end as usize];
+        if way.rank[begin as usize] < floor {
+            return None;
+        }
+        let mut queue = VecDeque::from([begin]);
+        self.distance[begin as usize] = 0;
+        self.touched.push(begin);
+        while let Some(state) = queue.pop_front() {
+            if state == end {
+                return Some(self.told(begin, end, way));
+            }
+            let vertex = if way.is_layered { state / 2 } else { state };
+            let arcs = self.part.graph.arcs_of(vertex);
+            self.steps_left = self.steps_left.saturating_sub(arcs.len() as u64 + 1);
+            self.is_exhausted |= self.steps_left == 0;
+            for arc in arcs {
+                let kinds = arc.kinds & way.allowed;
+                let plain = if way.is_layered { kinds & !RW } else { kinds };
+                let to = if way.is_layered { 2 * arc.to } else { arc.to };
+                if plain != 0 {
+                    self.step(state, to, plain, (floor, way), &mut queue);
+                }
+                if way.is_layered && state % 2 == 0 && kinds & RW != 0 {
+                    self.step(state, to + 1, RW, (floor, way), &mut queue);
+                }
+            }
+        }
+        None
+    }
+
+    fn step(
+        &mut self,
+        from: u32,
+        to: u32,
+        kinds: u8,
+        (floor, way): (u32, &PathConstraints<'_>),
+        queue: &mut VecDeque<u32>,
+    ) {
+        let vertex = if way.is_layered { from / 2 } else { from };
+        // Only the step to the first of several consecutive barriers is counted.
+        let is_free = vertex >= self.part.txns_count;
+        let distance = self.distance[from as usize] + u32::from(!is_free);
+        let known = self.distance[to as usize];
+        if distance >= known || distance > way.bound || way.rank[to as usize] < floor {
+            return;
+        }
+        let next = if way.is_layered { to / 2 } else { to };
+        if way.circles[next as usize] != way.circles[vertex as usize] {
+            return;
+        }
+        if known == NONE {
+            self.touched.push(to);
+        }
+        self.distance[to as usize] = distance;
+        self.before[to as usize] = (from, kinds);
+        if is_free {
+            queue.push_front(to);
+        } else {
+            queue.push_back(to);
+        }
+    }
+
+    fn told(&self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Vec<(u32, EdgeKind)> {
+        let mut steps = Vec::new();
+        let mut state = end;
+        while state != begin {
+            let (from, kinds) = self.before[state as usize];
+            let vertex = if way.is_layered { from / 2 } else { from };
+            if vertex < self.part.txns_count {
+                steps.push((vertex, kind_of(kinds)));
+            }
+            state = from;
+        }
+        steps.reverse();
+        steps
+    }
+}
+
+/// Returns the most informative edge kind in a bit set.
+fn kind_of(kinds: u8) -> EdgeKind {
+    match kinds {
+        kinds if kinds & WW != 0 => EdgeKind::Ww,
+        kinds if kinds & WR != 0 => EdgeKind::Wr,
+        kinds if kinds & PROCESS != 0 => EdgeKind::Process,
+        kinds if kinds & REALTIME != 0 => EdgeKind::Realtime,
+        _ => EdgeKind::Rw,
+    }
+}
+
+fn is_simple(cycle: &[(u32, EdgeKind)]) -> bool {
+    let mut vertices: Vec<u32> = cycle.iter().map(|&(vertex, _)| vertex).collect();
+    vertices.sort_unstable();
+    vertices.windows(2).all(|pair| pair[0] != pair[1])
+}
+
+/// Classifies a cycle by its edges.
+fn class_of(steps: &[(u32, EdgeKind)]) -> &'static Class {
+    let has = |kind: EdgeKind| steps.iter().any(|step| step.1 == kind);
+    let form = match (has(EdgeKind::Realtime), has(EdgeKind::Process)) {
+        (true, _) => 2,
+        (false, true) => 1,
+        (false, false) => 0,
+    };
+    let rw_count = steps.iter().filter(|step| step.1 == EdgeKind::Rw).count();
+    let next = steps.iter().cycle().skip(1);
+    let is_adjacent =
+        steps.iter().zip(next).any(|(a, b)| a.1 == EdgeKind::Rw && b.1 == EdgeKind::Rw);
+    let search = match rw_count {
+        0 if !has(EdgeKind::Wr) => 0,
+        0 => 1,
+        1 => 2,
+        _ if !is_adjacent => 3,
+        _ => 4,
+    };
+    SEARCHES[search].classes[form]
+}
+
+/// Rotates a cycle so that it ends with an rw edge. Ties are broken by starting at the earliest
+/// transaction.
+fn rotated(steps: Vec<(u32, EdgeKind)>) -> Vec<(u32, EdgeKind)> {
+    let count = steps.len();
+    let closes_with_rw = |first: usize| steps[(first + count - 1) % count].1 == EdgeKind::Rw;
+    let first = (0..count).min_by_key(|&first| (!closes_with_rw(first), steps[first].0));
+    let mut steps = steps.clone();
+    steps.rotate_left(first.unwrap_or(0));
+    steps
+}

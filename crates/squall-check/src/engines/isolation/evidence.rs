@@ -1,0 +1,133 @@
+//! The interface through which a transaction family supplies ordering evidence.
+
+use squall_history::Value;
+
+use super::graph::{Arc, TAINT};
+use super::transactions::Transactions;
+use crate::base::anomaly::{Class, EdgeKind};
+
+/// Dependencies between transactions, with their proofs.
+pub(super) trait Evidence<'h> {
+    /// Returns the transactions being analyzed.
+    fn txns(&self) -> &Transactions<'h>;
+
+    /// Returns this family's vocabulary for reports.
+    fn words(&self) -> &'static Vocabulary;
+
+    /// Returns a cheap lower bound on the number of edges, before duplicates are merged.
+    fn edges_count_min(&self) -> u64;
+
+    /// Emits every edge, with the key that it comes from.
+    fn each(&self, tell: &mut dyn FnMut(CandidateEdge));
+
+    /// Returns whether the version order of a key is unreliable.
+    fn is_tainted(&self, key: u32) -> bool;
+
+    /// Returns a proof that `a` must come before `b`, using only tainted keys or only untainted
+    /// keys.
+    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof>;
+
+    /// Explains a proof in one sentence.
+    fn why(&self, names: (&str, &str), kind: EdgeKind, proof: &Proof) -> String;
+
+    /// Returns whether an element's position in its key's version order is known.
+    fn is_placed(&self, element: u32) -> bool;
+
+    /// Returns the number of blind writes, for which the overwritten version is unknown.
+    fn blind_count(&self) -> u64 {
+        0
+    }
+
+    /// Returns whether a valid serial order of all transactions is known, even if the dependencies
+    /// alone do not determine one.
+    fn is_explained(&self) -> bool {
+        false
+    }
+
+    /// Returns the class to report for a cycle, given the class that its edges indicate.
+    fn class(&self, class: &'static Class) -> &'static Class {
+        class
+    }
+
+    /// Returns the class to use in place of `class` when determining which models are ruled out.
+    fn refuting(&self, class: &'static str) -> &'static str {
+        class
+    }
+
+    /// Returns additional fields for the result.
+    fn more(&self) -> Vec<(&'static str, Value)> {
+        Vec::new()
+    }
+
+    /// Emits the edges as graph arcs.
+    fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
+        self.each(&mut |CandidateEdge { from, to, kind, key }| {
+            if let (Some(from), Some(to)) = (from, to)
+                && from != to
+            {
+                let shift = if self.is_tainted(key) { TAINT } else { 0 };
+                tell(from, Arc { to, kinds: kind << shift });
+            }
+        });
+    }
+
+    /// Returns the value of an element, or the key's initial value if `element` is `None`.
+    fn text(&self, key: Option<u32>, element: Option<u32>) -> Value {
+        match (element, key) {
+            (Some(element), _) => self.txns().elements[element as usize].value.clone(),
+            (None, Some(key)) => self.txns().initial(key),
+            (None, None) => Value::Nil,
+        }
+    }
+
+    /// Returns the index, within its transaction, of the micro-operation that wrote an element.
+    fn step_of_write(&self, element: u32) -> u32 {
+        self.txns().step_of(self.txns().elements[element as usize].writer_mop)
+    }
+}
+
+/// A candidate edge. It is used only if both ends are transactions that may have committed.
+pub(super) struct CandidateEdge {
+    pub from: Option<u32>,
+    pub to: Option<u32>,
+    pub kind: u8,
+    pub key: u32,
+}
+
+/// The evidence for an edge.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Proof {
+    pub key: Option<u32>,
+    /// The element that the first transaction wrote, or the last element of the version it read.
+    pub before: Option<u32>,
+    /// The element that the second transaction wrote.
+    pub after: Option<u32>,
+    pub from_mop: Option<u32>,
+    pub to_mop: Option<u32>,
+}
+
+/// The vocabulary that reports use for a family's operations.
+pub(super) struct Vocabulary {
+    /// The verb for a write, in the past tense: `appended`.
+    pub wrote: &'static str,
+    /// The noun for a write, without and with an article: `append`, `an append`.
+    pub write: &'static str,
+    pub a_write: &'static str,
+    /// Describes the result of a read, given the key and the last element written.
+    pub saw: fn(&str, &str) -> String,
+}
+
+impl Vocabulary {
+    pub(super) const APPEND: Self = Self {
+        wrote: "appended",
+        write: "append",
+        a_write: "an append",
+        saw: |key, element| format!("key {key} ending in {element}"),
+    };
+    pub(super) const WRITE: Self = Self {
+        wrote: "wrote",
+        write: "write",
+        a_write: "a write",
+        saw: |key, value| format!("{value} from key {key}"),
+    };
+}

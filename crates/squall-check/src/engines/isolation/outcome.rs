@@ -1,0 +1,320 @@
+//! Turns the detected anomalies into a verdict and a result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_history::Value;
+
+use crate::base::sort;
+use super::Options;
+use super::cycles::{self, Cycle};
+use super::evidence::Evidence;
+use super::graph::{self, Clock, Graph};
+use super::report::{Coverage, Reporter};
+use crate::base::anomaly::{Anomalies, Anomaly};
+use crate::engines::consistency::{self, Model};
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+/// Anomalies that violate every model, because no execution can explain the response.
+const ALWAYS_REPORTED: &[&str] = &["thin-air-read", "request-mismatch"];
+
+/// The requirements that a history is checked against.
+pub(super) struct Judgement<'o> {
+    pub options: &'o Options,
+    /// Names of the anomalies that the models prohibit.
+    pub prohibited: BTreeSet<&'static str>,
+    pub clock: Clock,
+}
+
+impl Judgement<'_> {
+    /// Computes the outcome of the check. `alone` holds the anomalies found without the graph, and
+    /// `doubt` is a reason, if any, why the verdict cannot be *held*.
+    pub(super) fn of<'h>(
+        &self,
+        evidence: &impl Evidence<'h>,
+        alone: Anomalies,
+        doubt: Option<Reason>,
+    ) -> Outcome {
+        let mut found = Found { anomalies: alone.into_vec(), ..Found::default() };
+        found.certain = found.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
+        let graph = graph::dependencies(evidence, self.clock, self.options.edges_max);
+        if let Some(graph) = &graph {
+            found.search(evidence, graph, self.clock, self.options.steps_max);
+        }
+        found.refuting = found.certain.iter().map(|name| evidence.refuting(name)).collect();
+        let Some(graph) = graph else { return self.outcome_without_graph(found) };
+        let counts = graph.counts;
+        found.has_edges = counts.ww + counts.wr + counts.rw > 0;
+        let coverage = Coverage::of(evidence, &graph);
+        self.outcome(found, coverage, doubt, evidence.more())
+    }
+
+    fn outcome(
+        &self,
+        mut found: Found,
+        coverage: Coverage,
+        doubt: Option<Reason>,
+        more: Vec<(&'static str, Value)>,
+    ) -> Outcome {
+        found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
+        let (verdict, reason) = self.verdict(&found, doubt);
+        if !found.has_edges
+            && verdict == Verdict::NotExercised
+            && let Some(reason) = reason
+        {
+            return not_exercised(reason, vec![("coverage", coverage.into_value())]);
+        }
+        let mut pairs = found.pairs(self.options);
+        pairs.extend(more);
+        if let Some(note) = coverage.note().filter(|_| verdict == Verdict::Held) {
+            pairs.push(("note", note.into()));
+        }
+        pairs.push(("coverage", coverage.into_value()));
+        let mut outcome = Outcome::new(verdict, pairs);
+        outcome.anomalies = found.anomalies;
+        outcome.reason = reason;
+        outcome
+    }
+
+    /// Computes the outcome when the graph would be too large. Anomalies found without the graph
+    /// still make the verdict *broken*.
+    fn outcome_without_graph(&self, mut found: Found) -> Outcome {
+        found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
+        if found.anomalies.is_empty() {
+            return undecided(too_many_edges(self.options));
+        }
+        let mut outcome = Outcome::new(Verdict::Broken, found.pairs(self.options));
+        outcome.anomalies = found.anomalies;
+        outcome
+    }
+
+    fn is_reported(&self, name: &str) -> bool {
+        self.prohibited.contains(name) || ALWAYS_REPORTED.contains(&name)
+    }
+
+    fn verdict(&self, found: &Found, doubt: Option<Reason>) -> (Verdict, Option<Reason>) {
+        if found.certain.iter().any(|name| self.is_reported(name)) {
+            return (Verdict::Broken, None);
+        }
+        if self.options.models.is_empty() {
+            let text = "no consistency model was specified";
+            let how = "specify the models to check, such as serializable";
+            let reason = Reason::new(ReasonCode::Empty, text, how);
+            return (Verdict::NotExercised, Some(reason));
+        }
+        if found.is_exhausted {
+            return (Verdict::Unknown, Some(exhausted(self.options)));
+        }
+        if !found.anomalies.is_empty() {
+            return (Verdict::Unknown, Some(tainted()));
+        }
+        if doubt.is_some() {
+            return (Verdict::Unknown, doubt);
+        }
+        if !found.has_edges {
+            return (Verdict::NotExercised, Some(independent()));
+        }
+        let has_real_time = self.options.has_real_time;
+        let mut models = self.options.models.iter().copied();
+        if let Some(model) = models.find(|model| !has_real_time && model.needs_real_time()) {
+            return (Verdict::NotExercised, Some(no_real_time(model)));
+        }
+        let is_open = |model: &Model| {
+            let refuting = found.refuting.iter().copied();
+            !consistency::is_backed(*model, refuting, has_real_time)
+        };
+        if let Some(model) = self.options.models.iter().copied().find(is_open) {
+            return (Verdict::Unknown, Some(no_witness(model, &found.refuting)));
+        }
+        (Verdict::Held, None)
+    }
+}
+
+/// All detected anomalies, whether or not the models prohibit them.
+#[derive(Default)]
+struct Found {
+    anomalies: Vec<Anomaly>,
+    /// Names of the classes that were found with certainty.
+    certain: BTreeSet<&'static str>,
+    /// The classes in `certain`, mapped to the names that determine which models they rule out.
+    refuting: BTreeSet<&'static str>,
+    is_exhausted: bool,
+    has_edges: bool,
+}
+
+impl Found {
+    /// Adds the cycles, untainted ones first and then by length. If time order reduces a long cycle
+    /// to a short one, the short one is reported first because it is easier to follow.
+    fn search<'h>(
+        &mut self,
+        evidence: &impl Evidence<'h>,
+        graph: &Graph,
+        clock: Clock,
+        steps_max: u64,
+    ) {
+        let txns = evidence.txns();
+        let mut cycles = cycles::find(graph, txns.count(), steps_max);
+        self.is_exhausted = cycles.is_exhausted;
+        let time = |a: u32, b: u32| graph::time(&txns.ops, &txns.fates, clock, [a, b]);
+        let mut long = BTreeSet::new();
+        let mut shortcuts = Vec::new();
+        for cycle in cycles.list.iter().filter(|cycle| cycle.steps.len() > Cycle::SHORT_MAX) {
+            if let Some(shortcut) = cycle.shortcut(time) {
+                long.insert(evidence.class(cycle.class).name);
+                shortcuts.push(shortcut);
+            }
+        }
+        cycles.list.extend(shortcuts);
+        sort::by(&mut cycles.list[..], |a, b| {
+            let key = |cycle: &Cycle| (cycle.is_tainted, cycle.steps.len());
+            key(a).cmp(&key(b)).then_with(|| a.steps.cmp(&b.steps))
+        });
+        let teller = Reporter { evidence };
+        let mut all = Anomalies::default();
+        for cycle in &cycles.list {
+            let class = evidence.class(cycle.class);
+            all.add(class, || Anomaly { class, ..teller.cycle(cycle) });
+            if !cycle.is_tainted {
+                self.certain.insert(class.name);
+            }
+        }
+        self.anomalies.extend(all.into_vec());
+        sort::by_key(&mut self.anomalies[..], |Anomaly { class, ops, .. }| {
+            let is_long = ops.len() > Cycle::SHORT_MAX && long.contains(class.name);
+            (is_long, u8::MAX - class.severity, class.name)
+        });
+    }
+
+    fn pairs(&self, options: &Options) -> Vec<(&'static str, Value)> {
+        let names = |models: &[Model]| -> Vec<Value> {
+            models.iter().map(|model| Value::keyword(model.friendly())).collect()
+        };
+        let mut pairs = vec![("models", Value::from(names(&options.models)))];
+        if !self.anomalies.is_empty() {
+            let mut by_type: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+            for anomaly in &self.anomalies {
+                by_type.entry(anomaly.class.name).or_default().push(anomaly.details.clone());
+            }
+            pairs.push((
+                "anomaly-types",
+                by_type.keys().map(|name| Value::keyword(*name)).collect(),
+            ));
+            let cases = by_type.into_iter().map(|(name, cases)| (name, Value::from(cases)));
+            pairs.push(("anomalies", Value::record(cases)));
+        }
+        if !self.refuting.is_empty() {
+            let ruled_out = consistency::ruled_out(self.refuting.iter().copied());
+            let (left, others) = consistency::not_ruled_out(self.refuting.iter().copied());
+            pairs.push(("not", Value::set(names(&ruled_out.weakest))));
+            pairs.push(("also-not", Value::set(names(&ruled_out.others))));
+            pairs.push(("not-ruled-out", Value::from(names(&left))));
+            pairs.push(("not-ruled-out-others", Value::uint(others as u64)));
+        }
+        pairs
+    }
+}
+
+/// Returns the outcome for transactions that have a valid serial order.
+pub(super) fn serializable(options: &Options) -> Outcome {
+    Outcome::new(Verdict::Held, Found::default().pairs(options))
+}
+
+/// Returns the outcome for transactions that have no valid serial order.
+pub(super) fn without_order(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
+    // Only strict serializability prohibits this anomaly.
+    let refuting = BTreeSet::from(["PL-SS-cycle-exists"]);
+    let found = Found { anomalies, refuting, ..Found::default() };
+    let mut outcome = Outcome::new(Verdict::Broken, found.pairs(options));
+    outcome.anomalies = found.anomalies;
+    outcome
+}
+
+pub(super) fn not_exercised(reason: Reason, more: Vec<(&'static str, Value)>) -> Outcome {
+    let empty = "empty-transaction-graph";
+    let pairs = [
+        ("anomaly-types", Value::list([Value::keyword(empty)])),
+        ("anomalies", Value::record([(empty, Value::list([]))])),
+    ];
+    let mut outcome = Outcome::new(Verdict::NotExercised, pairs.into_iter().chain(more));
+    outcome.reason = Some(reason);
+    outcome
+}
+
+pub(super) fn undecided(reason: Reason) -> Outcome {
+    let mut outcome = Outcome::new(Verdict::Unknown, [("reason", reason.to_value())]);
+    outcome.reason = Some(reason);
+    outcome
+}
+
+/// Returns the reason used when no transaction read another's write.
+pub(super) fn independent() -> Reason {
+    let text = "no transaction depends on another";
+    Reason::new(ReasonCode::Empty, text, Remedy::FewerKeys)
+}
+
+fn too_many_edges(options: &Options) -> Reason {
+    let text = "the dependency graph exceeds the edge limit";
+    let how = "check a shorter run, use more keys, or raise the edge limit";
+    let mut reason = Reason::new(ReasonCode::BudgetMemory, text, how);
+    reason.numbers = vec![("edges-max", options.edges_max as u64)];
+    reason
+}
+
+fn exhausted(options: &Options) -> Reason {
+    let text = "the history has cycles, but the step budget ran out before the checker could \
+         determine whether these models allow them";
+    let how = "check a shorter run, or raise the step budget";
+    let mut reason = Reason::new(ReasonCode::BudgetSteps, text, how);
+    reason.numbers = vec![("steps-max", options.steps_max)];
+    reason
+}
+
+fn tainted() -> Reason {
+    let text = "the history has cycles, but only on keys whose reads contradict each other or \
+         contain duplicate elements";
+    let how = "check the history against read-committed to see the other anomalies";
+    Reason::new(ReasonCode::Undecided, text, how)
+}
+
+fn no_real_time(model: Model) -> Reason {
+    let text = format!(
+        "{} requires real-time order, but this history format records only the order within each \
+         session",
+        model.friendly()
+    );
+    let weaker = ["strong-session-serializable", "strong-session-snapshot-isolation"];
+    let weaker = weaker.iter().filter_map(|name| Model::named(name));
+    let decided = Model::all().filter(|other| other.is_decided() && !other.needs_real_time());
+    let weaker = weaker.chain(decided);
+    let advice = weaker.into_iter().find(|other| model.implies(*other));
+    let how = match advice {
+        Some(other) => {
+            format!("check against {}, or record when operations begin and end", other.friendly())
+        }
+        None => "record when operations begin and end".to_owned(),
+    };
+    Reason::new(ReasonCode::NoRealTime, text, how)
+}
+
+/// Explains why a model that is not ruled out still cannot be shown to hold.
+fn no_witness(model: Model, found: &BTreeSet<&'static str>) -> Reason {
+    let name = model.friendly();
+    let Some((what, found)) = consistency::doubt(model, found.iter().copied()) else {
+        let text = format!(
+            "the checker detects no anomalies that violate {name} directly, and the stronger \
+             models that would imply it are ruled out"
+        );
+        let how = "check against a model that can be tested directly, such as serializable or \
+             read-committed";
+        return Reason::new(ReasonCode::Undecided, text, how);
+    };
+    let text = format!(
+        "{name} forbids {what}, which the checker does not detect directly, and the {found} that \
+         it found may be one of them"
+    );
+    let (stronger, weaker) = consistency::neighbours(model);
+    let advice = [(stronger, "stronger"), (weaker, "weaker")]
+        .into_iter()
+        .filter_map(|(other, is)| Some(format!("against {}, which is {is}", other?.friendly())));
+    let how = format!("check {}", advice.collect::<Vec<_>>().join(", or "));
+    Reason::new(ReasonCode::Undecided, text, how)
+}

@@ -1,0 +1,422 @@
+//! Read-write registers. A read identifies the writer of its value, but the order of writes must be
+//! inferred from other sources (`versions.rs`).
+
+mod versions;
+
+use squall_history::Value;
+
+use super::alone::Finder;
+use super::cycles;
+use super::evidence::{Evidence, Proof, CandidateEdge, Vocabulary};
+use super::graph::{RW, WR, WW};
+use super::transactions::{Access, Fate, INITIAL, NONE, Transactions, number};
+use super::{Options, Registers, ThinAir};
+use crate::base::anomaly::{Anomalies, Anomaly, CYCLIC_VERSIONS, Class, EdgeKind, OPS_MAX};
+use crate::engines::consistency::{self, Model};
+use versions::{
+    VersionCycle, GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, Versions, WFR,
+};
+
+/// Sources that rely on a guarantee that the checked models do not provide.
+const ASSUMED: u8 = SEQUENTIAL | LINEARIZABLE;
+
+/// An additional source of version order, beyond the reads and writes themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeyOrder {
+    /// The caller's assumptions about keys.
+    Asked,
+    /// Process order. Under a model that preserves it, no process goes back to an older version.
+    /// Any anomaly found this way depends on process order.
+    Sessions,
+    /// Real-time order. Transactions that take effect in this order make each key linearizable. Any
+    /// anomaly found this way applies only to models that require real time.
+    RealTime,
+}
+
+/// Dependency evidence for register transactions.
+pub(super) struct RwRegister<'a, 'h> {
+    txns: &'a Transactions<'h>,
+    versions: Versions,
+    sources: u8,
+    is_strict: bool,
+    order: KeyOrder,
+    is_explained: bool,
+}
+
+impl<'a, 'h> RwRegister<'a, 'h> {
+    pub(super) fn of(
+        txns: &'a Transactions<'h>,
+        options: &Options,
+        registers: &Registers,
+        order: KeyOrder,
+    ) -> Self {
+        let implied = match order {
+            KeyOrder::Asked => 0,
+            KeyOrder::Sessions => SEQUENTIAL,
+            KeyOrder::RealTime => LINEARIZABLE,
+        };
+        let sources = sources(options, registers) | implied;
+        let versions = Versions::of(txns, registers, sources);
+        let is_strict = registers.thin_air == ThinAir::Broken;
+        Self { txns, versions, sources, is_strict, order, is_explained: false }
+    }
+
+    /// Records that a valid serial order of all transactions was found.
+    pub(super) fn explained(self) -> Self {
+        Self { is_explained: true, ..self }
+    }
+
+    /// Adds the anomalies that need no dependency graph.
+    pub(super) fn find_alone(&self, found: &mut Anomalies) {
+        let finder = Finder { txns: self.txns, words: self.words() };
+        finder.find(self.is_strict, found);
+        self.walk(&finder, found);
+        for circle in &self.versions.circles {
+            found.add(&CYCLIC_VERSIONS, || self.circle(&finder, circle));
+        }
+    }
+
+    /// Checks each committed transaction for internal consistency.
+    fn walk(&self, finder: &Finder<'_, '_>, found: &mut Anomalies) {
+        // For each key, the current transaction's first access, if it was a read, and the version
+        // it last read or wrote.
+        let mut first_read = vec![(NONE, NONE); self.txns.keys_count()];
+        let mut latest = vec![(NONE, NONE); self.txns.keys_count()];
+        for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
+            let mops = self.txns.mops_of(txn);
+            for (mop, access) in (number(mops.start)..).zip(&self.txns.mops[mops]) {
+                let key = access.key as usize;
+                let before = (latest[key].0 == txn).then_some(latest[key].1);
+                let now = match access.access {
+                    Access::Version(version) => {
+                        if before.is_none() {
+                            first_read[key] = (txn, mop);
+                        } else if before != Some(version) {
+                            finder.internal(mop, found);
+                        }
+                        version
+                    }
+                    Access::Write(element) => {
+                        let (by, read) = first_read[key];
+                        let returned = |read: u32| self.txns.version(self.txns.mops[read as usize]);
+                        if by == txn && returned(read) == Some(Some(element)) {
+                            finder.future_read(read, element, found);
+                        }
+                        self.written(access.key, element)
+                    }
+                    Access::List { .. } | Access::Unread => continue,
+                };
+                latest[key] = (txn, now);
+            }
+        }
+    }
+
+    /// Returns the version that a read should observe immediately after `element` is written.
+    fn written(&self, key: u32, element: u32) -> u32 {
+        let value = self.txns.elements[element as usize].value;
+        if self.txns.is_initial(key, value) { INITIAL } else { element }
+    }
+
+    /// Builds the anomaly for a cycle of versions, listing their writers and readers.
+    fn circle(&self, finder: &Finder<'_, '_>, circle: &VersionCycle) -> Anomaly {
+        let key = self.txns.key_name(circle.key);
+        let mut txns = Vec::new();
+        let mut values = Vec::new();
+        for &version in circle.versions.iter().take(OPS_MAX) {
+            let element = self.versions.element(version);
+            values.push(self.text(Some(circle.key), element));
+            let Some(element) = element else { continue };
+            let known = &self.txns.elements[element as usize];
+            let reader = (known.reader_mop != NONE).then(|| self.txns.txn_of(known.reader_mop));
+            txns.extend(self.txns.possible_writer(element).into_iter().chain(reader));
+        }
+        txns.sort_unstable();
+        txns.dedup();
+        let named: Vec<String> = values.iter().map(Value::to_edn).collect();
+        let title = format!(
+            "versions {} of key {} have a cyclic order{}",
+            named.join(", "),
+            key.to_edn(),
+            self.proviso(circle.sources)
+        );
+        let details = [
+            ("key", key.clone()),
+            ("scc", Value::list(values)),
+            ("sources", names(circle.sources)),
+        ];
+        finder.about(&CYCLIC_VERSIONS, title, txns, &details)
+    }
+
+    /// Returns the writes of a transaction that may have committed, with their step numbers.
+    fn writes(&self, txn: u32) -> impl Iterator<Item = (u32, u32)> {
+        let mops = self.txns.mops_of(txn);
+        let elements =
+            (0..).zip(&self.txns.mops[mops]).filter_map(|(step, mop)| match mop.access {
+                Access::Write(element) => Some((step, element)),
+                Access::List { .. } | Access::Version(_) | Access::Unread => None,
+            });
+        elements.filter(move |&(_, element)| self.txns.possible_writer(element) == Some(txn))
+    }
+
+    /// Returns a successor of `version` that was written by `writer`.
+    fn next_by(&self, version: u32, writer: u32) -> Option<u32> {
+        let mut after = self.versions.after(version).iter();
+        after.find_map(|arc| {
+            let element = self.versions.element(arc.to)?;
+            (self.txns.possible_writer(element) == Some(writer)).then_some(element)
+        })
+    }
+
+    /// Returns the step in which a transaction first accessed a key.
+    fn step_of_key(&self, txn: u32, key: u32) -> Option<u32> {
+        let mops = &self.txns.mops[self.txns.mops_of(txn)];
+        mops.iter().position(|mop| mop.key == key).map(number)
+    }
+
+    fn ww(&self, a: u32, b: u32) -> Option<Proof> {
+        self.writes(a).find_map(|(step, before)| {
+            let after = self.next_by(before, b)?;
+            Some(Proof {
+                key: Some(self.txns.elements[before as usize].key),
+                before: Some(before),
+                after: Some(after),
+                from_mop: Some(step),
+                to_mop: Some(self.step_of_write(after)),
+            })
+        })
+    }
+
+    /// Returns the step in which a transaction read a version.
+    fn step_of_read(&self, txn: u32, read: &Read) -> Option<u32> {
+        match read.mop {
+            Some(mop) => Some(self.txns.step_of(mop)),
+            None => self.step_of_key(txn, read.key),
+        }
+    }
+
+    fn wr(&self, a: u32, b: u32) -> Option<Proof> {
+        self.versions.reads_of(b).find_map(|read| {
+            let element = self.versions.element(read.version)?;
+            (self.txns.possible_writer(element) == Some(a)).then(|| Proof {
+                key: Some(read.key),
+                before: Some(element),
+                after: None,
+                from_mop: Some(self.step_of_write(element)),
+                to_mop: self.step_of_read(b, &read),
+            })
+        })
+    }
+
+    fn rw(&self, a: u32, b: u32) -> Option<Proof> {
+        let known = self.versions.reads_of(a).find_map(|read| {
+            let after = self.next_by(read.version, b)?;
+            Some(Proof {
+                key: Some(read.key),
+                before: self.versions.element(read.version),
+                after: Some(after),
+                from_mop: self.step_of_read(a, &read),
+                to_mop: Some(self.step_of_write(after)),
+            })
+        });
+        known.or_else(|| {
+            let again = self.versions.rereads_of(a).iter().find(|a| self.missed(a) == Some(b))?;
+            let after = self.versions.element(again.version)?;
+            let key = self.txns.elements[after as usize].key;
+            Some(Proof {
+                key: Some(key),
+                before: self.versions.element(again.first),
+                after: Some(after),
+                from_mop: self.step_of_key(a, key),
+                to_mop: Some(self.step_of_write(after)),
+            })
+        })
+    }
+
+    /// Returns the writer of the second of two versions that a transaction read from one key, if
+    /// two different transactions wrote them. Whichever version is newer, the reader both saw and
+    /// missed that write. Treating the second as the newer one yields the same cycles.
+    fn missed(&self, again: &Reread) -> Option<u32> {
+        let [first, second] = [again.first, again.version].map(|version| {
+            self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
+        });
+        second.filter(|_| first.is_some() && first != second)
+    }
+
+    /// Returns a clause that states the assumption behind these sources.
+    fn proviso(&self, sources: u8) -> &'static str {
+        if sources & GIVEN != 0 {
+            ", according to the given version order"
+        } else if sources & SEQUENTIAL != 0 && self.order == KeyOrder::Sessions {
+            ", according to the order of each client's transactions"
+        } else if sources & SEQUENTIAL != 0 {
+            ", assuming that each key is sequentially consistent"
+        } else if sources & LINEARIZABLE == 0 {
+            ""
+        } else if self.order == KeyOrder::RealTime {
+            ", according to real-time order"
+        } else {
+            ", assuming that each key is linearizable"
+        }
+    }
+
+    /// Returns the sources that order the second version of a proof after the first.
+    fn sources_of(&self, proof: &Proof) -> u8 {
+        let (Some(key), Some(after)) = (proof.key, proof.after) else { return 0 };
+        let before = self.versions.number(key, proof.before);
+        let arc = self.versions.after(before).iter().find(|arc| arc.to == after);
+        arc.map_or(0, |arc| arc.kinds)
+    }
+}
+
+impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
+    fn txns(&self) -> &Transactions<'h> {
+        self.txns
+    }
+
+    fn words(&self) -> &'static Vocabulary {
+        &Vocabulary::WRITE
+    }
+
+    /// Counts the successors of every version read. The total is large if many transactions read a
+    /// version that many others overwrote.
+    fn edges_count_min(&self) -> u64 {
+        let reads = (0..number(self.txns.count())).flat_map(|txn| self.versions.reads_of(txn));
+        reads.map(|read| self.versions.after(read.version).len() as u64).sum()
+    }
+
+    fn each(&self, tell: &mut dyn FnMut(CandidateEdge)) {
+        let writer = |version: u32| {
+            self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
+        };
+        for txn in 0..number(self.txns.count()) {
+            for Read { key, version, .. } in self.versions.reads_of(txn) {
+                tell(CandidateEdge { from: writer(version), to: Some(txn), kind: WR, key });
+                for arc in self.versions.after(version) {
+                    tell(CandidateEdge { from: Some(txn), to: writer(arc.to), kind: RW, key });
+                }
+            }
+            for again in self.versions.rereads_of(txn) {
+                let key = self.txns.mops[again.mop as usize].key;
+                tell(CandidateEdge { from: Some(txn), to: self.missed(again), kind: RW, key });
+            }
+        }
+        for element in 0..number(self.txns.elements.len()) {
+            let key = self.txns.elements[element as usize].key;
+            for arc in self.versions.after(element) {
+                tell(CandidateEdge { from: writer(element), to: writer(arc.to), kind: WW, key });
+            }
+        }
+    }
+
+    /// Contradictory sources are discarded, so the remaining order is always reliable.
+    fn is_tainted(&self, _key: u32) -> bool {
+        false
+    }
+
+    fn proof(&self, a: u32, b: u32, kind: EdgeKind, _is_tainted: bool) -> Option<Proof> {
+        match kind {
+            EdgeKind::Ww => self.ww(a, b),
+            EdgeKind::Wr => self.wr(a, b),
+            EdgeKind::Rw => self.rw(a, b),
+            EdgeKind::Process | EdgeKind::Realtime => None,
+        }
+    }
+
+    fn why(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
+        let k = proof.key.map_or_else(String::new, |key| self.txns.key_name(key).to_edn());
+        let text = |element: Option<u32>| self.text(proof.key, element).to_edn();
+        let (before, after) = (text(proof.before), text(proof.after));
+        let sources = self.sources_of(proof);
+        let proviso = self.proviso(sources);
+        match kind {
+            EdgeKind::Wr => format!("{b} read {before} from key {k}, which {a} wrote"),
+            EdgeKind::Ww if sources & WFR != 0 => {
+                format!("{b} read {a}'s {before} from key {k} and then wrote {after}")
+            }
+            EdgeKind::Ww => format!("{b} wrote {after} to key {k} after {a}'s {before}{proviso}"),
+            _ if sources & WFR != 0 && proof.before.is_some() => {
+                format!("{a} read {before} from key {k}, as did {b}, which then wrote {after}")
+            }
+            _ if sources & (WFR | INITIAL_FIRST) != 0 => {
+                format!("{a} read key {k} without {b}'s {after}")
+            }
+            _ if sources == 0 => format!("{a} read {before} from key {k}, and then {b}'s {after}"),
+            _ => format!("{a} read {before} from key {k}, and {b}'s {after} came later{proviso}"),
+        }
+    }
+
+    fn class(&self, class: &'static Class) -> &'static Class {
+        match self.order {
+            KeyOrder::Asked => class,
+            KeyOrder::Sessions => cycles::in_sessions(class),
+            KeyOrder::RealTime => cycles::in_real_time(class),
+        }
+    }
+
+    fn is_placed(&self, element: u32) -> bool {
+        self.versions.is_placed(element)
+    }
+
+    fn blind_count(&self) -> u64 {
+        self.versions.blind_count(self.txns)
+    }
+
+    fn is_explained(&self) -> bool {
+        self.is_explained
+    }
+
+    /// Writes follow reads only from read-committed up, so anomalies inferred from that rule do not
+    /// rule out weaker models. The same edges also demonstrate cyclic information flow (`G1c`).
+    fn refuting(&self, class: &'static str) -> &'static str {
+        if self.order == KeyOrder::RealTime && class == "cyclic-versions" {
+            return "G2-item-realtime";
+        }
+        // Models weaker than session snapshot isolation allow a process to read older versions.
+        if self.order == KeyOrder::Sessions && !class.starts_with("G2") {
+            return "G-single-item-process";
+        }
+        let by_wfr =
+            self.versions.circles.iter().all(|circle| circle.sources & !WFR == INITIAL_FIRST);
+        match class {
+            "G0" if self.sources & WFR != 0 => "G1c",
+            "G0-process" if self.sources & WFR != 0 => "G1c-process",
+            "G0-realtime" if self.sources & WFR != 0 => "G1c-realtime",
+            "cyclic-versions" if by_wfr => "G1c",
+            class => class,
+        }
+    }
+
+    fn more(&self) -> Vec<(&'static str, Value)> {
+        let mut pairs = vec![("version-sources", names(self.sources))];
+        let assumed = match self.order {
+            KeyOrder::Asked => self.sources & ASSUMED,
+            KeyOrder::Sessions => self.sources & LINEARIZABLE,
+            KeyOrder::RealTime => self.sources & SEQUENTIAL,
+        };
+        if assumed != 0 {
+            pairs.push(("assumed", names(assumed)));
+        }
+        pairs
+    }
+}
+
+/// Returns the version-order sources that the options allow.
+fn sources(options: &Options, registers: &Registers) -> u8 {
+    let read_committed = Model::named("read-committed").expect("the name is in `MODELS`");
+    let is_weaker =
+        |model: &Model| consistency::has_rules(*model) && !model.implies(read_committed);
+    let has_wfr = registers.wfr_keys && !options.models.iter().any(is_weaker);
+    let used = [
+        (INITIAL_FIRST, true),
+        (WFR, has_wfr),
+        (SEQUENTIAL, registers.sequential_keys),
+        (LINEARIZABLE, registers.linearizable_keys && options.has_real_time),
+        (GIVEN, !registers.version_order.is_empty()),
+    ];
+    used.iter().filter(|(_, is_used)| *is_used).map(|(source, _)| source).sum()
+}
+
+fn names(sources: u8) -> Value {
+    let used = SOURCES.iter().filter(|(source, _)| sources & source != 0);
+    used.map(|(_, name)| Value::keyword(*name)).collect()
+}

@@ -1,0 +1,480 @@
+//! Infers a partial order on the versions of each register.
+//!
+//! A register read reveals one version, but not its predecessors. The order is inferred from the
+//! following sources, each represented by a bit.
+//!
+//! | source | rule |
+//! |---|---|
+//! | initial | a key's initial version precedes all others |
+//! | wfr-keys | the version that a transaction read precedes the one it wrote |
+//! | sequential-keys | a version that a process touched precedes those it touched later |
+//! | linearizable-keys | a version precedes those touched by transactions that began later |
+//! | version-order | the order supplied by the caller |
+//!
+//! A transaction *touches* the version it reads and the version it writes, in that order. The
+//! versions of a key and their known order form a graph. Sources are added one at a time; if one
+//! creates a cycle, the key is reported and that source is discarded for it.
+//!
+//! An initial version has edges only to versions without a written predecessor; the others follow
+//! by transitivity.
+
+use crate::engines::isolation::components::components;
+use crate::engines::isolation::cycles::groups;
+use crate::engines::isolation::graph::{Arc, Graph, Moment, moments};
+use crate::engines::isolation::transactions::{Access, Fate, NONE, Transactions, number};
+use crate::engines::isolation::{Registers, ThinAir};
+
+/// A key's initial version precedes all others.
+pub(super) const INITIAL_FIRST: u8 = 1;
+/// Writes follow reads.
+pub(super) const WFR: u8 = 2;
+/// Each key is sequentially consistent.
+pub(super) const SEQUENTIAL: u8 = 4;
+/// Each key is linearizable.
+pub(super) const LINEARIZABLE: u8 = 8;
+/// The order supplied by the caller.
+pub(super) const GIVEN: u8 = 16;
+
+/// All sources with their names, in the order in which they are added.
+pub(super) const SOURCES: [(u8, &str); 5] = [
+    (INITIAL_FIRST, "initial"),
+    (WFR, "wfr-keys"),
+    (SEQUENTIAL, "sequential-keys"),
+    (LINEARIZABLE, "linearizable-keys"),
+    (GIVEN, "version-order"),
+];
+
+/// A transaction's external read and write of one key.
+#[derive(Clone, Copy)]
+pub(super) struct Touch {
+    pub key: u32,
+    /// The version returned by the first access, or [`NONE`] if that was not a read.
+    pub read: u32,
+    /// The last version written, or [`NONE`].
+    pub write: u32,
+}
+
+impl Touch {
+    fn first(self) -> u32 {
+        if self.read == NONE { self.write } else { self.read }
+    }
+
+    fn last(self) -> u32 {
+        if self.write == NONE { self.read } else { self.write }
+    }
+}
+
+/// A read of another transaction's version from a key that the reader had already accessed.
+#[derive(Clone, Copy)]
+pub(super) struct Reread {
+    /// Index of the reader's [`Touch`] of the key.
+    touch: u32,
+    /// The micro-operation.
+    pub mop: u32,
+    pub version: u32,
+    /// The first external version that the transaction read from the key, or [`NONE`].
+    pub first: u32,
+}
+
+/// A read of a version that the reader did not write itself.
+pub(super) struct Read {
+    pub key: u32,
+    pub version: u32,
+    /// The micro-operation, or `None` if it is the transaction's first access to the key.
+    pub mop: Option<u32>,
+}
+
+/// A cycle in the version order of a key.
+pub(super) struct VersionCycle {
+    pub key: u32,
+    pub versions: Vec<u32>,
+    pub sources: u8,
+}
+
+/// An edge in the version order, with the sources that support it.
+#[derive(Clone, Copy)]
+struct Order {
+    from: u32,
+    to: u32,
+    sources: u8,
+}
+
+/// The versions of all keys. Written versions share their element's number, and are followed by one
+/// initial version per key.
+pub(super) struct Versions {
+    elements_count: u32,
+    touches: Vec<Touch>,
+    /// Offset of each transaction's first touch, followed by the total count.
+    first_touch: Vec<u32>,
+    /// Sorted by transaction. Empty for a correct database, in which reads are repeatable.
+    rereads: Vec<Reread>,
+    graph: Graph,
+    pub circles: Vec<VersionCycle>,
+    is_placed: Vec<bool>,
+}
+
+impl Versions {
+    /// Counts blind writes (those not preceded by a read of the key) to keys with several writers.
+    pub(super) fn blind_count(&self, txns: &Transactions<'_>) -> u64 {
+        let is_write =
+            |touch: &&Touch| touch.write != NONE && txns.possible_writer(touch.write).is_some();
+        let mut writes_count = vec![0_u64; txns.keys_count()];
+        self.touches.iter().filter(is_write).for_each(|t| writes_count[t.key as usize] += 1);
+        let is_blind = |touch: &&Touch| touch.read == NONE && writes_count[touch.key as usize] > 1;
+        self.touches.iter().filter(is_write).filter(is_blind).count() as u64
+    }
+
+    /// Infers the version order from the given sources.
+    pub(super) fn of(txns: &Transactions<'_>, registers: &Registers, sources: u8) -> Self {
+        let mut versions = Self {
+            elements_count: number(txns.elements.len()),
+            touches: Vec::new(),
+            first_touch: vec![0],
+            rereads: Vec::new(),
+            graph: Graph::default(),
+            circles: Vec::new(),
+            is_placed: vec![false; txns.elements.len()],
+        };
+        versions.collect_touches(txns);
+        versions.collect_rereads(txns);
+        let mut orders = versions.steps(txns, sources);
+        if sources & SEQUENTIAL != 0 {
+            versions.add_processes(txns, &mut orders);
+        }
+        if sources & LINEARIZABLE != 0 {
+            versions.add_real_time(txns, &mut orders);
+        }
+        if sources & GIVEN != 0 {
+            versions.add_given(txns, registers, &mut orders);
+        }
+        let begun = |element: u32| {
+            let known = &txns.elements[element as usize];
+            let may_be_first = known.writer == NONE && registers.thin_air == ThinAir::Initial;
+            !known.is_twice && !may_be_first && !txns.is_initial_written(known.key)
+        };
+        let accepted = versions.accepted(txns, &orders, sources, begun);
+        let key_of = |version: u32| versions.key_of(txns, version) as usize;
+        orders.retain_mut(|order| {
+            order.sources &= accepted[key_of(order.from)];
+            order.sources != 0
+        });
+        versions.place(txns, &orders);
+        versions.finish(txns, &orders, begun);
+        versions
+    }
+
+    /// Returns a transaction's accesses to its keys. A failed transaction has none.
+    pub(super) fn touches_of(&self, txn: u32) -> &[Touch] {
+        let [begin, end] = [txn, txn + 1].map(|txn| self.first_touch[txn as usize] as usize);
+        &self.touches[begin..end]
+    }
+
+    /// Returns the transaction's repeated reads that observed a different version.
+    pub(super) fn rereads_of(&self, txn: u32) -> &[Reread] {
+        let [begin, end] = [txn, txn + 1].map(|txn| {
+            let touch = self.first_touch[txn as usize];
+            self.rereads.partition_point(|again| again.touch < touch)
+        });
+        &self.rereads[begin..end]
+    }
+
+    /// Returns all external reads of a transaction.
+    pub(super) fn reads_of(&self, txn: u32) -> impl Iterator<Item = Read> {
+        let first = self.touches_of(txn).iter().filter(|touch| touch.read != NONE);
+        let first = first.map(|touch| Read { key: touch.key, version: touch.read, mop: None });
+        first.chain(self.rereads_of(txn).iter().map(|again| Read {
+            key: self.touches[again.touch as usize].key,
+            version: again.version,
+            mop: Some(again.mop),
+        }))
+    }
+
+    /// Returns the successors of a version, each with its sources.
+    pub(super) fn after(&self, version: u32) -> &[Arc] {
+        self.graph.arcs_of(version)
+    }
+
+    /// Returns the element for a version, or `None` for an initial version.
+    pub(super) fn element(&self, version: u32) -> Option<u32> {
+        (version < self.elements_count).then_some(version)
+    }
+
+    /// Returns the version for an element, or the key's initial version if `element` is `None`.
+    pub(super) fn number(&self, key: u32, element: Option<u32>) -> u32 {
+        element.unwrap_or(self.elements_count + key)
+    }
+
+    /// Returns whether anything is known about an element's position, other than that it follows
+    /// the initial version.
+    pub(super) fn is_placed(&self, element: u32) -> bool {
+        self.is_placed[element as usize]
+    }
+
+    fn key_of(&self, txns: &Transactions<'_>, version: u32) -> u32 {
+        match self.element(version) {
+            Some(element) => txns.elements[element as usize].key,
+            None => version - self.elements_count,
+        }
+    }
+
+    fn collect_touches(&mut self, txns: &Transactions<'_>) {
+        // For each key, the index of the current transaction's touch.
+        let mut places = vec![NONE; txns.keys_count()];
+        for (txn, fate) in (0..).zip(&txns.fates) {
+            let begin = number(self.touches.len());
+            let mops = txns.mops_of(txn);
+            for mop in txns.mops[mops].iter().filter(|_| *fate != Fate::Failed) {
+                let place = &mut places[mop.key as usize];
+                if *place == NONE || *place < begin {
+                    *place = number(self.touches.len());
+                    let version = txns.version(*mop);
+                    let read = version.map_or(NONE, |version| self.number(mop.key, version));
+                    self.touches.push(Touch { key: mop.key, read, write: NONE });
+                }
+                if let Access::Write(element) = mop.access {
+                    let is_known = txns.possible_writer(element).is_some();
+                    let touch = &mut self.touches[*place as usize];
+                    touch.write = if is_known { element } else { NONE };
+                }
+            }
+            self.first_touch.push(number(self.touches.len()));
+        }
+    }
+
+    fn collect_rereads(&mut self, txns: &Transactions<'_>) {
+        // For each key, the index of the current transaction's touch, and the latest reader with
+        // the first external version it read.
+        let mut places = vec![NONE; txns.keys_count()];
+        let mut first_read = vec![(NONE, NONE); txns.keys_count()];
+        for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
+            let mops = txns.mops_of(txn);
+            if mops.len() == self.touches_of(txn).len() {
+                continue;
+            }
+            let begin = self.first_touch[txn as usize];
+            let mut next = begin;
+            for (mop, access) in (number(mops.start)..).zip(&txns.mops[mops]) {
+                let place = &mut places[access.key as usize];
+                let is_touched = *place != NONE && *place >= begin;
+                if !is_touched {
+                    *place = next;
+                    next += 1;
+                }
+                let Some(version) = txns.version(*access) else { continue };
+                if version.is_some_and(|element| txns.elements[element as usize].writer == txn) {
+                    continue;
+                }
+                let version = self.number(access.key, version);
+                let (by, first) = &mut first_read[access.key as usize];
+                let before = if *by == txn { *first } else { NONE };
+                if before == NONE {
+                    (*by, *first) = (txn, version);
+                }
+                if is_touched && version != before {
+                    self.rereads.push(Reread { touch: *place, mop, version, first: before });
+                }
+            }
+        }
+    }
+
+    /// Orders each version that a transaction read before the version it then wrote.
+    fn steps(&self, txns: &Transactions<'_>, sources: u8) -> Vec<Order> {
+        let sources = sources & (WFR | SEQUENTIAL | LINEARIZABLE);
+        let mut orders = Vec::new();
+        for (txn, _) in (0..).zip(&txns.fates).filter(|_| sources != 0) {
+            for touch in self.touches_of(txn) {
+                push(&mut orders, touch.read, touch.write, sources);
+            }
+        }
+        for again in self.rereads.iter().filter(|_| sources != 0) {
+            let write = self.touches[again.touch as usize].write;
+            if write != NONE && txns.elements[write as usize].writer_mop > again.mop {
+                push(&mut orders, again.version, write, sources);
+            }
+        }
+        orders
+    }
+
+    fn add_processes(&self, txns: &Transactions<'_>, orders: &mut Vec<Order>) {
+        let mut order: Vec<u32> = (0..number(txns.count())).collect();
+        let process = |txn: u32| &txns.ops[txn as usize].invocation.process;
+        order.sort_by(|&a, &b| process(a).cmp(process(b)).then(a.cmp(&b)));
+        // For each key, the last version touched, tagged with its process's first transaction.
+        let mut last = vec![(NONE, NONE); txns.keys_count()];
+        for group in order.chunk_by(|&a, &b| process(a) == process(b)) {
+            for &txn in group {
+                for touch in self.touches_of(txn) {
+                    let (by, version) = &mut last[touch.key as usize];
+                    if *by == group[0] {
+                        push(orders, *version, touch.first(), SEQUENTIAL);
+                    }
+                    if txns.fates[txn as usize] == Fate::Ok && touch.last() != NONE {
+                        (*by, *version) = (group[0], touch.last());
+                    }
+                }
+            }
+        }
+    }
+
+    /// Adds real-time order. Each key's frontier holds the versions last touched by completed
+    /// transactions. An entry is dropped once a transaction that began after it completes, so there
+    /// is at most one per client.
+    fn add_real_time(&self, txns: &Transactions<'_>, orders: &mut Vec<Order>) {
+        let mut frontiers: Vec<Vec<(usize, u32)>> = vec![Vec::new(); txns.keys_count()];
+        for (place, moment) in moments(&txns.ops, &txns.fates).into_iter().enumerate() {
+            match moment {
+                Moment::Idle => {}
+                Moment::Begin(txn) => {
+                    for touch in self.touches_of(txn) {
+                        for &(_, version) in &frontiers[touch.key as usize] {
+                            push(orders, version, touch.first(), LINEARIZABLE);
+                        }
+                    }
+                }
+                Moment::End(txn) => {
+                    let start = txns.ops[txn as usize].start;
+                    for touch in self.touches_of(txn).iter().filter(|t| t.last() != NONE) {
+                        let frontier = &mut frontiers[touch.key as usize];
+                        frontier.retain(|&(end, version)| end > start && version != touch.last());
+                        frontier.push((place, touch.last()));
+                    }
+                }
+            }
+        }
+    }
+
+    fn add_given(&self, txns: &Transactions<'_>, given: &Registers, orders: &mut Vec<Order>) {
+        for (name, values) in &given.version_order {
+            let mut before = NONE;
+            for value in values {
+                let Some((key, element)) = txns.known(name, value) else { break };
+                let version = match element {
+                    _ if txns.is_initial(key, value) => self.number(key, None),
+                    Some(element) if !txns.elements[element as usize].is_twice => element,
+                    _ => continue,
+                };
+                push(orders, before, version, GIVEN);
+                before = version;
+            }
+        }
+    }
+
+    /// Returns, for each key, the sources that are consistent with each other.
+    fn accepted(
+        &mut self,
+        txns: &Transactions<'_>,
+        orders: &[Order],
+        sources: u8,
+        begun: impl Fn(u32) -> bool + Copy,
+    ) -> Vec<u8> {
+        let mut accepted = vec![sources; txns.keys_count()];
+        let all = self.circles(txns, orders, begun, &accepted);
+        for circle in &all {
+            accepted[circle.key as usize] = 0;
+        }
+        for (source, _) in SOURCES.iter().filter(|(source, _)| sources & source != 0) {
+            if all.is_empty() {
+                break;
+            }
+            let tried: Vec<u8> = accepted
+                .iter()
+                .map(|&accepted| if accepted == sources { accepted } else { accepted | source })
+                .collect();
+            let circles = self.circles(txns, orders, begun, &tried);
+            let before = std::mem::replace(&mut accepted, tried);
+            for circle in circles {
+                accepted[circle.key as usize] = before[circle.key as usize];
+                self.circles.push(circle);
+            }
+        }
+        accepted
+    }
+
+    /// Finds cycles in the version order that `sources` imply for each key.
+    fn circles(
+        &self,
+        txns: &Transactions<'_>,
+        orders: &[Order],
+        begun: impl Fn(u32) -> bool,
+        sources: &[u8],
+    ) -> Vec<VersionCycle> {
+        let versions_count = txns.elements.len() + txns.keys_count();
+        let graph = Graph::of(versions_count, usize::MAX, |tell| {
+            for element in (0..self.elements_count).filter(|&element| begun(element)) {
+                let key = txns.elements[element as usize].key;
+                tell(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+            }
+            for order in orders {
+                let key = self.key_of(txns, order.from) as usize;
+                if order.sources & sources[key] != 0 {
+                    tell(order.from, Arc { to: order.to, kinds: order.sources });
+                }
+            }
+        });
+        let Some(graph) = graph else { return Vec::new() };
+        let component = components(versions_count, |version, cursor| {
+            let arc = graph.arcs_of(version).get(*cursor as usize)?;
+            *cursor += 1;
+            Some(arc.to)
+        });
+        let circle = |versions: Vec<u32>| {
+            let key = self.key_of(txns, versions[0]);
+            VersionCycle { key, versions, sources: sources[key as usize] }
+        };
+        groups(&component, versions_count).into_iter().map(circle).collect()
+    }
+
+    /// Marks the elements whose position is known.
+    fn place(&mut self, txns: &Transactions<'_>, orders: &[Order]) {
+        for version in orders.iter().flat_map(|order| [order.from, order.to]) {
+            if let Some(element) = self.element(version) {
+                self.is_placed[element as usize] = true;
+            }
+        }
+        // If a key has only one write, it must directly follow the initial version.
+        let mut written = vec![(0_u32, NONE); txns.keys_count()];
+        for element in (0..self.elements_count).filter(|&e| txns.possible_writer(e).is_some()) {
+            let (count, last) = &mut written[txns.elements[element as usize].key as usize];
+            (*count, *last) = (*count + 1, element);
+        }
+        for (_, only) in written.into_iter().filter(|(count, _)| *count == 1) {
+            self.is_placed[only as usize] = true;
+        }
+    }
+
+    fn finish(&mut self, txns: &Transactions<'_>, orders: &[Order], begun: impl Fn(u32) -> bool) {
+        let is_written = |version: u32| {
+            self.element(version).is_some_and(|element| txns.possible_writer(element).is_some())
+        };
+        let mut follows = vec![false; txns.elements.len()];
+        for order in orders.iter().filter(|order| is_written(order.from)) {
+            if let Some(element) = self.element(order.to) {
+                follows[element as usize] = true;
+            }
+        }
+        let is_next = |element: &u32| {
+            let known = &txns.elements[*element as usize];
+            let is_seen = known.is_final || known.reader_mop != NONE;
+            is_written(*element) && is_seen && !follows[*element as usize] && begun(*element)
+        };
+        let next: Vec<u32> = (0..self.elements_count).filter(is_next).collect();
+        let versions_count = txns.elements.len() + txns.keys_count();
+        let graph = Graph::of(versions_count, usize::MAX, |tell| {
+            for &element in &next {
+                let key = txns.elements[element as usize].key;
+                tell(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+            }
+            for order in orders {
+                tell(order.from, Arc { to: order.to, kinds: order.sources });
+            }
+        });
+        self.graph = graph.expect("the number of edges is bounded by the size of the columns");
+    }
+}
+
+/// Records that `from` precedes `to`, if both versions are known and distinct.
+fn push(orders: &mut Vec<Order>, from: u32, to: u32, sources: u8) {
+    if from != NONE && to != NONE && from != to {
+        orders.push(Order { from, to, sources });
+    }
+}

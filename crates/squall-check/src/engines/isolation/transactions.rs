@@ -1,0 +1,458 @@
+//! Converts operations to a columnar form, in which transactions, micro-operations, keys and
+//! elements are identified by number.
+//!
+//! An **element** is a value that was written to a key or observed in a read of it: either a list
+//! element or a register version.
+
+use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
+
+use super::Registers;
+use super::list_append::lists::Lists;
+use crate::base::micro_operation::{Function, MicroOperation};
+use crate::base::intern::{FixedMap, Interner, SmallInts};
+pub(crate) use crate::base::intern::{NONE, number};
+
+/// The initial version of a register, which has no writer.
+pub(super) const INITIAL: u32 = u32::MAX - 1;
+
+/// The outcome of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// The transaction took effect, and its read results are valid.
+    Ok,
+    /// The transaction may have taken effect; its read results are unknown.
+    Unknown,
+    /// The transaction had no effect.
+    Failed,
+}
+
+/// The data model that transactions operate on.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Family<'h> {
+    /// Lists, with appends and reads.
+    ListAppend,
+    /// Registers, with writes and reads.
+    RwRegister(&'h Registers),
+}
+
+/// The kind of access that a micro-operation makes to its key.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Access {
+    /// Appends this element, or writes this version.
+    Write(u32),
+    /// A read that returned the first `len` elements of the key's list or, unless `odd` is
+    /// [`NONE`], the `len` elements at offset `odd` in the storage for conflicting reads.
+    List { len: u32, odd: u32 },
+    /// A read that returned this version, which may be [`INITIAL`].
+    Version(u32),
+    /// A read whose result is unknown.
+    Unread,
+}
+
+/// One step of a transaction.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct MicroOp {
+    pub key: u32,
+    pub access: Access,
+}
+
+/// A value that was written to a key or observed in a read of it.
+pub(super) struct Element<'h> {
+    pub key: u32,
+    pub value: &'h Value,
+    /// The transaction that wrote this element, preferring one that did not fail.
+    pub writer: u32,
+    /// The micro-operation that wrote this element.
+    pub writer_mop: u32,
+    /// Whether this is its transaction's last write to the key.
+    pub is_final: bool,
+    /// Whether the element was written more than once, which makes its writer ambiguous.
+    pub is_twice: bool,
+    /// Index of the element's first occurrence in the key's list.
+    pub place: u32,
+    /// The first read that contains this element.
+    pub reader_mop: u32,
+}
+
+/// Per-key state.
+#[derive(Default)]
+struct Key<'h> {
+    /// The register's initial value, unless it is nil.
+    initial: Option<&'h Value>,
+    /// Whether any transaction wrote the initial value.
+    is_initial_written: bool,
+    /// Lookup table for elements whose values are small integers.
+    small: SmallInts,
+    /// The last transaction that wrote to the key, and the element it wrote.
+    written: Option<(u32, u32)>,
+}
+
+/// A value written to the same key by two transactions that may have committed.
+pub(super) struct Twice {
+    pub element: u32,
+    /// The first writer, or [`NONE`] if the value is the key's initial value.
+    pub first: u32,
+    pub second: u32,
+}
+
+/// All transactions of a history. `ops` and `fates` are indexed by transaction number.
+pub(super) struct Transactions<'h> {
+    family: Family<'h>,
+    /// In order of invocation.
+    pub ops: Vec<Operation<'h>>,
+    pub fates: Vec<Fate>,
+    /// Offset of each transaction's first micro-operation, followed by the total count.
+    first_mop: Vec<u32>,
+    pub mops: Vec<MicroOp>,
+    pub elements: Vec<Element<'h>>,
+    keys: Vec<Key<'h>>,
+    pub lists: Lists<'h>,
+    /// Transactions whose completion does not match their invocation.
+    pub mismatches: Vec<u32>,
+    /// The first duplicate write.
+    pub twice: Option<Twice>,
+    /// Whether any transaction is so malformed that its writes are unknown.
+    pub is_unreadable: bool,
+    pub problems: Vec<Problem>,
+    names: Interner<'h>,
+    by_value: FixedMap<(u32, &'h Value), u32>,
+    /// Scratch buffer for the shapes of the transaction being added.
+    shapes: Vec<Shape<'h>>,
+}
+
+/// The syntactic form of a micro-operation in the history.
+#[derive(Clone, Copy)]
+enum Shape<'h> {
+    Write {
+        key: &'h Value,
+        value: &'h Value,
+    },
+    Read {
+        key: &'h Value,
+        result: &'h Value,
+    },
+    /// A read without a result field.
+    OpenRead {
+        key: &'h Value,
+    },
+    /// A read whose result has an invalid type.
+    BadRead {
+        key: &'h Value,
+    },
+    Strange,
+}
+
+impl<'h> Shape<'h> {
+    /// Returns whether `other` is a valid completion of this micro-operation.
+    fn asks_for(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Write { key, value }, Self::Write { key: other_key, value: other_value }) => {
+                key == other_key && value == other_value
+            }
+            (
+                Self::Read { key, .. } | Self::OpenRead { key } | Self::BadRead { key },
+                Self::Read { key: other, .. }
+                | Self::OpenRead { key: other }
+                | Self::BadRead { key: other },
+            ) => key == other,
+            _ => false,
+        }
+    }
+}
+
+impl<'h> Family<'h> {
+    fn shape(self, mop: &'h Value) -> Shape<'h> {
+        let Some(mop) = MicroOperation::of(mop) else { return Shape::Strange };
+        let MicroOperation { function, key, value, is_open } = mop;
+        if is_open {
+            return Shape::OpenRead { key };
+        }
+        match (self, function, value) {
+            (Self::ListAppend, Function::Append, value)
+            | (Self::RwRegister(_), Function::Write, value) => Shape::Write { key, value },
+            (Self::RwRegister(_), Function::Read, result)
+            | (Self::ListAppend, Function::Read, result @ (Value::Nil | Value::List(_))) => {
+                Shape::Read { key, result }
+            }
+            (Self::ListAppend, Function::Read, _) => Shape::BadRead { key },
+            (Self::ListAppend, Function::Write, _) | (Self::RwRegister(_), Function::Append, _) => {
+                Shape::Strange
+            }
+        }
+    }
+
+    /// Describes the expected syntax of this family's transactions.
+    fn grammar(self) -> &'static str {
+        match self {
+            Self::ListAppend => {
+                "a transaction is a list of [\"r\", key, nil or list] and [\"append\", key, value]"
+            }
+            Self::RwRegister(_) => {
+                "a transaction is a list of [\"r\", key, nil or value] and [\"w\", key, value]"
+            }
+        }
+    }
+}
+
+impl<'h> Transactions<'h> {
+    /// Treats every operation as a transaction, regardless of its function name. Malformed
+    /// transactions are recorded in `problems`.
+    pub(super) fn of(operations: Vec<Operation<'h>>, family: Family<'h>) -> Self {
+        let mut all = Self {
+            family,
+            fates: Vec::with_capacity(operations.len()),
+            ops: operations,
+            first_mop: vec![0],
+            mops: Vec::new(),
+            elements: Vec::new(),
+            keys: Vec::new(),
+            lists: Lists::default(),
+            mismatches: Vec::new(),
+            twice: None,
+            is_unreadable: false,
+            problems: Vec::new(),
+            names: Interner::default(),
+            by_value: FixedMap::default(),
+            shapes: Vec::new(),
+        };
+        for txn in 0..number(all.ops.len()) {
+            all.add(txn);
+        }
+        all
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.ops.len()
+    }
+
+    pub(super) fn keys_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Returns the range of micro-operations that belong to a transaction.
+    pub(super) fn mops_of(&self, txn: u32) -> std::ops::Range<usize> {
+        self.first_mop[txn as usize] as usize..self.first_mop[txn as usize + 1] as usize
+    }
+
+    /// Returns the transaction that a micro-operation belongs to.
+    pub(super) fn txn_of(&self, mop: u32) -> u32 {
+        let after = self.first_mop.partition_point(|&first| first <= mop);
+        number(after - 1)
+    }
+
+    /// Returns the index of a micro-operation within its transaction.
+    pub(super) fn step_of(&self, mop: u32) -> u32 {
+        mop - self.first_mop[self.txn_of(mop) as usize]
+    }
+
+    pub(super) fn key_name(&self, key: u32) -> &'h Value {
+        self.names.value(key)
+    }
+
+    /// Returns the elements observed by a list read.
+    pub(super) fn contents(&self, mop: MicroOp) -> &[u32] {
+        match mop.access {
+            Access::List { len, odd } => self.lists.contents(mop.key, len, odd),
+            Access::Write(_) | Access::Version(_) | Access::Unread => &[],
+        }
+    }
+
+    /// Returns whether any read has a result, even if it is nil.
+    pub(super) fn has_result(&self) -> bool {
+        self.mops.iter().any(|mop| matches!(mop.access, Access::List { .. } | Access::Version(_)))
+    }
+
+    /// Returns the version that a read observed: the last element written, or `Some(None)` for the
+    /// initial version. Returns `None` if `mop` is not a read or the version is ambiguous.
+    pub(super) fn version(&self, mop: MicroOp) -> Option<Option<u32>> {
+        match mop.access {
+            Access::List { .. } => Some(self.contents(mop).last().copied()),
+            Access::Version(INITIAL) => {
+                (!self.keys[mop.key as usize].is_initial_written).then_some(None)
+            }
+            Access::Version(element) => {
+                (!self.elements[element as usize].is_twice).then_some(Some(element))
+            }
+            Access::Write(_) | Access::Unread => None,
+        }
+    }
+
+    /// Returns the writer of an element, if it is unambiguous and did not fail.
+    pub(super) fn possible_writer(&self, element: u32) -> Option<u32> {
+        let Element { writer, is_twice, .. } = self.elements[element as usize];
+        let is_possible = writer != NONE && self.fates[writer as usize] != Fate::Failed;
+        (is_possible && !is_twice).then_some(writer)
+    }
+
+    pub(super) fn has_failed(&self, txn: u32) -> bool {
+        txn != NONE && self.fates[txn as usize] == Fate::Failed
+    }
+
+    /// Returns whether any transaction wrote the key's initial value, which makes reads of that
+    /// value ambiguous.
+    pub(super) fn is_initial_written(&self, key: u32) -> bool {
+        self.keys[key as usize].is_initial_written
+    }
+
+    /// Returns the initial value of a register.
+    pub(super) fn initial(&self, key: u32) -> Value {
+        self.keys[key as usize].initial.cloned().unwrap_or_default()
+    }
+
+    fn add(&mut self, txn: u32) {
+        let operation = self.ops[txn as usize];
+        let family = self.family;
+        let asked = operation.invocation.value.as_list();
+        let answered = operation.completion.and_then(|completion| completion.value.as_list());
+        let (mut fate, mops) = match (operation.outcome(), answered) {
+            (Kind::Ok, Some(answered)) => (Fate::Ok, Some(answered)),
+            (Kind::Fail, _) => (Fate::Failed, asked.or(answered)),
+            (Kind::Ok | Kind::Info | Kind::Invoke, _) => (Fate::Unknown, asked.or(answered)),
+        };
+        let mut shapes = std::mem::take(&mut self.shapes);
+        shapes.clear();
+        shapes.extend(mops.unwrap_or_default().iter().map(|mop| family.shape(mop)));
+        let has = |is_it: fn(&Shape<'_>) -> bool| shapes.iter().any(is_it);
+        let is_strange = mops.is_none() || has(|shape| matches!(shape, Shape::Strange));
+        self.is_unreadable |= is_strange;
+        let has_bad_read = has(|shape| matches!(shape, Shape::BadRead { .. }));
+        let has_no_result = operation.outcome() == Kind::Ok && fate != Fate::Ok;
+        if is_strange || has_bad_read || has_no_result {
+            if self.problems.len() < PROBLEMS_MAX {
+                self.problems.push(operation.misfit(family.grammar()));
+            }
+            fate = if fate == Fate::Failed { fate } else { Fate::Unknown };
+        }
+        if let (Fate::Ok, Some(asked), Some(answered)) = (fate, asked, answered) {
+            let mut pairs = asked.iter().zip(answered).zip(&shapes);
+            // Writes appear in both the invocation and the completion, usually as one shared list.
+            let agrees = |((asked, answered), shape): ((&'h Value, &Value), _)| {
+                let is_same = match (asked.as_list(), answered.as_list()) {
+                    (Some(asked), Some(answered)) => std::ptr::eq(asked, answered),
+                    _ => false,
+                };
+                is_same || family.shape(asked).asks_for(shape)
+            };
+            if asked.len() != answered.len() || !pairs.all(agrees) {
+                self.mismatches.push(txn);
+            }
+        }
+        self.fates.push(fate);
+        for shape in shapes.iter().copied() {
+            let mop = number(self.mops.len());
+            let (key, access) = match shape {
+                Shape::Write { key, value } => {
+                    let key = self.key(key);
+                    (key, self.write(key, value, txn, mop))
+                }
+                Shape::Read { key, result } if fate == Fate::Ok => {
+                    let key = self.key(key);
+                    (key, self.read(key, result, mop))
+                }
+                Shape::Read { key, .. } | Shape::OpenRead { key } | Shape::BadRead { key } => {
+                    (self.key(key), Access::Unread)
+                }
+                Shape::Strange => continue,
+            };
+            self.mops.push(MicroOp { key, access });
+        }
+        self.first_mop.push(number(self.mops.len()));
+        self.shapes = shapes;
+    }
+
+    fn key(&mut self, name: &'h Value) -> u32 {
+        let key = self.names.id(name);
+        if key as usize == self.keys.len() {
+            let mut fresh = Key::default();
+            match self.family {
+                Family::ListAppend => self.lists.add_key(),
+                Family::RwRegister(registers) => fresh.initial = registers.initial_of(name),
+            }
+            self.keys.push(fresh);
+        }
+        key
+    }
+
+    fn write(&mut self, key: u32, value: &'h Value, txn: u32, mop: u32) -> Access {
+        let element = self.element(key, value);
+        let fate = self.fates[txn as usize];
+        let known = &self.elements[element as usize];
+        let is_initial =
+            matches!(self.family, Family::RwRegister(_)) && self.is_initial(key, value);
+        let is_written = known.writer != NONE && !self.has_failed(known.writer);
+        if fate != Fate::Failed && (is_initial || is_written) {
+            let first = if is_written { known.writer } else { NONE };
+            self.twice.get_or_insert(Twice { element, first, second: txn });
+            self.elements[element as usize].is_twice = true;
+            self.keys[key as usize].is_initial_written |= is_initial;
+        }
+        let known = &self.elements[element as usize];
+        if known.writer == NONE || (fate != Fate::Failed && self.has_failed(known.writer)) {
+            let element = &mut self.elements[element as usize];
+            (element.writer, element.writer_mop, element.is_final) = (txn, mop, true);
+        }
+        let before = self.keys[key as usize].written.replace((txn, element));
+        if let Some((by, earlier)) = before
+            && by == txn
+            && self.elements[earlier as usize].writer == txn
+        {
+            self.elements[earlier as usize].is_final = false;
+        }
+        Access::Write(element)
+    }
+
+    fn read(&mut self, key: u32, result: &'h Value, mop: u32) -> Access {
+        match self.family {
+            Family::ListAppend => self.read_list(key, result.as_list().unwrap_or_default(), mop),
+            Family::RwRegister(_) if self.is_initial(key, result) => Access::Version(INITIAL),
+            Family::RwRegister(_) => Access::Version(self.met(key, result, mop)),
+        }
+    }
+
+    /// Returns whether `value` is the register's initial value.
+    pub(super) fn is_initial(&self, key: u32, value: &Value) -> bool {
+        value.is_nil() || self.keys[key as usize].initial == Some(value)
+    }
+
+    /// Returns the element for a value observed in a read, and records its first reader.
+    pub(super) fn met(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
+        let element = self.element(key, value);
+        let reader = &mut self.elements[element as usize].reader_mop;
+        *reader = (*reader).min(mop);
+        element
+    }
+
+    /// Looks up the numbers of a key and one of its values, if they were ever written or read.
+    pub(super) fn known(&self, key: &Value, value: &Value) -> Option<(u32, Option<u32>)> {
+        let key = self.names.known(key)?;
+        let small = self.keys[key as usize].small.get(value);
+        Some((key, small.or_else(|| self.by_value.get(&(key, value)).copied())))
+    }
+
+    fn element(&mut self, key: u32, value: &'h Value) -> u32 {
+        let small = &mut self.keys[key as usize].small;
+        if let Some(element) = small.get(value) {
+            return element;
+        }
+        if !self.by_value.is_empty()
+            && let Some(&element) = self.by_value.get(&(key, value))
+        {
+            return element;
+        }
+        let element = number(self.elements.len());
+        if !small.insert(value, element) {
+            self.by_value.insert((key, value), element);
+        }
+        self.elements.push(Element {
+            key,
+            value,
+            writer: NONE,
+            writer_mop: NONE,
+            is_final: false,
+            is_twice: false,
+            place: NONE,
+            reader_mop: NONE,
+        });
+        element
+    }
+}

@@ -1,0 +1,419 @@
+//! Explains why an object is not linearizable, or why it could not be decided.
+
+use std::collections::BTreeMap;
+
+use squall_history::{Operation, PackedOperations, Value, shorten};
+
+use crate::base::sort;
+use super::Options;
+use super::model::Model;
+use super::op::Op;
+use super::prepare::Prepared;
+use super::register::Part;
+use super::search::{Config, DeadEnd, Progress, Taken};
+use super::sources::Impossible;
+use crate::base::anomaly::{
+    Anomaly, DOUBLE_CAS, NOT_LINEARIZABLE, OPS_MAX, OpRef, REQUEST_MISMATCH, client,
+};
+use crate::base::verdict::{Reason, ReasonCode, Verdict};
+
+/// Number of final steps of each path shown in the result map.
+const PATH_STEPS_SHOWN: usize = 32;
+/// Maximum length of a state's description, in characters.
+pub(super) const STATE_TEXT_MAX: usize = 120;
+/// Maximum number of states listed in a title.
+const STATES_SHOWN: usize = 6;
+/// Maximum number of pending operations shown per configuration.
+const PENDING_SHOWN: usize = 64;
+
+/// The operations of one part, as needed for searching and reporting.
+pub(super) trait Subject<'h, M: Model> {
+    /// Returns the part's key, or nil for an unkeyed history.
+    fn key(&self) -> &Value;
+
+    /// Returns the relevant operations, in order of invocation.
+    fn ops(&self) -> &[Op<M::Action>];
+
+    /// Returns the operations of the whole history.
+    fn operations(&self) -> &'h PackedOperations<'h>;
+
+    /// Returns the original operation from the history.
+    fn operation(&self, op: &Op<M::Action>) -> Operation<'h> {
+        op.of(self.operations())
+    }
+
+    /// Returns the number of distinct register values, including the initial one.
+    fn values_count(&self) -> usize {
+        0
+    }
+
+    /// Returns the operations as known at time `end`: later ones are omitted, and those still in
+    /// progress are open.
+    fn until(&self, end: usize) -> Vec<Op<M::Action>> {
+        let begun = self.ops().iter().take_while(|op| op.start() < end);
+        begun.map(|op| op.known_at(end)).collect()
+    }
+
+    /// Prepares the operations for a search: all of them, or only those known at time `until`.
+    fn prepared(&self, model: &M, until: Option<usize>, options: &Options) -> Prepared<M::Action> {
+        match until {
+            None => model.prepare(self.ops(), self.values_count(), options),
+            Some(end) => model.prepare(&self.until(end), self.values_count(), options),
+        }
+    }
+
+    /// Returns the end of the shortest broken prefix, if it can be found without a search.
+    fn first_broken_end(&self, _: &Prepared<M::Action>, _: &Options) -> Option<usize> {
+        None
+    }
+
+    /// Returns a more specific anomaly for the shortest broken prefix, if one applies.
+    fn named(&self, _: &Prepared<M::Action>, _: &Options) -> Option<Anomaly> {
+        None
+    }
+
+    /// Returns the noun that reports use for a state.
+    fn noun(&self) -> &'static str;
+
+    /// Returns a short description of a state.
+    fn state_text(&self, model: &M, state: u32) -> String;
+
+    /// Returns a state as a map for the result.
+    fn state_value(&self, model: &M, state: u32) -> Value {
+        Value::record([("state", self.state_text(model, state).into())])
+    }
+
+    /// Returns a short description of an operation.
+    fn op_text(&self, _: &M, op: &Op<M::Action>) -> String {
+        self.operation(op).last_event().text()
+    }
+
+    /// Describes an operation's observation from the client's view: `read 1 from key 7`.
+    fn met(&self, _: &Op<M::Action>) -> Option<String> {
+        None
+    }
+
+    /// Returns all states that the last operation of a broken prefix could legally have observed,
+    /// if they can be computed.
+    fn possible_states(&self, _: &Op<M::Action>, _: &Options) -> Option<Vec<u32>> {
+        None
+    }
+
+    /// Returns the value that an action expects, or nil if there is none.
+    fn expected(&self, _: M::Action) -> Value {
+        Value::Nil
+    }
+}
+
+/// Builds the result for one key, or for an unkeyed history.
+pub(super) fn result_of_part(verdict: Verdict, linearizable: Value, is_keyed: bool) -> Value {
+    if !is_keyed {
+        return linearizable;
+    }
+    Value::record([
+        ("linearizable", linearizable),
+        ("timeline", Value::record([("valid?", true.into())])),
+        ("valid?", verdict.valid()),
+    ])
+}
+
+/// Returns the entries of a result other than `:valid?`.
+pub(super) fn pairs_without_valid(result: &Value) -> Vec<(String, Value)> {
+    let Value::Map(pairs) = result else { return Vec::new() };
+    let named = pairs.iter().filter_map(|(k, v)| k.as_text().map(|k| (k.to_owned(), v.clone())));
+    named.filter(|(key, _)| key != "valid?").collect()
+}
+
+/// Returns the prefix that names a key in an anomaly's title.
+pub(super) fn of_key(key: &Value) -> String {
+    if key.is_nil() { String::new() } else { format!("key {}: ", key.to_edn()) }
+}
+
+/// Builds the anomaly for a completion that does not match its invocation.
+pub(super) fn mismatch(key: &Value, operation: &Operation<'_>) -> Anomaly {
+    let title = format!(
+        "{}{} requested {} but got a response to {}",
+        of_key(key),
+        client(operation),
+        operation.invocation.text(),
+        operation.last_event().text(),
+    );
+    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::of(operation)])
+}
+
+/// Builds the anomaly for a value that no operation could have written.
+pub(super) fn impossible(part: &Part<'_>, found: &Impossible<'_>) -> Anomaly {
+    let met = part.met(&found.op).unwrap_or_default();
+    let why = match (found.class.name, found.source) {
+        ("future-read", Some(source)) => {
+            format!("but {} did not start writing it until later", client(&source))
+        }
+        (_, Some(source)) => format!("but the write by {} failed", client(&source)),
+        (_, None) => "but no client wrote it".to_owned(),
+    };
+    let operation = part.operation(&found.op);
+    let title = format!("{} {met}, {why}", client(&operation));
+    let ops = found.source.iter().chain([&operation]).map(OpRef::of).collect();
+    Anomaly::new(found.class, title, ops).with_details(Value::record([("key", part.key.clone())]))
+}
+
+/// Builds the anomaly for a value that compare-and-sets replaced more often than it was set.
+/// `given_count` is the number of times it may have been set.
+pub(super) fn double_cas(
+    part: &Part<'_>,
+    value: u32,
+    taken: &[&Op],
+    given_count: usize,
+) -> Anomaly {
+    let mut taken: Vec<Operation<'_>> = taken.iter().map(|op| part.operation(op)).collect();
+    sort::by_key(&mut taken[..], |operation| operation.start);
+    let clients: Vec<String> = taken.iter().map(client).collect();
+    let who = match clients.as_slice() {
+        [first, second] => format!("{first} and {second} both"),
+        all => format!("{} compare-and-set operations", all.len()),
+    };
+    let value = shorten(part.value(value).to_edn(), STATE_TEXT_MAX);
+    let why = match given_count {
+        1 => "which was set only once",
+        _ => "which was not set that many times",
+    };
+    let title = format!("{}{who} replaced {value}, {why}", of_key(&part.key));
+    let ops = taken.iter().rev().take(OPS_MAX).map(OpRef::of).collect();
+    let details = Value::record([("key", part.key.clone())]);
+    Anomaly::new(&DOUBLE_CAS, title, ops).with_details(details)
+}
+
+/// Builds the result map for a value that no operation could have written.
+pub(super) fn impossible_result(part: &Part<'_>, found: &Impossible<'_>) -> Value {
+    let previous = previous_ok(&part.ops, &found.op);
+    Value::record([
+        ("valid?", false.into()),
+        ("anomaly", Value::keyword(found.class.name)),
+        ("op", event_of(part, Some(&found.op))),
+        ("previous-ok", event_of(part, previous)),
+    ])
+}
+
+/// Builds an anomaly that reports non-linearizability without details.
+pub(super) fn no_order(key: &Value) -> Anomaly {
+    let title = format!("{}the operations are not linearizable", of_key(key));
+    Anomaly::new(&NOT_LINEARIZABLE, title, Vec::new())
+        .with_details(Value::record([("key", key.clone())]))
+}
+
+/// Builds the anomaly for an operation that cannot be linearized.
+pub(super) fn deadlock<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    model: &mut M,
+    prepared: &Prepared<M::Action>,
+    found: &DeadEnd,
+    options: &Options,
+) -> Anomaly {
+    let blocking = &prepared.closed[found.blocking];
+    // Only registers can list all states that the operation could have observed. For other objects,
+    // use the states in which the search got stuck.
+    let met = part.possible_states(blocking, options);
+    let set_by = setters(part, model, prepared, (blocking, met.as_deref().unwrap_or_default()));
+    let (was, states) = match met {
+        Some(states) => (format!("the {} was", part.noun()), states),
+        None => {
+            let mut states: Vec<u32> = found.configs.iter().map(|config| config.state).collect();
+            states.sort_unstable();
+            states.dedup();
+            let is = if found.has_more { "can be" } else { "is" };
+            (format!("after all other operations the {} {is}", part.noun()), states)
+        }
+    };
+    let shown = states.iter().take(STATES_SHOWN).map(|&state| part.state_text(model, state));
+    let mut shown: Vec<String> = shown.collect();
+    if states.len() > STATES_SHOWN {
+        shown.push(format!("one of {} others", states.len() - STATES_SHOWN));
+    }
+    // If the operation is legal in one of these states, the conflict lies elsewhere.
+    let fits = states.iter().any(|&state| model.step(blocking.action, state).is_some());
+    let operation = part.operation(blocking);
+    let who = client(&operation);
+    let no_order = |why: &str| {
+        let what = part.op_text(model, blocking);
+        format!("{}no order of the operations explains {what} by {who}{why}", of_key(part.key()))
+    };
+    let title = match (shown.as_slice(), part.met(blocking)) {
+        ([], _) => no_order(""),
+        _ if fits => no_order(": every position that suits it makes another operation invalid"),
+        (shown, Some(met)) => format!("{who} {met}, but {was} {}", shown.join(" or ")),
+        (shown, None) => no_order(&format!(": {was} {}", shown.join(" or "))),
+    };
+    let pending = found.configs.first().map_or(&[][..], |config| &config.pending);
+    let others = pending.iter().filter(|&&number| number != found.blocking);
+    let others = others.map(|&number| part.operation(&prepared.closed[number]));
+    let previous = previous_ok(part.ops(), blocking).map(|op| part.operation(op));
+    let ops = [operation].into_iter().chain(set_by.iter().copied()).chain(previous).chain(others);
+    let met = part.met(blocking).map(|met| ("met", Value::from(format!("{who} {met}"))));
+    let writers = set_by.iter().map(|op| Value::uint(OpRef::of(op).index)).collect();
+    let details = Value::record(met.into_iter().chain([
+        ("key", part.key().clone()),
+        ("set_by", writers),
+        ("blocked", OpRef::of(&operation).index.to_string().into()),
+        ("candidates", candidates(part, model, prepared, found)),
+    ]));
+    let mut ops: Vec<OpRef> = ops.take(64).map(|op| OpRef::of(&op)).collect();
+    let mut seen = Vec::new();
+    ops.retain(|op| {
+        !seen.contains(&op.invoke) && {
+            seen.push(op.invoke);
+            true
+        }
+    });
+    Anomaly::new(&NOT_LINEARIZABLE, title, ops).with_details(details)
+}
+
+/// Returns the operations that last set the states listed in the title.
+fn setters<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    model: &M,
+    prepared: &Prepared<M::Action>,
+    (blocking, states): (&Op<M::Action>, &[u32]),
+) -> Vec<Operation<'h>> {
+    let setter = |&state: &u32| {
+        let all = prepared.closed.iter().chain(&prepared.open);
+        let sets = all.filter(|op| model.produces(op.action) == Some(state));
+        let before = sets.filter(|op| Some(op.start()) < blocking.end());
+        before.max_by_key(|op| op.start()).map(|op| part.operation(op))
+    };
+    states.iter().take(STATES_SHOWN).filter_map(setter).collect()
+}
+
+/// Explains why each pending operation could not come next in the first deepest configuration: it
+/// was illegal, it leads to a state in which the blocked operation is still illegal, or the search
+/// got stuck after both.
+fn candidates<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    model: &mut M,
+    prepared: &Prepared<M::Action>,
+    found: &DeadEnd,
+) -> Value {
+    let Some(config) = found.configs.first() else { return Value::list([]) };
+    let blocked = prepared.closed[found.blocking].action;
+    let closed = config.pending.iter().map(|&number| &prepared.closed[number]);
+    let open = config.open.iter().map(|&number| &prepared.open[number]);
+    let row = |op: &Op<M::Action>| {
+        let after = model.step(op.action, config.state);
+        let result = match after {
+            None => "illegal",
+            Some(after) if model.step(blocked, after).is_none() => "dead",
+            Some(_) => "exhausted",
+        };
+        let leads_to = after.map_or(Value::Nil, |after| part.state_text(model, after).into());
+        Value::record([
+            ("op", Value::uint(part.operation(op).last_event().index)),
+            ("result", result.into()),
+            ("expected", part.expected(op.action)),
+            ("state", part.state_text(model, config.state).into()),
+            ("leads_to", leads_to),
+        ])
+    };
+    closed.chain(open).take(PENDING_SHOWN).map(row).collect()
+}
+
+/// Builds the result map for a search that found no valid order.
+pub(super) fn deadlock_result<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    model: &M,
+    prepared: &Prepared<M::Action>,
+    found: &DeadEnd,
+) -> Value {
+    let blocking = &prepared.closed[found.blocking];
+    let first_path = found.configs.first().map_or(&[][..], |config| &config.path);
+    let last_op = first_path.last().map(|&(taken, _)| op_of(prepared, taken));
+    let configs = found.configs.iter().map(|config| config_value(part, model, prepared, config));
+    // Most paths share the same steps.
+    let mut steps: BTreeMap<(Taken, u32), Value> = BTreeMap::new();
+    let mut step = |&(taken, state): &(Taken, u32)| {
+        let tell = || {
+            let op = event_of(part, Some(op_of(prepared, taken)));
+            Value::record([("op", op), ("model", part.state_value(model, state))])
+        };
+        steps.entry((taken, state)).or_insert_with(tell).clone()
+    };
+    let mut path = |config: &Config| -> Value {
+        let first = config.path.len().saturating_sub(PATH_STEPS_SHOWN);
+        config.path[first..].iter().map(&mut step).collect()
+    };
+    let paths: Value = found.configs.iter().map(&mut path).collect();
+    Value::record([
+        ("valid?", false.into()),
+        ("op", event_of(part, Some(blocking))),
+        ("previous-ok", event_of(part, previous_ok(part.ops(), blocking))),
+        ("last-op", event_of(part, last_op)),
+        ("configs", configs.collect()),
+        ("final-paths", paths),
+    ])
+}
+
+fn config_value<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    model: &M,
+    prepared: &Prepared<M::Action>,
+    config: &Config,
+) -> Value {
+    let last_op = config.path.last().map(|&(taken, _)| op_of(prepared, taken));
+    let pending = config.pending.iter().take(PENDING_SHOWN);
+    let pending = pending.map(|&number| event_of(part, Some(&prepared.closed[number])));
+    Value::record([
+        ("model", part.state_value(model, config.state)),
+        ("last-op", event_of(part, last_op)),
+        ("pending", pending.collect()),
+    ])
+}
+
+fn op_of<A>(prepared: &Prepared<A>, taken: Taken) -> &Op<A> {
+    match taken {
+        Taken::Closed(number) => &prepared.closed[number],
+        Taken::Open(number) => &prepared.open[number],
+    }
+}
+
+fn event_of<'h, M: Model>(part: &impl Subject<'h, M>, op: Option<&Op<M::Action>>) -> Value {
+    op.map_or(Value::Nil, |op| part.operation(op).last_event().to_value())
+}
+
+/// Returns the last operation that completed before `op` did.
+fn previous_ok<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
+    let before = ops.iter().filter(|other| other.end().is_some() && other.end() < op.end());
+    before.max_by_key(|other| other.end())
+}
+
+/// Explains why the search was abandoned.
+pub(super) fn exhausted<'h, M: Model>(
+    part: &impl Subject<'h, M>,
+    prepared: &Prepared<M::Action>,
+    spent: &Progress,
+) -> Reason {
+    let (code, budget) = if spent.is_memory {
+        (ReasonCode::BudgetMemory, "memory")
+    } else {
+        (ReasonCode::BudgetSteps, "steps")
+    };
+    let mut reason = Reason::new(
+        code,
+        format!(
+            "{}the search ran out of {budget} after {} configurations",
+            of_key(part.key()),
+            spent.configurations,
+        ),
+        "use more keys, a shorter history or a larger budget, or reduce the number of operations \
+         with unknown outcomes",
+    );
+    reason.numbers = vec![
+        ("ops", part.ops().len() as u64),
+        ("open_ops", prepared.open_before_count as u64),
+        ("open_ops_kept", prepared.open.len() as u64),
+        ("concurrency", spent.concurrency),
+        ("configurations", spent.configurations),
+    ];
+    if let Some(deepest) = &spent.deepest {
+        let index = part.operation(&prepared.closed[deepest.blocking]).last_event().index;
+        reason.numbers.push(("deepest_op", index));
+    }
+    reason
+}

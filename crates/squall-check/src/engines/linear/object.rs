@@ -1,0 +1,368 @@
+//! Checks any object with a specification: parses its operations, splits them into independent
+//! parts and checks each part.
+
+use std::collections::BTreeMap;
+
+use squall_history::{
+    History, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, ProblemCode, Value, shorten,
+};
+
+use crate::base::sort;
+use super::explain::{self, STATE_TEXT_MAX, Subject};
+use super::model::{Numbered, Table};
+use super::op::Op;
+use super::register::{NIL, Register};
+use super::spec::{Call, Misfit, Pattern, Spec, Special, Timed};
+use super::texts::Texts;
+use super::{Judged, Layout, Options, together};
+use crate::base::anomaly::{Anomaly, OpRef, client};
+use crate::base::intern::Interner;
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+/// Checks a history against a specification. [`Options::nil_read`] and [`Options::failed_cas`]
+/// apply only to registers and are ignored.
+#[must_use]
+pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Outcome {
+    let mut operations = history.packed_operations();
+    let mut all_problems = std::mem::take(&mut operations.problems);
+    if spec.has_owners() {
+        all_problems.retain(|problem| problem.code != ProblemCode::E07);
+    }
+    let is_keyed = options.is_keyed || spec.is_keyed();
+    let mut objects = Objects::of(spec, is_keyed);
+    for (number, operation) in (0..).zip(operations.iter()) {
+        objects.add(number, operation);
+    }
+    let Objects { mut list, problems, has_lost_write, .. } = objects;
+    sort::by_key(&mut list[..], |object| object.key);
+    all_problems.extend(problems);
+    let mut judged = Vec::new();
+    let mut is_split = false;
+    for mut object in list {
+        if options.is_settled(&judged) {
+            break;
+        }
+        object.is_unreadable |= has_lost_write;
+        all_problems.append(&mut object.problems);
+        let components = components(spec, std::mem::take(&mut object.ops));
+        is_split |= components.iter().any(|(element, _)| element.is_some());
+        let mut mismatches = std::mem::take(&mut object.mismatches);
+        for (element, ops) in components {
+            let key = match (is_keyed, element) {
+                (_, None) => object.key.clone(),
+                (false, Some(element)) => element,
+                (true, Some(element)) => Value::list([object.key.clone(), element]),
+            };
+            let mut part = Part::of(spec, key, &operations, ops);
+            part.subject.mismatches = std::mem::take(&mut mismatches);
+            judged.push(part.judge(object.is_unreadable, is_keyed, options));
+        }
+    }
+    let layout = match (is_split, is_keyed) {
+        (true, _) => Layout::Failed,
+        (false, true) => Layout::ByKey,
+        (false, false) => Layout::Alone,
+    };
+    let text = "no operation has a result that could be checked";
+    together(judged, layout, Reason::new(ReasonCode::Empty, text, Remedy::RunLonger))
+        .capped_by(all_problems)
+}
+
+/// Initial capacity of an object's operation list.
+const OPS_CAPACITY: usize = 1 << 8;
+
+/// A parsed operation.
+struct Read<O> {
+    op: O,
+    /// Index among the history's operations.
+    number: u32,
+    /// Whether the operation definitely took effect.
+    is_closed: bool,
+}
+
+/// The operations and problems of one key.
+struct Object<'h, O> {
+    key: &'h Value,
+    ops: Vec<Read<O>>,
+    mismatches: Vec<Operation<'h>>,
+    is_unreadable: bool,
+    problems: Vec<Problem>,
+}
+
+struct Objects<'s, 'h, S: Spec> {
+    spec: &'s S,
+    is_keyed: bool,
+    keys: Interner<'h>,
+    /// Indexed by key number.
+    list: Vec<Object<'h, S::Op>>,
+    problems: Vec<Problem>,
+    /// Whether any operation has an unreadable key.
+    has_lost_write: bool,
+}
+
+impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
+    fn of(spec: &'s S, is_keyed: bool) -> Self {
+        Self {
+            spec,
+            is_keyed,
+            keys: Interner::default(),
+            list: Vec::new(),
+            problems: Vec::new(),
+            has_lost_write: false,
+        }
+    }
+
+    fn add(&mut self, number: u32, operation: Operation<'h>) {
+        if operation.outcome() == Kind::Fail {
+            return;
+        }
+        let Some((key, argument)) = self.split(&operation.invocation.value) else {
+            self.has_lost_write = true;
+            if self.problems.len() < PROBLEMS_MAX {
+                self.problems.push(operation.misfit("the value must be a [key value] pair"));
+            }
+            return;
+        };
+        let (process, f) = (&operation.invocation.process, operation.f());
+        let unknown = Call { process, f, argument, result: None };
+        let call = match operation.outcome() {
+            Kind::Ok => match self.split(operation.value()) {
+                Some((same, result)) if same == key => Ok(Call { result: Some(result), ..unknown }),
+                _ => Err(Misfit::Shape("the response has a different key than the request")),
+            },
+            Kind::Fail | Kind::Info | Kind::Invoke => Ok(unknown),
+        };
+        let read = call.and_then(|call| self.spec.read(&call));
+        let of_key = self.keys.id(key) as usize;
+        if of_key == self.list.len() {
+            self.list.push(Object {
+                key,
+                ops: Vec::with_capacity(OPS_CAPACITY),
+                mismatches: Vec::new(),
+                is_unreadable: false,
+                problems: Vec::new(),
+            });
+        }
+        let object = &mut self.list[of_key];
+        let is_closed = operation.outcome() == Kind::Ok && read.is_ok();
+        let op = match read {
+            Ok(op) => op,
+            Err(misfit) => {
+                match misfit {
+                    Misfit::Mismatch => object.mismatches.push(operation),
+                    Misfit::Shape(hint) if object.problems.len() < PROBLEMS_MAX => {
+                        object.problems.push(operation.misfit(hint));
+                    }
+                    Misfit::Shape(_) => {}
+                }
+                // If the request is still valid, treat the operation as if it had no response.
+                self.spec.read(&unknown).unwrap_or_else(|_| {
+                    object.is_unreadable = true;
+                    None
+                })
+            }
+        };
+        object.ops.extend(op.map(|op| Read { op, number, is_closed }));
+    }
+
+    /// Splits a value into its key and payload. The key is nil in an unkeyed history.
+    fn split(&self, value: &'h Value) -> Option<(&'h Value, &'h Value)> {
+        if self.is_keyed { value.as_pair() } else { Some((&NIL, value)) }
+    }
+}
+
+/// An independent group of operations, named by the smallest element they touch, or `None` if the
+/// object is not split.
+type Component<O> = (Option<Value>, Vec<Read<O>>);
+
+/// Splits the operations of one object into components, in order.
+fn components<S: Spec>(spec: &S, ops: Vec<Read<S::Op>>) -> Vec<Component<S::Op>> {
+    let touched: Option<Vec<Vec<Value>>> =
+        ops.iter().map(|read| spec.partition(&read.op)).collect();
+    let Some(touched) = touched else { return vec![(None, ops)] };
+    if touched.is_empty() {
+        return vec![(None, ops)];
+    }
+    let (names, places) = connected(&touched);
+    if names.is_empty() {
+        return vec![(None, Vec::new())];
+    }
+    let mut found: Vec<Component<S::Op>> =
+        names.into_iter().map(|name| (Some(name), Vec::new())).collect();
+    for (read, place) in ops.into_iter().zip(places) {
+        // An operation that touches nothing is always legal.
+        if let Some(place) = place {
+            found[place].1.push(read);
+        }
+    }
+    found
+}
+
+/// Groups elements that are touched together. Returns each component's smallest element, in order,
+/// and each operation's component index.
+fn connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
+    let mut ids: BTreeMap<&Value, usize> =
+        touched.iter().flatten().map(|element| (element, 0)).collect();
+    for (number, id) in (0..).zip(ids.values_mut()) {
+        *id = number;
+    }
+    // In this union-find forest, the root is always the smallest element, so it names its
+    // component.
+    let mut parents: Vec<usize> = (0..ids.len()).collect();
+    for elements in touched {
+        for pair in elements.windows(2) {
+            let roots = [&pair[0], &pair[1]].map(|element| root(&mut parents, ids[element]));
+            parents[roots[0].max(roots[1])] = roots[0].min(roots[1]);
+        }
+    }
+    let mut names = Vec::new();
+    let mut places = vec![0; parents.len()];
+    for (element, at) in &ids {
+        if parents[*at] == *at {
+            places[*at] = names.len();
+            names.push((*element).clone());
+        }
+    }
+    let place = |own: &Vec<Value>| Some(places[root(&mut parents, ids[own.first()?])]);
+    (names, touched.iter().map(place).collect())
+}
+
+fn root(parents: &mut [usize], mut at: usize) -> usize {
+    while parents[at] != at {
+        parents[at] = parents[parents[at]];
+        at = parents[at];
+    }
+    at
+}
+
+/// The operations of one part, with the object that they are checked against.
+struct Part<'s, 'h, S: Spec> {
+    subject: OpsOfPart<'h>,
+    object: Numbered<'s, S>,
+}
+
+/// The operations of one part, independent of the specification's type.
+struct OpsOfPart<'h> {
+    key: Value,
+    operations: &'h PackedOperations<'h>,
+    ops: Vec<Op<u32>>,
+    mismatches: Vec<Operation<'h>>,
+}
+
+impl<'s, 'h, S: Spec> Part<'s, 'h, S> {
+    fn of(
+        spec: &'s S,
+        key: Value,
+        operations: &'h PackedOperations<'h>,
+        reads: Vec<Read<S::Op>>,
+    ) -> Self {
+        let mut object = Numbered::of(spec, reads.len());
+        let mut ops = Vec::with_capacity(reads.len());
+        for Read { op, number, is_closed } in reads {
+            // An open observer has no result to explain.
+            if is_closed || !spec.is_observer(&op) {
+                let operation = operations.get(number as usize);
+                let operation = operation.expect("the index refers to one of these operations");
+                let op = Op::new(object.op_id(op), number, &operation);
+                ops.push(if is_closed { op } else { op.ending(None) });
+            }
+        }
+        Self { subject: OpsOfPart { key, operations, ops, mismatches: Vec::new() }, object }
+    }
+
+    fn judge(mut self, is_unreadable: bool, is_keyed: bool, options: &Options) -> Judged {
+        let special = if options.uses_special_cases { self.special_case() } else { Special::None };
+        let Self { subject, object } = &mut self;
+        let texts = if options.uses_special_cases {
+            let on_text = |id| object.spec.on_text(object.op(id));
+            Texts::of(&subject.key, subject.operations, &subject.ops, on_text)
+        } else {
+            None
+        };
+        if let Some(texts) = texts {
+            let mut search = |judged: &mut Judged| judged.by_search(&texts, &mut Register, options);
+            return subject.judge(special, &mut search, is_unreadable, is_keyed);
+        }
+        let mut table = object.table();
+        let mut search = |judged: &mut Judged| judged.by_search(&*subject, &mut table, options);
+        subject.judge(special, &mut search, is_unreadable, is_keyed)
+    }
+
+    fn special_case(&self) -> Special {
+        let timed = |op: &Op<u32>| Timed {
+            op: self.object.op(op.action),
+            start: op.start(),
+            end: op.end(),
+        };
+        let timed: Vec<Timed<'_, S::Op>> = self.subject.ops.iter().map(timed).collect();
+        self.object.spec.special_case(&timed)
+    }
+}
+
+impl OpsOfPart<'_> {
+    fn judge(
+        &self,
+        special: Special,
+        search: &mut dyn FnMut(&mut Judged) -> Value,
+        is_unreadable: bool,
+        is_keyed: bool,
+    ) -> Judged {
+        let mut judged = Judged {
+            key: self.key.clone(),
+            verdict: Verdict::Held,
+            result: Value::Nil,
+            anomalies: self.mismatches.iter().map(|op| explain::mismatch(&self.key, op)).collect(),
+            reason: None,
+            is_exercised: self.ops.iter().any(|op| op.end().is_some()),
+        };
+        let linearizable = match special {
+            Special::Linearizable => Value::record([("valid?", true.into())]),
+            Special::Broken(pattern) => {
+                let operations: Vec<Operation<'_>> =
+                    pattern.ops.iter().map(|&at| self.ops[at].of(self.operations)).collect();
+                judged.anomalies.push(named(&self.key, &pattern, &operations));
+                let op = operations.first().map_or(Value::Nil, |op| op.last_event().to_value());
+                let class = Value::keyword(pattern.class.name);
+                Value::record([("valid?", false.into()), ("anomaly", class), ("op", op)])
+            }
+            Special::None => search(&mut judged),
+        };
+        judged.finish(linearizable, is_unreadable, is_keyed);
+        judged
+    }
+}
+
+fn named(key: &Value, pattern: &Pattern, operations: &[Operation<'_>]) -> Anomaly {
+    let who = operations.first().map_or_else(String::new, client);
+    let title = format!("{}{who} {}", explain::of_key(key), pattern.text);
+    let ops = operations.iter().take(64).map(OpRef::of).collect();
+    let details = Value::record([("key", key.clone())]);
+    Anomaly::new(pattern.class, title, ops).with_details(details)
+}
+
+impl<'h> Subject<'h, Table<'_>> for OpsOfPart<'h> {
+    fn key(&self) -> &Value {
+        &self.key
+    }
+
+    fn ops(&self) -> &[Op<u32>] {
+        &self.ops
+    }
+
+    fn operations(&self) -> &'h PackedOperations<'h> {
+        self.operations
+    }
+
+    fn noun(&self) -> &'static str {
+        "state"
+    }
+
+    fn state_text(&self, table: &Table<'_>, state: u32) -> String {
+        shorten(table.object.describe_state(state), STATE_TEXT_MAX)
+    }
+
+    fn op_text(&self, table: &Table<'_>, op: &Op<u32>) -> String {
+        let text = table.object.describe_op(op.action);
+        if text.is_empty() { self.operation(op).last_event().text() } else { text }
+    }
+}

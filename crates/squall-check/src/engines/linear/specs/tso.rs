@@ -1,0 +1,40 @@
+//! A timestamp oracle.
+
+use super::integer;
+use crate::engines::linear::spec::{Call, Misfit, Spec, Special, Timed};
+use crate::engines::linear::special::growing;
+
+/// A timestamp oracle whose `ts` returns an integer larger than all previous ones.
+#[derive(Clone, Copy, Debug)]
+pub struct Tso;
+
+impl Spec for Tso {
+    /// The last timestamp issued, if any.
+    type State = Option<i64>;
+    /// The timestamp that was issued.
+    type Op = i64;
+
+    fn initial(&self) -> Self::State {
+        None
+    }
+
+    fn read(&self, call: &Call<'_>) -> Result<Option<i64>, Misfit> {
+        match call.f {
+            // An unobserved timestamp only makes later ones larger, so it can be ignored.
+            "ts" => call.result.map(integer).transpose(),
+            _ => Err("a timestamp oracle supports only ts".into()),
+        }
+    }
+
+    fn step(&self, last: &Self::State, number: &i64) -> Option<Self::State> {
+        last.is_none_or(|last| last < *number).then_some(Some(*number))
+    }
+
+    fn describe_state(&self, last: &Self::State) -> String {
+        last.map_or_else(|| "no timestamp yet".to_owned(), |last| format!("last timestamp {last}"))
+    }
+
+    fn special_case(&self, ops: &[Timed<'_, i64>]) -> Special {
+        growing(ops)
+    }
+}

@@ -1,0 +1,228 @@
+//! Histories of independent objects, one per key, whose values are `[key value]` pairs.
+//!
+//! Such a history is valid if the history of each object is valid.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_history::{Event, History, Kind, PROBLEMS_MAX, Process, Value};
+
+use crate::base::anomaly::{Anomalies, Anomaly};
+use crate::foreign::sight::known_keys;
+use crate::base::verdict::{Outcome, Verdict};
+
+/// Checks the history of each key separately. Result: `:results` (a map from key to result) and
+/// `:failures` (the keys with violations).
+pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
+    let mut events_by_key: BTreeMap<&Value, Vec<Event>> = BTreeMap::new();
+    // A completion without a value belongs to the key of its invocation.
+    let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
+    for event in history.events.iter().filter(|event| event.process.is_client()) {
+        let pair = event.value.as_pair();
+        let key = pair.map(|(key, _)| key).or_else(|| asked.get(&event.process).copied());
+        let key = key.unwrap_or(&Value::Nil);
+        if event.kind == Kind::Invoke {
+            asked.insert(&event.process, key);
+        }
+        let value = pair.map_or(Value::Nil, |(_, value)| value.clone());
+        events_by_key.entry(key).or_default().push(Event { value, ..event.clone() });
+    }
+    // With no keys at all, let the checker report the empty history itself.
+    if events_by_key.is_empty() {
+        return check(history);
+    }
+    let parts: Vec<(&Value, Outcome)> = events_by_key
+        .into_iter()
+        .map(|(key, events)| (key, check(&History { header: history.header.clone(), events })))
+        .collect();
+    // Unexercised keys do not affect the verdict as long as some key was exercised.
+    let verdicts = || parts.iter().map(|(_, part)| part.verdict);
+    let exercised = verdicts().filter(|verdict| *verdict != Verdict::NotExercised);
+    let verdict = exercised.max().unwrap_or(Verdict::NotExercised);
+    let is_broken = |part: &&(&Value, Outcome)| part.1.verdict == Verdict::Broken;
+    let failures = parts.iter().filter(is_broken).map(|(key, _)| (*key).clone()).collect();
+    let results = parts.iter().map(|(key, part)| ((*key).clone(), part.result.clone()));
+    let pairs = [("results", Value::map(results)), ("failures", failures)];
+    let mut all = Outcome::new(verdict, pairs);
+    let mut least_certain = parts.iter().filter(|(_, part)| part.verdict == verdict);
+    all.reason = least_certain.find_map(|(_, part)| part.reason.clone());
+    let mut anomalies = Anomalies::default();
+    for (key, part) in parts {
+        let mut class_last = None;
+        for anomaly in part.anomalies {
+            // Take the count from the first anomaly of each class only.
+            let class = anomaly.class;
+            let is_next = class_last.replace(class) == Some(class);
+            anomalies.add_counted(if is_next { 0 } else { anomaly.count }, class, || {
+                let title = format!("key {}: {}", key.to_edn(), anomaly.title);
+                Anomaly { title, ..anomaly }
+            });
+        }
+        all.problems.extend(part.problems);
+    }
+    all.problems.truncate(PROBLEMS_MAX);
+    all.anomalies = anomalies.into_vec();
+    all
+}
+
+/// Returns whether any lock is acquired by a bare name rather than a pair.
+pub(crate) fn has_plain_names(history: &History) -> bool {
+    plain_names(history).next().is_some()
+}
+
+fn plain_names(history: &History) -> impl Iterator<Item = &Value> {
+    let is_plain = |event: &&Event| !event.value.is_nil() && event.value.as_pair().is_none();
+    let acquires = |event: &&Event| {
+        event.kind == Kind::Invoke && ["acquire", "try-acquire"].contains(&&*event.f)
+    };
+    let asked = history.events.iter().filter(acquires).filter(is_plain);
+    asked.map(|event| &event.value)
+}
+
+/// Returns whether values that look like lock names could be something else: TTLs, if they are
+/// numbers, or client names, if each client uses its own.
+pub(crate) fn has_unclear_names(history: &History) -> bool {
+    if known_keys(history).is_some() {
+        return false;
+    }
+    has_numbers_as_names(history) || {
+        let asked = asked_of_locks(history);
+        let asked = asked.filter(|event| !event.value.is_nil() && event.value.as_pair().is_none());
+        let named = asked.map(|event| (&event.process, &event.value));
+        let is_missing = |(process, _): &(&Process, &Value)| **process == Process::Missing;
+        are_clients(named.clone()) || {
+            let names: BTreeSet<&Value> = named.clone().map(|(_, name)| name).collect();
+            names.len() > 1 && named.clone().all(|named| is_missing(&named))
+        }
+    }
+}
+
+/// Returns the clients' invocations of lock operations.
+fn asked_of_locks(history: &History) -> impl Iterator<Item = &Event> + Clone {
+    let is_asked = |event: &&Event| {
+        event.kind == Kind::Invoke && ["acquire", "try-acquire", "release"].contains(&&*event.f)
+    };
+    history.events.iter().filter(|event| event.process.is_client()).filter(is_asked)
+}
+
+/// Returns whether there are several processes and they map one-to-one to the values.
+fn are_clients<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> bool {
+    let (mut by_process, mut by_value) = (BTreeMap::new(), BTreeMap::new());
+    let mut is_own = true;
+    for (process, value) in named {
+        is_own &= *by_process.entry(process).or_insert(value) == value
+            && *by_value.entry(value).or_insert(process) == process;
+        if !is_own {
+            return false;
+        }
+    }
+    by_process.len() > 1
+}
+
+/// Removes the client name from pairs such as `["L","client-1"]`, and replaces values that only
+/// repeat the process name with nil.
+pub(crate) fn drop_clients(history: &mut History) {
+    let asked = || asked_of_locks(history);
+    let is_process = |event: &Event| event.value == event.process.to_value();
+    let has_names = asked().all(|event| matches!(event.process, Process::Named(_)));
+    let named = || asked().map(|event| (&event.process, &event.value));
+    if has_names && asked().all(is_process) && are_clients(named()) {
+        return drop_names(history);
+    }
+    let part = |event: &'_ Event, is_first: bool| {
+        let (first, second) = event.value.as_pair()?;
+        Some(if is_first { first.clone() } else { second.clone() })
+    };
+    if !asked().all(|event| event.value.as_pair().is_some_and(|(_, other)| !other.is_nil())) {
+        return;
+    }
+    let has_clients = |is_first: bool| {
+        let parts: Vec<_> =
+            asked().filter_map(|e| Some((&e.process, part(e, is_first)?))).collect();
+        are_clients(parts.iter().map(|(process, value)| (*process, value)))
+    };
+    let is_first = match (has_clients(true), has_clients(false)) {
+        (true, false) => false,
+        (false, true) => true,
+        _ => return,
+    };
+    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
+        let is_asked = event.kind == Kind::Invoke;
+        if is_asked {
+            asked.insert(event.process.clone(), event.value.clone());
+        }
+        if is_asked || asked.get(&event.process) == Some(&event.value) {
+            event.value = part(event, is_first).unwrap_or_default();
+        }
+    }
+}
+
+fn has_numbers_as_names(history: &History) -> bool {
+    let mut names = plain_names(history);
+    let Some(first) = names.next() else { return false };
+    let mut is_one = true;
+    let is_number = |name: &Value| matches!(name, Value::Int(_) | Value::Number(_));
+    is_number(first)
+        && names.all(|name| {
+            is_one &= name == first;
+            is_number(name)
+        })
+        && !is_one
+}
+
+/// Clears the values of lock operations, so that all refer to a single lock. An event without a
+/// process takes its value as the process.
+pub(crate) fn drop_names(history: &mut History) {
+    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    for event in history.events.iter_mut().filter(|event| event.f != "write") {
+        if event.process == Process::Missing
+            && let Some(client) = Process::of_value(&event.value)
+        {
+            event.process = client;
+        }
+        if event.kind == Kind::Invoke {
+            asked.insert(event.process.clone(), std::mem::take(&mut event.value));
+        } else if asked.get(&event.process) == Some(&event.value) {
+            event.value = Value::Nil;
+        }
+    }
+}
+
+/// Converts bare lock names to `[name value]` pairs, or returns `None` if locks are not named that
+/// way. A response may echo the name, unless it is a token. If there is only one lock, fenced
+/// writes are attributed to it.
+pub(crate) fn with_names_as_keys(history: &History, has_tokens: bool) -> Option<History> {
+    let is_plain = |event: &&Event| !event.value.is_nil() && event.value.as_pair().is_none();
+    let acquires = |event: &&Event| {
+        event.kind == Kind::Invoke && ["acquire", "try-acquire"].contains(&&*event.f)
+    };
+    let asked = || history.events.iter().filter(acquires);
+    let first = &asked().next()?.value;
+    if !asked().all(|event| is_plain(&event)) {
+        return None;
+    }
+    let is_one = asked().all(|event| event.value == *first);
+    let is_token = |event: &Event| has_tokens && event.f == "acquire" && event.kind == Kind::Ok;
+    let mut names: BTreeMap<&Process, &Value> = BTreeMap::new();
+    let paired = |event: &'_ Event, names: &BTreeMap<&Process, &Value>| {
+        let name = names.get(&event.process).copied().unwrap_or(&Value::Nil);
+        let is_repeated = event.value == *name && !is_token(event);
+        let said = if is_repeated { Value::Nil } else { event.value.clone() };
+        Value::list([name.clone(), said])
+    };
+    let mut events = Vec::with_capacity(history.events.len());
+    for event in &history.events {
+        if event.kind == Kind::Invoke && is_plain(&event) {
+            names.insert(&event.process, &event.value);
+        }
+        let value = match event.value.as_pair() {
+            None if event.process.is_client() => paired(event, &names),
+            Some((token, _)) if event.f == "write" && is_one && token != first => {
+                Value::list([first.clone(), event.value.clone()])
+            }
+            _ => event.value.clone(),
+        };
+        events.push(Event { value, ..event.clone() });
+    }
+    Some(History { header: history.header.clone(), events })
+}

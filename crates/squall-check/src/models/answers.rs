@@ -1,0 +1,189 @@
+//! Checks that every function invoked in the absence of faults gets a response, and that every
+//! function succeeds at least once.
+//!
+//! | calls of a function | verdict |
+//! |---|---|
+//! | one succeeded (or was rejected, if a rejection is a valid result of the function) | held |
+//! | one ran while no fault was active, and none got a response | broken |
+//! | there were none, all ran during faults, or all responses were errors | not exercised |
+//!
+//! Result: `:by-f`, per function `:invoked-count`, `:invoked-without-fault-count`,
+//! `:answered-count`, `:ok-count`, `:definite-error-count`, `:indefinite-error-count` and
+//! `:verdict`.
+
+use std::collections::BTreeMap;
+
+use squall_history::{History, Kind, Name, Operation, Value};
+
+use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, OpRef};
+use crate::base::faults::{FaultSpan, in_force};
+use crate::models::statistics::EXEMPT;
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+/// Names of the Maelstrom errors that mean the operation definitely did not take effect.
+const DEFINITE_ERRORS: &[&str] = &[
+    "node-not-found",
+    "not-supported",
+    "temporarily-unavailable",
+    "malformed-request",
+    "abort",
+    "not-yet",
+    "key-does-not-exist",
+    "key-already-exists",
+    "precondition-failed",
+    "txn-conflict",
+];
+
+/// The error of a call that timed out.
+pub(crate) const NET_TIMEOUT: &str = "net-timeout";
+
+/// Information that the checker needs in addition to the history.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// The functions that the run is expected to call.
+    pub functions: Vec<Name>,
+    /// Functions for which a definite rejection is also a valid result, such as a compare-and-set
+    /// that found a different value.
+    pub refusals_count: Vec<Name>,
+    /// The periods in which faults were active.
+    pub faults: Vec<FaultSpan>,
+}
+
+/// Counts of one function's calls, by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Counts {
+    /// Total number of calls.
+    invoked: u64,
+    /// Calls that did not overlap any fault.
+    invoked_without_fault: u64,
+    /// Calls that got a response, even a malformed one.
+    answered: u64,
+    /// Calls that succeeded.
+    ok: u64,
+    /// Error responses that mean the call definitely did not take effect.
+    definite: u64,
+    /// All other error responses.
+    indefinite: u64,
+}
+
+/// Counts the calls of each function. Functions that `options` lists are included even if they were
+/// never called.
+fn count(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
+    let mut by_f: BTreeMap<Name, Counts> = BTreeMap::new();
+    for f in &options.functions {
+        by_f.entry(f.clone()).or_default();
+    }
+    let operations = history.operations();
+    let asked = |operation: &&Operation<'_>| !EXEMPT.contains(&&*operation.invocation.f);
+    for operation in operations.list.iter().filter(asked) {
+        let counts = by_f.entry(operation.invocation.f.clone()).or_default();
+        // It is unknown how long the client of a pending call would have waited.
+        let begin = operation.invocation.time;
+        let end = operation.completion.map_or(begin, |completion| completion.time);
+        counts.invoked += 1;
+        counts.invoked_without_fault += u64::from(!in_force(&options.faults, begin, end));
+        match answer(operation) {
+            Answer::None => continue,
+            Answer::Ok => counts.ok += 1,
+            Answer::Definite => counts.definite += 1,
+            Answer::Indefinite => counts.indefinite += 1,
+        }
+        counts.answered += 1;
+    }
+    by_f
+}
+
+enum Answer {
+    None,
+    Ok,
+    Definite,
+    Indefinite,
+}
+
+/// Returns whether an operation got any response, including an error.
+pub(crate) fn is_answered(operation: &Operation<'_>) -> bool {
+    !matches!(answer(operation), Answer::None)
+}
+
+fn answer(operation: &Operation<'_>) -> Answer {
+    let Some(completion) = operation.completion else { return Answer::None };
+    let error = match &completion.error {
+        Some(Value::List(items)) => items.first().and_then(Value::as_text),
+        Some(error) => error.as_text(),
+        None => None,
+    };
+    match (completion.kind, error) {
+        (Kind::Ok, _) => Answer::Ok,
+        (Kind::Fail | Kind::Info | Kind::Invoke, Some(NET_TIMEOUT)) => Answer::None,
+        (Kind::Fail, Some(name)) if DEFINITE_ERRORS.contains(&name) => Answer::Definite,
+        (Kind::Fail, None) => Answer::Definite,
+        (Kind::Fail, Some(_)) => Answer::Indefinite,
+        (Kind::Info | Kind::Invoke, error) => {
+            if error.is_some() || completion.exception.is_some() {
+                Answer::Indefinite
+            } else {
+                Answer::None
+            }
+        }
+    }
+}
+
+/// Checks every function that appears in `options` or in the history.
+#[must_use]
+pub fn check(history: &History, options: &Options) -> Outcome {
+    let by_f = count(history, options);
+    let mut verdict = if by_f.is_empty() { Verdict::NotExercised } else { Verdict::Held };
+    let mut anomalies = Anomalies::default();
+    let mut idle = Vec::new();
+    let mut rows = Vec::new();
+    for (f, counts) in &by_f {
+        let of_f = judge(counts, options.refusals_count.contains(f));
+        verdict = verdict.merge(of_f);
+        match of_f {
+            Verdict::Broken => anomalies.add(&NO_ANSWER, || no_answer(history, f, counts)),
+            Verdict::NotExercised => idle.push(f.as_ref()),
+            Verdict::Held | Verdict::Unknown => {}
+        }
+        rows.push((f.as_ref(), row(counts, of_f)));
+    }
+    let mut outcome = Outcome::new(verdict, [("by-f", Value::record(rows))]);
+    outcome.anomalies = anomalies.into_vec();
+    if verdict == Verdict::NotExercised {
+        let text = format!("no successful calls of {}", idle.join(", "));
+        let how = Remedy::MoreSuccesses;
+        outcome.reason = Some(Reason::new(ReasonCode::Empty, text, how));
+    }
+    outcome
+}
+
+fn judge(counts: &Counts, refusals_count: bool) -> Verdict {
+    if counts.ok > 0 || (refusals_count && counts.definite > 0) {
+        Verdict::Held
+    } else if counts.invoked_without_fault > 0 && counts.answered == 0 {
+        Verdict::Broken
+    } else {
+        Verdict::NotExercised
+    }
+}
+
+fn row(counts: &Counts, verdict: Verdict) -> Value {
+    Value::record([
+        ("invoked-count", Value::uint(counts.invoked)),
+        ("invoked-without-fault-count", Value::uint(counts.invoked_without_fault)),
+        ("answered-count", Value::uint(counts.answered)),
+        ("ok-count", Value::uint(counts.ok)),
+        ("definite-error-count", Value::uint(counts.definite)),
+        ("indefinite-error-count", Value::uint(counts.indefinite)),
+        ("verdict", Value::str(verdict.as_str())),
+    ])
+}
+
+fn no_answer(history: &History, f: &Name, counts: &Counts) -> Anomaly {
+    let title = match counts.invoked {
+        1 => format!("the only {f} request got no response"),
+        n => format!("none of the {n} {f} requests got a response"),
+    };
+    let operations = history.operations();
+    let of_f = operations.list.iter().filter(|operation| operation.f() == f);
+    Anomaly::new(&NO_ANSWER, title, of_f.take(4).map(OpRef::of).collect())
+}

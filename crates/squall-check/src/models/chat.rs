@@ -1,0 +1,402 @@
+//! Checks a chat: all clients see the same messages in the same order, without gaps or duplicates.
+//!
+//! | operation | value | additional fields in the `ok` value |
+//! |---|---|---|
+//! | `say` | `room`, `user`, `text`, `id` | `sequence` |
+//! | `history` | `room`, `since`, `limit` | `messages`: each `[sequence, user, text]` |
+//!
+//! A message is identified by its room and text, so sending the same text again is a retry. Each
+//! room numbers its messages from 1, and `history` requests those after `since`.
+//!
+//! | class | rule |
+//! |---|---|
+//! | `inconsistent-offsets` | two messages share a sequence number, or an acknowledgement has another message's number or one below 1 |
+//! | `skipped-message` | a reader received a message but not the one before it |
+//! | `duplicate` | a message has two sequence numbers, in reads or in acknowledgements |
+//! | `repeated-message` | a reader received a message twice |
+//! | `phantom` | a reader received a message that was never sent |
+//! | `wrong-sender` | a message is attributed to the wrong user |
+//! | `order` | a message sent after another was acknowledged has a lower sequence number |
+//! | `unseen` | an acknowledged message is missing from a final read |
+//!
+//! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
+//! `:say-count` (acknowledged), `:room-count`, `:read-count` (messages).
+
+use std::collections::BTreeMap;
+
+use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
+
+use crate::base::anomaly::{
+    Anomalies, Anomaly, Class, DUPLICATE, INCONSISTENT_OFFSETS, ORDER, PHANTOM, REPEATED_MESSAGE,
+    SKIPPED_MESSAGE, UNSEEN, WRONG_SENDER, client,
+};
+use crate::engines::ties::{Rules, Traffic};
+use crate::base::phrases;
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+/// The hint for a malformed value.
+const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
+     \"sequence\":1 in the response; or {\"room\":\"r\",\"since\":0}, plus \
+     \"messages\":[[1,\"u\",\"hi\"]] in the response";
+
+/// A message that a client sent.
+struct Sent<'h> {
+    op: &'h Operation<'h>,
+    user: &'h Value,
+    /// The sequence number, if the message was acknowledged.
+    sequence: Option<i64>,
+}
+
+/// A message that a reader received.
+struct Received<'h> {
+    op: &'h Operation<'h>,
+    user: &'h Value,
+    text: &'h Value,
+}
+
+#[derive(Default)]
+struct Room<'h> {
+    /// Sent messages, by text.
+    said: BTreeMap<&'h Value, Vec<Sent<'h>>>,
+    /// The first read of each sequence number.
+    got: BTreeMap<i64, Received<'h>>,
+    /// Final reads that returned no messages, each with its `since`.
+    ends: Vec<(i64, &'h Operation<'h>)>,
+}
+
+/// Checks a chat history.
+#[must_use]
+pub fn check(history: &History) -> Outcome {
+    let mut outcome = judge(history);
+    phrases::shorten_all(&mut outcome, history, SHOWN);
+    outcome
+}
+
+/// The fields by which reports describe each function.
+pub(crate) const SHOWN: phrases::Shown = &[("say", &["text", "room", "sequence"]), ("history", &["room", "messages"])];
+
+fn judge(history: &History) -> Outcome {
+    let operations = history.operations();
+    let (mut found, mut problems) = (Anomalies::default(), Vec::new());
+    let (mut rooms, mut read_count) = (BTreeMap::<&Value, Room<'_>>::new(), 0_u64);
+    for op in &operations.list {
+        let is_read = match op.f() {
+            "say" => say(op, &mut rooms),
+            "history" => read(op, &mut rooms, &mut read_count, &mut found),
+            _ => Some(()),
+        };
+        if is_read.is_none() {
+            problems.push(op.misfit(EXPECTED));
+        }
+    }
+    let (mut say_count, mut undecided) = (0_u64, 0_u64);
+    for (name, room) in &rooms {
+        sources(name, room, &mut found);
+        places(name, room, &mut found);
+        acknowledgements(name, room, &mut found);
+        order(name, room, &mut found);
+        undecided += ends(name, room, &mut found);
+        let is_acknowledged = |said: &&Vec<Sent<'_>>| said.iter().any(|it| it.sequence.is_some());
+        say_count += room.said.values().filter(is_acknowledged).count() as u64;
+    }
+    let (verdict, reason) = if !found.is_empty() {
+        (Verdict::Broken, None)
+    } else if say_count == 0 || read_count == 0 {
+        let text = "no message was both acknowledged and read";
+        let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
+        (Verdict::NotExercised, Some(reason))
+    } else if undecided > 0 {
+        let text = match undecided {
+            1 => "no final read shows whether the last message was stored".to_owned(),
+            _ => format!("no final read shows whether the last {undecided} messages were stored"),
+        };
+        (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, Remedy::MoreRecovery)))
+    } else {
+        (Verdict::Held, None)
+    };
+    let counts = [("say-count", say_count), ("room-count", rooms.len() as u64)];
+    let counts = counts.into_iter().chain([("read-count", read_count)]);
+    let mut outcome = Outcome::new(verdict, counts.map(|(name, count)| (name, Value::uint(count))));
+    outcome.anomalies = found.into_vec();
+    outcome.reason = reason;
+    problems.truncate(PROBLEMS_MAX);
+    problems.extend(operations.problems);
+    outcome.capped_by(problems)
+}
+
+/// Records a `say` operation. Returns `None` if a required field is missing.
+fn say<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> Option<()> {
+    if op.outcome() == Kind::Fail {
+        return Some(());
+    }
+    let value = op.value();
+    let sequence = match op.outcome() {
+        Kind::Ok => Some(value.get("sequence")?.as_int()?),
+        _ => None,
+    };
+    let room = rooms.entry(value.get("room")?).or_default();
+    let said = Sent { op, user: value.get("user")?, sequence };
+    room.said.entry(value.get("text")?).or_default().push(said);
+    Some(())
+}
+
+fn read<'h>(
+    op: &'h Operation<'h>,
+    rooms: &mut BTreeMap<&'h Value, Room<'h>>,
+    read_count: &mut u64,
+    found: &mut Anomalies,
+) -> Option<()> {
+    if op.outcome() != Kind::Ok {
+        return Some(());
+    }
+    let value = op.value();
+    let (name, since) = (value.get("room")?, value.get("since")?.as_int()?);
+    let room = rooms.entry(name).or_default();
+    let messages = value.get("messages")?.as_list()?;
+    if op.is_final() && messages.is_empty() {
+        room.ends.push((since, op));
+    }
+    let mut last = since;
+    for message in messages {
+        let [sequence, user, text] = message.as_list()? else { return None };
+        let sequence = sequence.as_int()?;
+        *read_count += 1;
+        if sequence <= last {
+            found.add(&REPEATED_MESSAGE, || {
+                let title = format!(
+                    "{} asked room {} for messages after {last}, but received message {sequence}",
+                    client(op),
+                    name.to_edn()
+                );
+                about(&REPEATED_MESSAGE, title, name, [op])
+            });
+        } else if sequence > last + 1 {
+            found.add(&SKIPPED_MESSAGE, || {
+                let title = format!(
+                    "{} received message {sequence} in room {} directly after message {last}",
+                    client(op),
+                    name.to_edn()
+                );
+                about(&SKIPPED_MESSAGE, title, name, [op])
+            });
+        }
+        last = last.max(sequence);
+        let got = room.got.entry(sequence).or_insert(Received { op, user, text });
+        if got.text != text {
+            let (other, first) = (got.op, got.text);
+            found.add(&INCONSISTENT_OFFSETS, || {
+                let title = format!(
+                    "message {sequence} in room {} was read as {} by {} but as {} by {}",
+                    name.to_edn(),
+                    first.to_edn(),
+                    client(other),
+                    text.to_edn(),
+                    client(op)
+                );
+                about(&INCONSISTENT_OFFSETS, title, name, [other, op])
+            });
+        } else if got.user != user {
+            let (other, first) = (got.op, got.user);
+            found.add(&WRONG_SENDER, || {
+                let title = format!(
+                    "message {sequence} in room {} shows the sender {} to {} but {} to {}",
+                    name.to_edn(),
+                    first.to_edn(),
+                    client(other),
+                    user.to_edn(),
+                    client(op)
+                );
+                about(&WRONG_SENDER, title, name, [other, op])
+            });
+        }
+    }
+    Some(())
+}
+
+/// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
+fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    let mut places: BTreeMap<&Value, (i64, &Received<'_>)> = BTreeMap::new();
+    for (&sequence, got) in &room.got {
+        let text = got.text.to_edn();
+        let said = room.said.get(got.text);
+        let said = said.and_then(|said| said.iter().find(|it| Some(it.op.start) < got.op.end));
+        let Some(said) = said else {
+            found.add(&PHANTOM, || {
+                let title =
+                    format!("{} received the message {text}, which was never sent", client(got.op));
+                about(&PHANTOM, title, name, [got.op])
+            });
+            continue;
+        };
+        if said.user != got.user {
+            found.add(&WRONG_SENDER, || {
+                let title = format!(
+                    "{} sent the message {text}, but {} received it as a message from {}",
+                    said.user.to_edn(),
+                    client(got.op),
+                    got.user.to_edn()
+                );
+                about(&WRONG_SENDER, title, name, [said.op, got.op])
+            });
+        }
+        if let Some((other, first)) = places.insert(got.text, (sequence, got)) {
+            found.add(&DUPLICATE, || {
+                let title = format!(
+                    "the message {text} was sent once, but appears as both number {other} and \
+                         number {sequence}"
+                );
+                about(&DUPLICATE, title, name, [said.op, first.op, got.op])
+            });
+        }
+    }
+}
+
+/// Finds acknowledgements whose sequence number belongs to another message.
+fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    for (text, said) in &room.said {
+        for said in said {
+            let Some(sequence) = said.sequence else { continue };
+            let Some(got) = room.got.get(&sequence).filter(|got| got.text != *text) else {
+                continue;
+            };
+            found.add(&INCONSISTENT_OFFSETS, || {
+                let title = format!(
+                    "{} sent {}, acknowledged as message {sequence}, but {} read {} at that \
+                     position",
+                    client(said.op),
+                    text.to_edn(),
+                    client(got.op),
+                    got.text.to_edn()
+                );
+                about(&INCONSISTENT_OFFSETS, title, name, [said.op, got.op])
+            });
+        }
+    }
+}
+
+/// Finds acknowledgements that are invalid regardless of any read.
+fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    for (text, said) in &room.said {
+        let mut numbered = said.iter().filter_map(|it| Some((it.sequence?, it.op)));
+        let Some((first, op)) = numbered.next() else { continue };
+        let text = text.to_edn();
+        if first < 1 {
+            found.add(&INCONSISTENT_OFFSETS, || {
+                let title = format!(
+                    "the text {text} was acknowledged as message {first}, but numbers start at 1"
+                );
+                about(&INCONSISTENT_OFFSETS, title, name, [op])
+            });
+        } else if let Some((second, again)) = numbered.find(|(sequence, _)| *sequence != first) {
+            // If both numbers were read, `sources` has already reported them.
+            let is_read = |sequence| room.got.contains_key(&sequence);
+            if !is_read(first) || !is_read(second) {
+                found.add(&DUPLICATE, || {
+                    let title = format!(
+                        "the text {text} was acknowledged as both message {first} and message \
+                             {second}"
+                    );
+                    about(&DUPLICATE, title, name, [op, again])
+                });
+            }
+        }
+    }
+}
+
+/// Finds messages that precede one that was acknowledged before they were sent.
+fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    let numbered = |said: &'_ Vec<Sent<'_>>| -> Option<(usize, Option<usize>, i64)> {
+        // A retry may be acknowledged late, so the first attempt counts.
+        let (start, end) = (said.first()?.op.start, said.iter().filter_map(|it| it.op.end).min());
+        Some((start, end, said.iter().find_map(|it| it.sequence)?))
+    };
+    let all: Vec<_> = room.said.values().filter_map(|it| Some((numbered(it)?, it))).collect();
+    // Invocations and acknowledgements, in history order.
+    let mut moments: Vec<(usize, bool, usize)> = Vec::new();
+    for (at, ((start, _, _), said)) in all.iter().enumerate() {
+        moments.push((*start, false, at));
+        let acknowledged = said.iter().filter(|it| it.sequence.is_some());
+        moments.extend(acknowledged.filter_map(|it| it.op.end).min().map(|end| (end, true, at)));
+    }
+    moments.sort_unstable();
+    let mut highest: Option<usize> = None;
+    for (_, is_end, at) in moments {
+        let sequence = |at: usize| all[at].0.2;
+        if is_end {
+            if highest.is_none_or(|other| sequence(other) < sequence(at)) {
+                highest = Some(at);
+            }
+        } else if let Some(other) = highest.filter(|&other| sequence(at) < sequence(other)) {
+            let (first, second) = (&all[other].1[0], &all[at].1[0]);
+            found.add(&ORDER, || {
+                let title = format!(
+                    "message {} was sent after message {} had been acknowledged",
+                    sequence(at),
+                    sequence(other)
+                );
+                about(&ORDER, title, name, [first.op, second.op])
+            });
+        }
+    }
+}
+
+/// Finds acknowledged messages that final reads lack. Returns the number of messages that no read
+/// covers.
+fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
+    let mut undecided = 0;
+    for (text, said) in &room.said {
+        let Some((said, sequence)) = said.iter().find_map(|it| Some((it, it.sequence?))) else {
+            continue;
+        };
+        let missed = |(since, op): &&(i64, &Operation<'_>)| {
+            *since < sequence && said.op.end < Some(op.start)
+        };
+        let Some((_, end)) = room.ends.iter().find(missed) else {
+            if room.got.get(&sequence).is_some_and(|got| got.text == *text) {
+                continue;
+            }
+            // If a later message was read, the gap has already been reported.
+            undecided += u64::from(room.got.keys().next_back().is_none_or(|last| *last < sequence));
+            continue;
+        };
+        found.add(&UNSEEN, || {
+            let title = format!(
+                "{} was acknowledged as message {sequence}, but the final read by {} did not \
+                 return it",
+                text.to_edn(),
+                client(end)
+            );
+            about(&UNSEEN, title, name, [said.op, end])
+        });
+    }
+    undecided
+}
+
+/// Returns the dependencies for minimization: all operations that involve a message are kept or
+/// removed together.
+pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+    let all = Value::Nil;
+    let traffic = |op: &Operation<'_>| {
+        let mut traffic = Traffic::default();
+        traffic.meet(&all, &all);
+        if let Some(text) = op.value().get("text") {
+            traffic.share(&all, &Value::list([text.clone()]));
+        }
+        for message in op.value().get("messages").and_then(Value::as_list).unwrap_or_default() {
+            if let Some([_, _, text]) = message.as_list() {
+                traffic.share(&all, &Value::list([text.clone()]));
+            }
+        }
+        traffic
+    };
+    operations.iter().map(traffic).collect()
+}
+
+fn about<'h>(
+    class: &'static Class,
+    title: String,
+    room: &Value,
+    ops: impl IntoIterator<Item = &'h Operation<'h>>,
+) -> Anomaly {
+    Anomaly::about(class, title, ("room", room), ops)
+}

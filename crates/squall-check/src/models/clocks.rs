@@ -1,0 +1,479 @@
+//! Checks logical clocks: a cause has a smaller timestamp than its effect.
+//!
+//! | operation | value |
+//! |---|---|
+//! | `post` | `to`, `letter`: the target node sends this letter |
+//! | `diary` | in the `ok`: the letters that the node sent and received, in order |
+//!
+//! A diary entry is `["sent", letter, stamp]` or `["got", letter, stamp]`. An event's `node` field
+//! names the target node; without it, each client is assumed to have its own node. A stamp is a
+//! number (Lamport 1978) or a vector (Fidge and Mattern 1988), which maps nodes to numbers and
+//! defaults to 0. One event *happened before* another if it came earlier on the same node, if it
+//! sent the letter that the other received, or by a chain of such steps. Only letters may carry
+//! clock values between nodes.
+//!
+//! | class | rule |
+//! |---|---|
+//! | `effect-before-cause` | an event's stamp is not greater than that of an event that happened before it |
+//! | `false-order` | a vector is greater than that of an event that did not happen before it |
+//! | `lost` | an acknowledged letter is missing from its sender's diary |
+//! | `phantom` | a node received a letter that was never sent to it |
+//!
+//! Sound, and complete if every node's diary was read; the last diary of each node is used. Takes
+//! time proportional to the number of events times the number of nodes. Result: `:event-count`,
+//! `:letter-count` (delivered letters), `:concurrent-count` (pairs of concurrent events; 0 for
+//! Lamport clocks, which cannot detect them), `:concurrent` (up to eight pairs of concurrent
+//! letters).
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_history::{Event, History, Kind, Operation, PROBLEMS_MAX, Value};
+
+use crate::base::sort;
+use crate::base::anomaly::{Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST, OpRef, PHANTOM};
+use crate::engines::ties::{Rules, Traffic};
+use crate::base::phrases;
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
+     [[\"sent\",7,3],[\"got\",9,5]] for diary, where each timestamp is a number or a map such as \
+     {\"n1\":3}";
+const CONCURRENT_MAX: usize = 8;
+
+/// The logical timestamp that a node assigned to an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Stamp<'h> {
+    Number(i64),
+    Vector(BTreeMap<&'h Value, i64>),
+}
+
+impl<'h> Stamp<'h> {
+    fn read(value: &'h Value) -> Option<Self> {
+        if let Some(number) = value.as_int() {
+            return Some(Self::Number(number));
+        }
+        let pairs =
+            value.as_pairs()?.into_iter().map(|(node, count)| Some((node, count.as_int()?)));
+        let pairs = pairs.filter(|pair| pair.is_none_or(|(_, count)| count != 0));
+        pairs.collect::<Option<_>>().map(Self::Vector)
+    }
+
+    /// Compares two stamps. Returns `None` if they are concurrent or of different kinds.
+    fn compare(&self, other: &Self) -> Option<Ordering> {
+        let (mine, theirs) = match (self, other) {
+            (Self::Number(mine), Self::Number(theirs)) => return Some(mine.cmp(theirs)),
+            (Self::Vector(mine), Self::Vector(theirs)) => (mine, theirs),
+            _ => return None,
+        };
+        let nodes = mine.keys().chain(theirs.keys());
+        let count = |of: &BTreeMap<_, i64>, node| of.get(node).copied().unwrap_or(0);
+        let mut all = nodes.map(|node| count(mine, node).cmp(&count(theirs, node)));
+        all.try_fold(Ordering::Equal, |so_far, next| match (so_far, next) {
+            (Ordering::Equal, next) => Some(next),
+            (so_far, Ordering::Equal) => Some(so_far),
+            (so_far, next) => (so_far == next).then_some(so_far),
+        })
+    }
+
+    fn is_less(&self, other: &Self) -> bool {
+        self.compare(other) == Some(Ordering::Less)
+    }
+}
+
+/// An entry in a diary.
+struct Entry<'h> {
+    is_sent: bool,
+    letter: &'h Value,
+    stamp: Stamp<'h>,
+    shown: &'h Value,
+}
+
+struct Diary<'h> {
+    op: &'h Operation<'h>,
+    entries: Vec<Entry<'h>>,
+}
+
+/// A client's request to send a letter.
+struct Post<'h> {
+    op: &'h Operation<'h>,
+    from: &'h Value,
+    to: &'h Value,
+}
+
+/// The requests for each letter. A client may retry a request whose outcome is unknown.
+type Posts<'h> = BTreeMap<&'h Value, Vec<Post<'h>>>;
+
+/// The position of an event: the index of its diary, and its index in that diary.
+type Place = (usize, usize);
+
+struct World<'h> {
+    nodes: Vec<&'h Value>,
+    diaries: Vec<Diary<'h>>,
+    posts: Posts<'h>,
+    /// The first send event of each letter, or `None` if several nodes sent it.
+    sent: BTreeMap<&'h Value, Option<Place>>,
+}
+
+/// Checks a history in which nodes exchange letters and record their timestamps.
+#[must_use]
+pub fn check(history: &History) -> Outcome {
+    let mut outcome = judge(history);
+    phrases::shorten_all(&mut outcome, history, SHOWN);
+    outcome
+}
+
+/// The fields by which reports describe each function.
+pub(crate) const SHOWN: phrases::Shown = &[("post", &["letter", "to"]), ("diary", &["events"])];
+
+fn judge(history: &History) -> Outcome {
+    let operations = history.operations();
+    // Fallback node names, for events without a `node` field.
+    let clients: Vec<Value> = operations.list.iter().map(client).collect();
+    let (mut diaries, mut posts) = (BTreeMap::new(), Posts::new());
+    let mut problems = Vec::new();
+    for (op, client) in operations.list.iter().zip(&clients) {
+        let node = node(op).unwrap_or(client);
+        let is_read = match op.f() {
+            "post" => post(op, node, &mut posts),
+            "diary" if op.outcome() == Kind::Ok => {
+                entries(op).map(|entries| diaries.insert(node, Diary { op, entries })).is_some()
+            }
+            _ => true,
+        };
+        if !is_read {
+            problems.push(op.misfit(EXPECTED));
+        }
+    }
+    let (nodes, diaries): (Vec<_>, Vec<_>) = diaries.into_iter().unzip();
+    let mut world = World { nodes, diaries, posts, sent: BTreeMap::new() };
+    for place in world.places() {
+        let entry = world.entry(place);
+        if entry.is_sent {
+            let letter = entry.letter;
+            let first = world.sent.entry(letter).or_insert(Some(place));
+            *first = first.filter(|first| first.0 == place.0);
+        }
+    }
+    let mut found = Anomalies::default();
+    let undecided = world.letters(&mut found);
+    let letter_count = world.causes(&mut found);
+    let pasts = world.pasts();
+    // Otherwise there may be a causal path that the diaries do not show.
+    if undecided == 0 {
+        world.vectors(&pasts, &mut found);
+    }
+    let (concurrent_count, concurrent) = world.concurrent(&pasts);
+
+    let (verdict, reason) = if !found.is_empty() {
+        (Verdict::Broken, None)
+    } else if letter_count == 0 {
+        let text = "no letter was delivered";
+        let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses);
+        (Verdict::NotExercised, Some(reason))
+    } else if undecided > 0 {
+        let text =
+            format!("no diary that was read shows when {undecided} of the letters were sent");
+        (Verdict::Unknown, Some(Reason::new(ReasonCode::NoFinalRead, text, Remedy::MoreRecovery)))
+    } else {
+        (Verdict::Held, None)
+    };
+    let event_count = world.diaries.iter().map(|diary| diary.entries.len() as u64).sum();
+    let mut outcome = Outcome::new(
+        verdict,
+        [
+            ("event-count", Value::uint(event_count)),
+            ("letter-count", Value::uint(letter_count)),
+            ("concurrent-count", Value::uint(concurrent_count)),
+            ("concurrent", Value::list(concurrent)),
+        ],
+    );
+    outcome.anomalies = found.into_vec();
+    outcome.reason = reason;
+    problems.truncate(PROBLEMS_MAX);
+    problems.extend(operations.problems);
+    outcome.capped_by(problems)
+}
+
+/// Adds a check for fault-free runs to `outcome`: most acknowledged letters must have been
+/// delivered.
+#[must_use]
+pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
+    const POSTS_MIN: usize = 10;
+    let operations = history.operations();
+    let done = |f| operations.list.iter().filter(move |op| op.f() == f && op.outcome() == Kind::Ok);
+    let events = done("diary").filter_map(entries).flatten();
+    let arrived: BTreeSet<_> = events.filter(|it| !it.is_sent).map(|it| it.letter).collect();
+    let read: BTreeSet<_> = done("diary").filter(|op| op.is_final()).filter_map(node).collect();
+    let field = |op: &Operation<'_>, name| op.invocation.value.get(name).cloned();
+    let posts = done("post").filter(|op| field(op, "to").is_some_and(|to| read.contains(&to)));
+    let (delivered, lost): (Vec<_>, Vec<_>) =
+        posts.partition(|op| field(op, "letter").is_some_and(|it| arrived.contains(&it)));
+    let (mut found, count) = (Anomalies::default(), delivered.len() + lost.len());
+    if count >= POSTS_MIN && lost.len() > delivered.len() {
+        let title = format!(
+            "{} of {count} letters were never delivered, although no fault was active",
+            lost.len()
+        );
+        found.add(&LOST, || Anomaly::new(&LOST, title, vec![OpRef::of(lost[0])]));
+    }
+    outcome.broken_by(found)
+}
+
+/// Returns the operation's target node, if one of its events records it.
+pub(crate) fn node<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    let of = |event: &'h Event| event.other.iter().find(|(name, _)| name == "node");
+    of(op.last_event()).or_else(|| of(op.invocation)).map(|(_, node)| node)
+}
+
+/// Returns a placeholder name for the node of a client, for events that name no node.
+pub(crate) fn client(op: &Operation<'_>) -> Value {
+    Value::from(format!("the node of {}", crate::base::anomaly::client(op)))
+}
+
+/// Formats a name for use in a sentence, without quotes.
+pub(crate) fn name(value: &Value) -> String {
+    value.as_text().map_or_else(|| value.to_edn(), str::to_owned)
+}
+
+/// Records a `post` operation. Returns `false` if it is malformed.
+fn post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut Posts<'h>) -> bool {
+    let asked = &op.invocation.value;
+    let (Some(to), Some(letter)) = (asked.get("to"), asked.get("letter")) else { return false };
+    posts.entry(letter).or_default().push(Post { op, from, to });
+    true
+}
+
+fn entries<'h>(op: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
+    let entry = |entry: &'h Value| {
+        let [what, letter, shown] = entry.as_list()? else { return None };
+        let is_sent = match what.as_text()? {
+            "sent" => true,
+            "got" => false,
+            _ => return None,
+        };
+        Some(Entry { is_sent, letter, stamp: Stamp::read(shown)?, shown })
+    };
+    op.value().as_list()?.iter().map(entry).collect()
+}
+
+impl<'h> World<'h> {
+    fn entry(&self, (node, at): Place) -> &Entry<'h> {
+        &self.diaries[node].entries[at]
+    }
+
+    fn places(&self) -> Vec<Place> {
+        let all = self.diaries.iter().enumerate();
+        all.flat_map(|(node, diary)| (0..diary.entries.len()).map(move |at| (node, at))).collect()
+    }
+
+    /// Returns an event's immediate causal predecessors.
+    fn direct(&self, place: Place) -> impl Iterator<Item = Place> {
+        let (node, at) = place;
+        let entry = self.entry(place);
+        let letter = self.sent.get(entry.letter).filter(|_| !entry.is_sent).copied().flatten();
+        at.checked_sub(1).map(|before| (node, before)).into_iter().chain(letter)
+    }
+
+    /// Describes an event, such as `letter 7 left n2 at 5`.
+    fn told(&self, place: Place) -> String {
+        let Entry { is_sent, letter, shown, .. } = self.entry(place);
+        let what = if *is_sent { "left" } else { "reached" };
+        let node = name(self.nodes[place.0]);
+        format!("letter {} {what} {node} at {}", letter.to_edn(), shown.to_json())
+    }
+
+    /// Describes a cause and its effect in one sentence.
+    fn describe_pair(&self, cause: Place, effect: Place) -> String {
+        let before = self.told(cause);
+        if cause.0 == effect.0 {
+            return format!("{before}, and then {}", self.told(effect));
+        }
+        let (node, shown) = (name(self.nodes[effect.0]), self.entry(effect).shown);
+        format!("{before}, but reached {node} at {}", shown.to_json())
+    }
+
+    /// Creates an anomaly about these events, with the `post` and `diary` operations that involve
+    /// them.
+    fn about(&self, class: &'static crate::Class, title: String, places: &[Place]) -> Anomaly {
+        let mut ops: Vec<&Operation<'_>> = Vec::new();
+        for &place in places {
+            let posts = self.posts.get(self.entry(place).letter);
+            ops.extend(posts.into_iter().flatten().map(|post| post.op));
+            ops.push(self.diaries[place.0].op);
+        }
+        sort::by_key(&mut ops[..], |op| op.start);
+        ops.dedup_by_key(|op| op.start);
+        Anomaly::new(class, title, ops.into_iter().map(OpRef::of).collect())
+    }
+
+    /// Finds lost and phantom letters. Returns the number of letters whose send event was never
+    /// read.
+    fn letters(&self, found: &mut Anomalies) -> u64 {
+        let mut undecided = 0;
+        let posts =
+            self.posts.iter().flat_map(|(letter, all)| all.iter().map(move |it| (letter, it)));
+        for (letter, Post { op, from, .. }) in posts {
+            if op.outcome() != Kind::Ok || self.sent.contains_key(letter) {
+                continue;
+            }
+            let diary = self.nodes.iter().position(|node| node == from);
+            let diary = diary.map(|node| &self.diaries[node]);
+            let Some(diary) = diary.filter(|diary| op.end < Some(diary.op.start)) else {
+                undecided += 1;
+                continue;
+            };
+            found.add(&LOST, || {
+                let (node, letter) = (name(from), letter.to_edn());
+                let title = format!(
+                    "{node} acknowledged sending letter {letter}, but its diary does not list it"
+                );
+                Anomaly::new(&LOST, title, vec![OpRef::of(op), OpRef::of(diary.op)])
+            });
+        }
+        for place in self.places() {
+            let entry = self.entry(place);
+            let asked = self.posts.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
+            let me = self.nodes[place.0];
+            // Without a `node` field, the recipient's name cannot be matched to a diary.
+            let is_known =
+                |post: &Post<'_>| entry.is_sent || post.to == me || node(post.op).is_none();
+            let sent = self.sent.get(entry.letter).copied().flatten();
+            undecided += u64::from(!entry.is_sent && sent.is_none());
+            if !asked.iter().any(is_known) {
+                found.add(&PHANTOM, || {
+                    let title = format!("{}, but was never sent there", self.told(place));
+                    self.about(&PHANTOM, title, &[place])
+                });
+            }
+        }
+        undecided
+    }
+
+    /// Finds stamps that are not greater than those of their causes. Returns the number of
+    /// delivered letters whose send event is known.
+    fn causes(&self, found: &mut Anomalies) -> u64 {
+        let mut letter_count = 0;
+        for place in self.places() {
+            let is_known = self.sent.get(self.entry(place).letter).is_some_and(Option::is_some);
+            letter_count += u64::from(!self.entry(place).is_sent && is_known);
+            for cause in self.direct(place) {
+                if self.entry(cause).stamp.is_less(&self.entry(place).stamp) {
+                    continue;
+                }
+                found.add(&EFFECT_BEFORE_CAUSE, || {
+                    let title = self.describe_pair(cause, place);
+                    self.about(&EFFECT_BEFORE_CAUSE, title, &[cause, place])
+                });
+            }
+        }
+        letter_count
+    }
+
+    /// Returns each event's causal past: how many events of each node happened before it, counting
+    /// the event itself. Empty if the diaries contradict each other, in which case some stamp is
+    /// wrong anyway.
+    fn pasts(&self) -> Vec<Vec<Vec<usize>>> {
+        let count = self.nodes.len();
+        let mut pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
+        let mut waiting: BTreeMap<Place, Vec<usize>> = BTreeMap::new();
+        let mut ready: BTreeSet<usize> = (0..count).collect();
+        while let Some(node) = ready.pop_first() {
+            while pasts[node].len() < self.diaries[node].entries.len() {
+                let place = (node, pasts[node].len());
+                let is_open = |cause: &Place| pasts[cause.0].len() <= cause.1;
+                if let Some(cause) = self.direct(place).find(is_open) {
+                    waiting.entry(cause).or_default().push(node);
+                    break;
+                }
+                let mut past = vec![0; count];
+                for (of, at) in self.direct(place) {
+                    past.iter_mut()
+                        .zip(&pasts[of][at])
+                        .for_each(|(mine, it)| *mine = *it.max(mine));
+                }
+                past[node] = place.1 + 1;
+                pasts[node].push(past);
+                ready.extend(waiting.remove(&place).unwrap_or_default());
+            }
+        }
+        let is_whole = |(past, diary): (&Vec<_>, &Diary<'_>)| past.len() == diary.entries.len();
+        if pasts.iter().zip(&self.diaries).all(is_whole) { pasts } else { Vec::new() }
+    }
+
+    fn are_vectors(&self) -> bool {
+        let mut entries = self.diaries.iter().flat_map(|diary| &diary.entries);
+        entries.all(|entry| matches!(entry.stamp, Stamp::Vector(_)))
+    }
+
+    /// Returns the first event of each node that is not in the causal `past`.
+    fn first_outside_past<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = Place> + 'p {
+        let is_there = |&(node, at): &Place| at < self.diaries[node].entries.len();
+        past.iter().copied().enumerate().filter(is_there)
+    }
+
+    /// Finds vectors that imply a nonexistent causal order. A node's stamps increase, so it
+    /// suffices to check each node's first event outside the causal past.
+    fn vectors(&self, pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
+        if !self.are_vectors() {
+            return;
+        }
+        for place in self.places() {
+            let Some(past) = pasts.get(place.0).map(|all| &all[place.1]) else { return };
+            let is_before = |stranger: &Place| {
+                stranger.0 != place.0
+                    && self.entry(*stranger).stamp.is_less(&self.entry(place).stamp)
+            };
+            for stranger in self.first_outside_past(past).filter(is_before) {
+                found.add(&FALSE_ORDER, || {
+                    let (one, other) = (self.told(stranger), self.told(place));
+                    let title = format!(
+                        "{one}, and {other}: the timestamps imply a causal order that does \
+                             not exist"
+                    );
+                    self.about(&FALSE_ORDER, title, &[stranger, place])
+                });
+            }
+        }
+    }
+
+    /// Returns the number of pairs of concurrent events, and a sample of letters that were sent
+    /// concurrently.
+    fn concurrent(&self, pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
+        if !self.are_vectors() || pasts.is_empty() {
+            return (0, Vec::new());
+        }
+        let all: Vec<&Vec<usize>> = pasts.iter().flatten().collect();
+        let ordered: usize = all.iter().map(|past| past.iter().sum::<usize>() - 1).sum();
+        let pairs = all.len() * all.len().saturating_sub(1) / 2;
+        let mut shown = Vec::new();
+        for place in self.places().into_iter().filter(|place| self.entry(*place).is_sent) {
+            for other in self.first_outside_past(&pasts[place.0][place.1]) {
+                let knows = pasts[other.0][other.1][place.0] > place.1;
+                if shown.len() < CONCURRENT_MAX && place.0 < other.0 && !knows {
+                    let entry = self.entry(other);
+                    let letters = [self.entry(place).letter, entry.letter].map(Clone::clone);
+                    shown.extend(entry.is_sent.then(|| Value::list(letters)));
+                }
+            }
+        }
+        ((pairs - ordered) as u64, shown)
+    }
+}
+
+/// Returns the dependencies for minimization: a diary depends on the posts of all its letters.
+pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+    let traffic = |op: &Operation<'_>| {
+        let mut traffic = Traffic::default();
+        if let Some(letter) = op.invocation.value.get("letter") {
+            traffic.put(&Value::Nil, letter);
+        }
+        for entry in op.value().as_list().unwrap_or_default() {
+            if let Some([_, letter, _]) = entry.as_list() {
+                traffic.meet(&Value::Nil, letter);
+            }
+        }
+        traffic
+    };
+    operations.iter().map(traffic).collect()
+}

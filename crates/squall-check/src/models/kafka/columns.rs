@@ -1,0 +1,296 @@
+//! Converts sends and polls to a columnar form, in which keys and messages are identified by
+//! number.
+//!
+//! A micro-operation is `["send", key, value]`, completed as `["send", key, [offset, value]]` (the
+//! offset may be nil), or `["poll"]`, completed as `["poll", {key: [[offset, value], …]}]`. The
+//! completion is used regardless of the outcome: even a failed poll returns valid messages, because
+//! consumers receive only committed ones.
+
+use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
+
+use crate::base::intern::{FixedMap, Interner};
+use crate::engines::isolation::{Fate, NONE, number};
+
+/// The kind of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Act {
+    /// Sends or polls messages.
+    Moves,
+    /// Sets the keys that the process polls from now on: `assign` or `subscribe`.
+    Assigns,
+    /// Any other operation.
+    Other,
+}
+
+/// One message that an operation sent or polled.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub message: u32,
+    pub offset: Option<u64>,
+    pub is_send: bool,
+    /// Index of the micro-operation within its operation.
+    pub mop: u32,
+}
+
+/// A value that was sent to or polled from a key.
+pub(super) struct Message<'h> {
+    pub key: u32,
+    pub value: &'h Value,
+    /// The operation that sent this message, preferring one that did not fail.
+    pub writer: u32,
+    /// The first successful operation that polled this message.
+    pub reader: u32,
+    /// The first operation that polled this message, regardless of its outcome.
+    pub poller: u32,
+}
+
+/// A message that was sent twice by operations that did not fail.
+pub(super) struct Twice {
+    pub message: u32,
+    pub first: u32,
+    pub second: u32,
+}
+
+/// All operations of a history. `ops`, `acts` and `fates` are indexed by operation number.
+#[derive(Default)]
+pub(super) struct Columns<'h> {
+    /// In order of invocation.
+    pub ops: Vec<Operation<'h>>,
+    pub acts: Vec<Act>,
+    pub fates: Vec<Fate>,
+    /// Offset of each operation's first step, followed by the total count.
+    first_step: Vec<u32>,
+    pub steps: Vec<Step>,
+    pub messages: Vec<Message<'h>>,
+    keys: Interner<'h>,
+    /// Operations whose completion does not match their invocation.
+    pub mismatches: Vec<u32>,
+    /// The first message that was sent twice.
+    pub twice: Option<Twice>,
+    /// Whether any operation is so malformed that its sends are unknown.
+    pub is_unreadable: bool,
+    pub problems: Vec<Problem>,
+    by_value: FixedMap<(u32, &'h Value), u32>,
+}
+
+/// The syntactic form of a micro-operation in the history.
+enum Shape<'h> {
+    Send { key: &'h Value, value: &'h Value },
+    Poll(Vec<(&'h Value, &'h [Value])>),
+    Strange,
+}
+
+impl<'h> Shape<'h> {
+    fn of(mop: &'h Value) -> Self {
+        match mop.as_list() {
+            Some([f, key, value]) if f.as_text() == Some("send") => Self::Send { key, value },
+            Some([f]) if f.as_text() == Some("poll") => Self::Poll(Vec::new()),
+            Some([f, polled]) if f.as_text() == Some("poll") => {
+                polled_by_key(polled).map_or(Self::Strange, Self::Poll)
+            }
+            _ => Self::Strange,
+        }
+    }
+}
+
+/// Validates the offset-value pairs polled from one key.
+fn of_key<'h>(key: &'h Value, list: &'h Value) -> Option<(&'h Value, &'h [Value])> {
+    let list = list.as_list()?;
+    list.iter().all(|pair| offset_and_value(pair).is_some()).then_some((key, list))
+}
+
+/// Parses the result of a poll, preserving the order of keys.
+fn polled_by_key(polled: &Value) -> Option<Vec<(&Value, &[Value])>> {
+    if polled.is_nil() {
+        return Some(Vec::new());
+    }
+    polled.as_pairs()?.into_iter().map(|(key, list)| of_key(key, list)).collect()
+}
+
+/// Parses an `[offset, value]` pair. The offset may be nil.
+fn offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
+    let (offset, value) = pair.as_pair()?;
+    match offset {
+        Value::Nil => Some((None, value)),
+        offset => Some((Some(u64::try_from(offset.as_int()?).ok()?), value)),
+    }
+}
+
+impl<'h> Columns<'h> {
+    /// Builds the columns from the clients' operations.
+    pub(super) fn of(operations: &[Operation<'h>]) -> Self {
+        let mut all = Self { first_step: vec![0], ..Self::default() };
+        for operation in operations {
+            match operation.f() {
+                "send" | "poll" | "txn" => all.add(operation),
+                "assign" | "subscribe" => all.add_without_steps(operation, Act::Assigns),
+                _ => all.add_without_steps(operation, Act::Other),
+            }
+        }
+        all
+    }
+
+    /// Returns the steps of an operation.
+    pub(super) fn steps_of(&self, op: u32) -> &[Step] {
+        let (from, to) = (self.first_step[op as usize], self.first_step[op as usize + 1]);
+        &self.steps[from as usize..to as usize]
+    }
+
+    /// Returns every step, paired with its operation.
+    pub(super) fn all_steps(&self) -> impl Iterator<Item = (u32, Step)> {
+        (0..number(self.ops.len())).flat_map(|op| self.steps_of(op).iter().map(move |s| (op, *s)))
+    }
+
+    pub(super) fn keys_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    pub(super) fn key_name(&self, key: u32) -> &'h Value {
+        self.keys.value(key)
+    }
+
+    /// Returns the number of a key, if it appears in any send or poll.
+    pub(super) fn key_number(&self, name: &Value) -> Option<u32> {
+        self.keys.known(name)
+    }
+
+    /// Returns the outcome of the operation that sent a message, if there is one.
+    pub(super) fn writer_fate(&self, message: u32) -> Option<Fate> {
+        let writer = self.messages[message as usize].writer;
+        (writer != NONE).then(|| self.fates[writer as usize])
+    }
+
+    /// Returns whether an operation definitely took effect: either it succeeded, or a successful
+    /// operation polled one of its messages.
+    pub(super) fn is_proven(&self, op: u32) -> bool {
+        let is_read = |step: &Step| {
+            let message = &self.messages[step.message as usize];
+            step.is_send && message.writer == op && message.reader != NONE
+        };
+        match self.fates[op as usize] {
+            Fate::Ok => true,
+            Fate::Unknown => self.steps_of(op).iter().any(is_read),
+            Fate::Failed => false,
+        }
+    }
+
+    fn add_without_steps(&mut self, operation: &Operation<'h>, act: Act) {
+        self.ops.push(*operation);
+        self.acts.push(act);
+        self.fates.push(fate_of(operation));
+        self.first_step.push(number(self.steps.len()));
+    }
+
+    fn add(&mut self, operation: &Operation<'h>) {
+        let op = number(self.ops.len());
+        let begun = operation.invocation.value.as_list();
+        let answered = operation.completion.and_then(|completion| completion.value.as_list());
+        // Without an invocation, the only event holds the response.
+        let (asked, answered) =
+            if operation.has_invocation() { (begun, answered) } else { (None, begun) };
+        let mut fate = fate_of(operation);
+        let shapes: Vec<Shape<'h>> =
+            answered.or(asked).unwrap_or_default().iter().map(Shape::of).collect();
+        let is_strange = |shape: &Shape<'_>| matches!(shape, Shape::Strange);
+        let has_none = answered.or(asked).is_none() || shapes.iter().any(is_strange);
+        self.is_unreadable |= has_none;
+        if has_none || (fate == Fate::Ok && answered.is_none()) {
+            self.problem(operation);
+            fate = if fate == Fate::Ok { Fate::Unknown } else { fate };
+        }
+        self.ops.push(*operation);
+        self.acts.push(Act::Moves);
+        self.fates.push(fate);
+        let mut agrees = asked.is_none_or(|asked| asked.len() == shapes.len());
+        for (shape, mop) in shapes.into_iter().zip(0..) {
+            let asked = asked.and_then(|asked| asked.get(mop)).map(Shape::of);
+            let mop = number(mop);
+            match (shape, asked) {
+                (Shape::Send { key, value }, asked) => {
+                    let (offset, value) = match asked {
+                        Some(Shape::Send { key: asked_key, value: asked }) if asked_key == key => {
+                            match offset_and_value(value) {
+                                _ if value == asked => (None, value),
+                                Some((offset, value)) if value == asked => (offset, value),
+                                _ => {
+                                    agrees = false;
+                                    (None, asked)
+                                }
+                            }
+                        }
+                        asked => {
+                            agrees &= asked.is_none();
+                            offset_and_value(value).unwrap_or((None, value))
+                        }
+                    };
+                    self.send(op, key, value, offset, mop);
+                }
+                (Shape::Poll(polled), asked) => {
+                    agrees &= matches!(asked, None | Some(Shape::Poll(_)));
+                    for (key, list) in polled {
+                        self.poll(op, key, list, mop);
+                    }
+                }
+                (Shape::Strange, _) => {}
+            }
+        }
+        if fate == Fate::Ok && !agrees {
+            self.mismatches.push(op);
+        }
+        self.first_step.push(number(self.steps.len()));
+    }
+
+    fn send(&mut self, op: u32, key: &'h Value, value: &'h Value, offset: Option<u64>, mop: u32) {
+        let key = self.keys.id(key);
+        let message = self.message(key, value);
+        let has_failed = |op: u32| self.fates[op as usize] == Fate::Failed;
+        let known = self.messages[message as usize].writer;
+        if known == NONE || has_failed(known) && !has_failed(op) {
+            self.messages[message as usize].writer = op;
+        } else if !has_failed(known) && !has_failed(op) {
+            self.twice.get_or_insert(Twice { message, first: known, second: op });
+        }
+        self.steps.push(Step { message, offset, is_send: true, mop });
+    }
+
+    fn poll(&mut self, op: u32, key: &'h Value, list: &'h [Value], mop: u32) {
+        let key = self.keys.id(key);
+        let is_ok = self.fates[op as usize] == Fate::Ok;
+        for (offset, value) in list.iter().filter_map(offset_and_value) {
+            let message = self.message(key, value);
+            let known = &mut self.messages[message as usize];
+            known.poller = known.poller.min(op);
+            if is_ok {
+                known.reader = known.reader.min(op);
+            }
+            self.steps.push(Step { message, offset, is_send: false, mop });
+        }
+    }
+
+    fn message(&mut self, key: u32, value: &'h Value) -> u32 {
+        let next = number(self.messages.len());
+        let message = *self.by_value.entry((key, value)).or_insert(next);
+        if message == next {
+            let message = Message { key, value, writer: NONE, reader: NONE, poller: NONE };
+            self.messages.push(message);
+        }
+        message
+    }
+
+    fn problem(&mut self, operation: &Operation<'h>) {
+        if self.problems.len() < PROBLEMS_MAX {
+            let hint = "expected a list of steps, such as [[\"send\",\"k\",5]] with the response \
+                 [[\"send\",\"k\",[0,5]]], or [[\"poll\"]] with the response \
+                 [[\"poll\",{\"k\":[[0,5]]}]], where 0 is the offset";
+            self.problems.push(operation.misfit(hint));
+        }
+    }
+}
+
+fn fate_of(operation: &Operation<'_>) -> Fate {
+    match operation.outcome() {
+        Kind::Ok => Fate::Ok,
+        Kind::Fail => Fate::Failed,
+        Kind::Info | Kind::Invoke => Fate::Unknown,
+    }
+}

@@ -1,0 +1,160 @@
+//! Measures how far polls lag behind real time. This is a metric, not a guarantee.
+//!
+//! The **lag** of a poll on a key is the time between the moment a newer message than the process
+//! has seen was known to exist and the poll's invocation. Lag keeps growing until the process sees
+//! a new message on the key, so only the last poll before each new message is measured.
+
+use std::collections::BTreeMap;
+
+use squall_history::{Process, Value};
+
+use crate::base::sort;
+use super::columns::{Act, Columns};
+use super::walks::assigned;
+use crate::engines::isolation::Fate;
+
+/// The worst lag in a history.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Lag {
+    /// The lag, in nanoseconds.
+    pub lag_ns: u64,
+    /// The poll's invocation time.
+    pub time_ns: u64,
+    pub process: Value,
+    pub key: u32,
+}
+
+/// For each key, pairs of a time and the highest offset known to exist by then. Both are strictly
+/// increasing.
+struct Known(Vec<Vec<(u64, u64)>>);
+
+impl Known {
+    fn of(columns: &Columns<'_>) -> Self {
+        let mut known: Vec<Vec<(u64, u64)>> = vec![Vec::new(); columns.keys_count()];
+        for (op, step) in columns.all_steps() {
+            let completion = columns.ops[op as usize].completion;
+            if columns.fates[op as usize] != Fate::Failed
+                && let (Some(completion), Some(offset)) = (completion, step.offset)
+            {
+                let key = columns.messages[step.message as usize].key;
+                known[key as usize].push((completion.time, offset));
+            }
+        }
+        for stairs in &mut known {
+            sort::by_key(&mut stairs[..], |&(time, offset)| (time, u64::MAX - offset));
+            let mut highest = None;
+            stairs.retain(|&(_, offset)| {
+                let is_higher = highest.is_none_or(|highest| highest < offset);
+                highest = highest.max(Some(offset));
+                is_higher
+            });
+        }
+        Self(known)
+    }
+
+    /// Returns the earliest time at which an offset higher than `seen` was known to exist.
+    fn expired(&self, key: u32, seen: Option<u64>) -> Option<u64> {
+        let stairs = &self.0[key as usize];
+        let place = stairs.partition_point(|&(_, offset)| Some(offset) <= seen);
+        stairs.get(place).map(|&(time, _)| time)
+    }
+}
+
+/// The highest offset that a process has seen on each key.
+type Seen = BTreeMap<u32, Option<u64>>;
+
+#[derive(Default)]
+struct Reader {
+    seen: Seen,
+    /// Invocation time of the process's last successful poll.
+    polled_ns: Option<u64>,
+}
+
+/// Returns the worst lag of all polls, or `None` if no process polled a key assigned to it.
+pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
+    let mut worst: Option<Lag> = None;
+    each(columns, &mut |behind| {
+        if worst.as_ref().is_none_or(|worst| worst.lag_ns < behind.lag_ns) {
+            let Behind { lag_ns, time_ns, process, key } = behind;
+            worst = Some(Lag { lag_ns, time_ns, process: process.to_value(), key });
+        }
+    });
+    worst
+}
+
+/// Reports the lag of the last poll before each new message.
+pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
+    let mut lags = Lags { known: Known::of(columns), tell };
+    let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
+    for (op, act) in (0..).zip(&columns.acts) {
+        let operation = &columns.ops[op as usize];
+        let fate = columns.fates[op as usize];
+        let process = &operation.invocation.process;
+        let reader = readers.entry(process).or_default();
+        match act {
+            Act::Moves if fate == Fate::Ok => {
+                let polled = columns.steps_of(op).iter().filter(|step| !step.is_send);
+                for step in polled {
+                    let key = columns.messages[step.message as usize].key;
+                    let seen = reader.seen.get(&key).copied().flatten();
+                    if seen < step.offset {
+                        lags.tell(process, key, reader);
+                        reader.seen.insert(key, step.offset);
+                    }
+                }
+                let mut asked = operation.invocation.value.as_list().unwrap_or_default().iter();
+                let is_poll = |mop: &Value| {
+                    let f = mop.as_list().and_then(<[Value]>::first);
+                    f.and_then(Value::as_text) == Some("poll")
+                };
+                if asked.any(is_poll) {
+                    reader.polled_ns = Some(operation.invocation.time);
+                }
+            }
+            Act::Assigns if fate != Fate::Failed => {
+                for key in reader.seen.keys() {
+                    lags.tell(process, *key, reader);
+                }
+                let (keys, goes_back) = assigned(columns, operation);
+                let seen = |key: u32| reader.seen.get(&key).copied().flatten();
+                let seen = |key: u32| (key, if goes_back { None } else { seen(key) });
+                let seen = keys.into_iter().map(seen).collect();
+                *reader = Reader { seen, polled_ns: None };
+            }
+            Act::Moves | Act::Assigns | Act::Other => {}
+        }
+    }
+    for (process, reader) in &readers {
+        for key in reader.seen.keys() {
+            lags.tell(process, *key, reader);
+        }
+    }
+}
+
+/// The lag of one poll on one key.
+pub(super) struct Behind<'p> {
+    /// The lag, in nanoseconds.
+    pub lag_ns: u64,
+    /// The poll's invocation time.
+    pub time_ns: u64,
+    pub process: &'p Process,
+    pub key: u32,
+}
+
+struct Lags<'t> {
+    known: Known,
+    tell: &'t mut dyn FnMut(Behind<'_>),
+}
+
+impl Lags<'_> {
+    /// Reports the lag of the reader's last poll, which returned nothing beyond its current
+    /// position on `key`.
+    fn tell(&mut self, process: &Process, key: u32, reader: &Reader) {
+        let (Some(polled_ns), Some(&seen)) = (reader.polled_ns, reader.seen.get(&key)) else {
+            return;
+        };
+        let expired = self.known.expired(key, seen);
+        let lag_ns = expired.map_or(0, |expired| polled_ns.saturating_sub(expired));
+        (self.tell)(Behind { lag_ns, time_ns: polled_ns, process, key });
+    }
+}

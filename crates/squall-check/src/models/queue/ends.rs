@@ -1,0 +1,166 @@
+//! Checks the origin and final state of each job.
+
+use std::collections::BTreeSet;
+
+use squall_history::{Kind, Operation, Value};
+
+use super::jobs::{Update, Grant, Job, Jobs, end_ns};
+use super::{LATE_MS, about};
+use crate::base::anomaly::{
+    Anomalies, COMPLETED_AND_DEAD, DUPLICATE, GIVEN_UP_EARLY, LOST_JOB, PHANTOM, TOO_MANY_ATTEMPTS,
+    client,
+};
+
+/// Maximum number of a job's operations shown with an anomaly.
+const SHOWN_MAX: usize = 12;
+
+/// Reports a job that was delivered before any enqueue of it began.
+pub(super) fn sources(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+    let Some(first) = job.grants.iter().min_by_key(|grant| grant.op.end) else { return };
+    if !job.puts.iter().any(|put| Some(put.op.start) < first.op.end) {
+        found.add(&PHANTOM, || {
+            let title = format!(
+                "{} received job {}, which had never been successfully enqueued",
+                client(first.op),
+                value.to_edn()
+            );
+            about(&PHANTOM, title, value, [first.op])
+        });
+    }
+}
+
+/// Reports a job that has two ids, or was delivered again after its completion.
+pub(super) fn duplicates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+    let name = value.to_edn();
+    let key = job.puts.first().and_then(|put| put.key);
+    let is_one = job.puts.len() == 1 || key.is_some() && job.puts.iter().all(|it| it.key == key);
+    let accepted = job.puts.iter().filter(|put| put.op.outcome() == Kind::Ok);
+    let accepted = accepted.filter_map(|put| Some((put.op.value().get("id")?, put.op)));
+    let ids = accepted.chain(job.grants.iter().map(|grant| (grant.id, grant.op)));
+    let ids: Vec<(&Value, &Operation<'_>)> = ids.collect();
+    let other = ids.iter().find(|(id, _)| *id != ids[0].0);
+    if let Some((id, op)) = other.filter(|_| is_one) {
+        found.add(&DUPLICATE, || {
+            let title = format!(
+                "job {name} was enqueued once but has two ids, {} and {}",
+                ids[0].0.to_edn(),
+                id.to_edn()
+            );
+            about(&DUPLICATE, title, value, [ids[0].1, *op])
+        });
+        return;
+    }
+    for done in job.deeds(Update::Complete).filter(|op| op.outcome() == Kind::Ok) {
+        let is_later = |grant: &&Grant<'_>| done.end < Some(grant.op.start);
+        if let Some(again) = job.grants.iter().filter(|_| is_one).find(is_later) {
+            found.add(&DUPLICATE, || {
+                let (worker, one) = (client(again.op), client(done));
+                let title = format!("{worker} received job {name} after {one} had completed it");
+                about(&DUPLICATE, title, value, [done, again.op])
+            });
+        }
+    }
+}
+
+/// Reports a job that exceeded its attempt limit, or became a dead letter before reaching it.
+pub(super) fn attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, found: &mut Anomalies) {
+    let Some(most) = job.puts.iter().map(|put| put.attempts).max().flatten() else { return };
+    // Repeated enqueues without a key may create several jobs.
+    let is_one = job.puts.len() == 1 || job.puts.iter().all(|put| put.key.is_some());
+    let (tried, name) = (job.grants.len() as u64, value.to_edn());
+    if tried > most && is_one {
+        found.add(&TOO_MANY_ATTEMPTS, || {
+            let title =
+                format!("job {name} was delivered {tried} times, but its attempt limit is {most}");
+            about(&TOO_MANY_ATTEMPTS, title, value, job.grants.iter().map(|grant| grant.op))
+        });
+    }
+    if job.is_dead && tried + (jobs.unanswered.len() as u64) < most {
+        found.add(&GIVEN_UP_EARLY, || {
+            let title =
+                format!("job {name} became a dead letter after only {tried} of {most} attempts");
+            let grants = job.grants.iter().map(|grant| grant.op);
+            about(&GIVEN_UP_EARLY, title, value, grants.chain(lists(value, jobs)))
+        });
+    }
+}
+
+/// Finds dead letters that were never enqueued, are listed twice, or had been completed.
+pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
+    let mut reported = BTreeSet::new();
+    for &list in &jobs.lists {
+        let mut listed = BTreeSet::new();
+        for value in list.value().as_list().unwrap_or_default() {
+            let job = jobs.by_value.get(value).filter(|job| !job.puts.is_empty());
+            let is_one = job.is_some_and(|job| {
+                job.puts.len() == 1 || job.puts.iter().all(|it| it.key.is_some())
+            });
+            let is_done =
+                |op: &&Operation<'_>| op.outcome() == Kind::Ok && op.end < Some(list.start);
+            let done = job.and_then(|job| job.deeds(Update::Complete).find(is_done));
+            let (class, what) = match (job, listed.insert(value)) {
+                (None, _) => (&PHANTOM, "is a dead letter, but was never enqueued"),
+                (_, false) if is_one => (&DUPLICATE, "is listed twice as a dead letter"),
+                _ if is_one && done.is_some() => {
+                    (&COMPLETED_AND_DEAD, "was completed, but is also listed as a dead letter")
+                }
+                _ => continue,
+            };
+            if reported.insert(value) {
+                let title = || format!("job {} {what}", value.to_edn());
+                found.add(class, || about(class, title(), value, done.into_iter().chain([list])));
+            }
+        }
+    }
+}
+
+/// Returns the first dead-letter listing that contains the job, if any.
+fn lists<'h>(value: &Value, jobs: &Jobs<'h>) -> impl Iterator<Item = &'h Operation<'h>> {
+    let has = |op: &&&Operation<'_>| op.value().as_list().is_some_and(|it| it.contains(value));
+    jobs.lists.iter().filter(has).take(1).copied()
+}
+
+/// Returns whether the job's final state is known, and reports the job if it was lost.
+///
+/// A job is lost if it was accepted, cannot have been completed, and was finally neither available
+/// nor a dead letter. The final requests count only once every lease and delay must have expired,
+/// even if the queue's clocks stood still until the last fault ended.
+pub(super) fn is_accounted_for(
+    value: &Value,
+    job: &Job<'_>,
+    jobs: &Jobs<'_>,
+    found: &mut Anomalies,
+) -> bool {
+    if !job.is_accepted() || job.is_dead || job.deeds(Update::Complete).next().is_some() {
+        return true;
+    }
+    let Some(final_ns) = jobs.final_ns else { return false };
+    // A final-phase dequeue that got no response may still hold the job.
+    if jobs.unanswered.iter().any(|op| op.is_final()) {
+        return false;
+    }
+    let puts = job.puts.iter().map(|put| put.op);
+    let all = || puts.clone().chain(job.grants.iter().map(|it| it.op));
+    let all = || all().chain(job.deeds.iter().map(|(.., op)| *op));
+    let last_ns = all().map(end_ns).fold(final_ns, u64::max);
+    let delay_ns = job.puts.iter().map(|put| put.delay_ns).max().unwrap_or(0);
+    let lease_ns = job.grants.iter().map(|grant| grant.lease_ns).fold(jobs.lease_ns, u64::max);
+    let free_ns = last_ns + lease_ns.max(delay_ns) + LATE_MS * 1_000_000;
+    let is_after = |op: &&&Operation<'_>| op.invocation.time > free_ns;
+    let idle = jobs.idle.iter().find(is_after);
+    let (Some(idle), Some(list)) = (idle, jobs.lists.iter().find(is_after)) else { return false };
+    found.add(&LOST_JOB, || {
+        let name = value.to_edn();
+        let last = job.grants.iter().max_by_key(|grant| grant.token);
+        let title = match last {
+            None => format!("job {name} was accepted but never delivered to a worker"),
+            Some(last) if job.deeds_of(last.token).all(|(deed, _)| deed == Update::Heartbeat) => {
+                let worker = client(last.op);
+                format!("job {name} was never completed or redelivered after {worker} received it")
+            }
+            Some(_) => format!("job {name} was accepted but disappeared without being completed"),
+        };
+        about(&LOST_JOB, title, value, all().take(SHOWN_MAX).chain([*idle, *list]))
+    });
+    true
+}

@@ -1,0 +1,313 @@
+//! Checks a key-value store at one of several consistency levels. Each [`Promise`] includes all
+//! weaker ones.
+//!
+//! | operation | value | `ok` value |
+//! |---|---|---|
+//! | `write` | `[key value]` | |
+//! | `delete` | `[key nil]` | |
+//! | `read` | `[key nil]` | `[key value]`; the value is nil if the key is missing |
+//!
+//! | class | weakest level | rule |
+//! |---|---|---|
+//! | `thin-air-read`, `aborted-read`, `future-read` | eventual | every read returns a value that was written |
+//! | `diverged` | eventual | the final reads of a key agree |
+//! | `forgotten-write` | durable | no final read returns a value that an acknowledged write has replaced |
+//! | `stale-read` | fresh | no read that began after that acknowledgement returns the replaced value |
+//! | `not-linearizable` | linearizable | each key is a linearizable register |
+//!
+//! A write *replaces* any write that was acknowledged before it began. An unacknowledged write may
+//! take effect at any later time, even between two final reads. Sound, and complete for these
+//! rules. All but the last rule take n log n time. Result: `:read-count`, `:final-read-count`.
+
+use std::collections::BTreeMap;
+
+use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
+
+use crate::base::sort;
+use crate::base::anomaly::{
+    ABORTED_READ, Anomalies, Anomaly, Class, DIVERGED, FORGOTTEN_WRITE, FUTURE_READ, STALE_READ,
+    THIN_AIR_READ, client,
+};
+use crate::engines::linear::{self, NilRead};
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+
+const EXPECTED: &str = "expected a [KEY VALUE] pair";
+
+/// The consistency guarantee of a store, ordered from weakest to strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Promise {
+    /// All nodes eventually return the same value.
+    Eventual,
+    /// No acknowledged write is lost.
+    Durable,
+    /// A read sees every write that was acknowledged before it began.
+    Fresh,
+    /// Each key behaves as if there were a single copy of it.
+    Linearizable,
+}
+
+impl Promise {
+    /// All guarantees, strongest first.
+    pub const ALL: [Self; 4] = [Self::Linearizable, Self::Fresh, Self::Durable, Self::Eventual];
+
+    /// Returns the guarantee with this name, ignoring case.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|promise| promise.name().eq_ignore_ascii_case(name.trim()))
+    }
+
+    /// Returns the name used on the command line.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Eventual => "eventual",
+            Self::Durable => "durable",
+            Self::Fresh => "fresh",
+            Self::Linearizable => "linearizable",
+        }
+    }
+
+    /// Returns the name of the corresponding checker in [`CHECKERS`](crate::checkers::CHECKERS).
+    #[must_use]
+    pub const fn checker(self) -> &'static str {
+        match self {
+            Self::Eventual => "store-eventual",
+            Self::Durable => "store-durable",
+            Self::Fresh => "store-fresh",
+            Self::Linearizable => "store",
+        }
+    }
+
+    /// Returns a one-sentence description of the guarantee.
+    #[must_use]
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::Eventual => "all nodes eventually return the same value for each key",
+            Self::Durable => "all nodes eventually return the last acknowledged write of each key",
+            Self::Fresh => "every read sees the writes that were acknowledged before it began",
+            Self::Linearizable => "each key is a linearizable register that can be deleted",
+        }
+    }
+}
+
+type Op<'h> = &'h Operation<'h>;
+
+/// The operations on one key.
+#[derive(Default)]
+struct Key<'h> {
+    /// Writes and deletes, grouped by value and in order of invocation.
+    writes: BTreeMap<&'h Value, Writes<'h>>,
+    /// The end positions of the acknowledged writes, sorted. Each is paired with the
+    /// latest-starting write that had ended by then.
+    acknowledged: Vec<(usize, Op<'h>)>,
+    /// Successful reads, with the values that they returned.
+    reads: Vec<(Op<'h>, &'h Value)>,
+}
+
+#[derive(Default)]
+struct Writes<'h> {
+    /// The start positions of the writes that may have taken effect. Each is paired with the
+    /// latest-ending write that had started by then.
+    possible: Vec<(usize, Op<'h>)>,
+    failed: Option<Op<'h>>,
+}
+
+/// Returns the position by which a write has definitely taken effect, or `usize::MAX` if it was not
+/// acknowledged.
+fn end(write: Op<'_>) -> usize {
+    write.end.filter(|_| write.outcome() == Kind::Ok).unwrap_or(usize::MAX)
+}
+
+/// Checks a store's history. `options` limits the linearizability search and specifies whether
+/// values have keys.
+#[must_use]
+pub fn check(history: &History, promise: Promise, options: &linear::Options) -> Outcome {
+    let operations = history.operations();
+    let (mut keys, mut problems) = (BTreeMap::<&Value, Key<'_>>::new(), Vec::new());
+    for op in operations.list.iter().filter(|op| ["read", "write", "delete"].contains(&op.f())) {
+        let is_read = op.f() == "read";
+        if is_read && op.outcome() != Kind::Ok {
+            continue;
+        }
+        match parts(if is_read { op.value() } else { &op.invocation.value }, options.is_keyed) {
+            Some((key, value)) if is_read => keys.entry(key).or_default().reads.push((op, value)),
+            Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add(op, NIL),
+            Some((key, value)) => keys.entry(key).or_default().add(op, value),
+            None if problems.len() < PROBLEMS_MAX => problems.push(op.misfit(EXPECTED)),
+            None => {}
+        }
+    }
+    let mut found = Anomalies::default();
+    for (name, key) in &mut keys {
+        key.order();
+        key.judge(name, promise, &mut found);
+    }
+    let reads = || keys.values().flat_map(|key| &key.reads);
+    let counts = [reads().count(), reads().filter(|(read, _)| read.is_final()).count()];
+    let is_written = keys.values().any(|key| !key.acknowledged.is_empty());
+    let reason = idle(promise, counts, is_written).filter(|_| found.is_empty());
+    let verdict = match &reason {
+        Some(_) => Verdict::NotExercised,
+        None if found.is_empty() => Verdict::Held,
+        None => Verdict::Broken,
+    };
+    if verdict == Verdict::Held && promise == Promise::Linearizable && problems.is_empty() {
+        let options = linear::Options { nil_read: NilRead::Initial, ..options.clone() };
+        return linear::check(&as_registers(history, options.is_keyed), &options);
+    }
+    let names = ["read-count", "final-read-count"];
+    let counts = names.into_iter().zip(counts.map(|count| Value::uint(count as u64)));
+    let mut outcome = Outcome::new(verdict, counts);
+    (outcome.anomalies, outcome.reason) = (found.into_vec(), reason);
+    problems.extend(operations.problems.iter().cloned());
+    outcome.capped_by(problems)
+}
+
+const NIL: &Value = &Value::Nil;
+
+fn parts(value: &Value, is_keyed: bool) -> Option<(&Value, &Value)> {
+    if is_keyed { value.as_pair() } else { Some((NIL, value)) }
+}
+
+/// Returns the reason why the history does not exercise the guarantee, if it does not.
+fn idle(promise: Promise, [reads, final_reads]: [usize; 2], is_written: bool) -> Option<Reason> {
+    let (code, text, remedy) = if !is_written {
+        (ReasonCode::Empty, "no write was acknowledged", Remedy::MoreSuccesses)
+    } else if reads == 0 {
+        (ReasonCode::Empty, "no read succeeded", Remedy::MoreSuccesses)
+    } else if final_reads == 0 && promise < Promise::Fresh {
+        (ReasonCode::NoFinalRead, "no read succeeded in the final phase", Remedy::MoreRecovery)
+    } else {
+        return None;
+    };
+    Some(Reason::new(code, text, remedy))
+}
+
+/// Returns the history with each delete replaced by a write of nil.
+fn as_registers(history: &History, is_keyed: bool) -> History {
+    let mut history = history.clone();
+    for event in history.events.iter_mut().filter(|event| event.f == "delete") {
+        let key = event.value.as_pair().filter(|_| is_keyed).map(|(key, _)| key.clone());
+        event.value = key.map_or(Value::Nil, |key| Value::list([key, Value::Nil]));
+        event.f = "write".into();
+    }
+    history
+}
+
+impl<'h> Key<'h> {
+    fn add(&mut self, write: Op<'h>, value: &'h Value) {
+        let writes = self.writes.entry(value).or_default();
+        if write.outcome() == Kind::Fail {
+            writes.failed = Some(write);
+            return;
+        }
+        let last = writes.possible.last().map(|(_, last)| *last).filter(|it| end(it) > end(write));
+        writes.possible.push((write.start, last.unwrap_or(write)));
+        if write.outcome() == Kind::Ok {
+            self.acknowledged.push((end(write), write));
+        }
+    }
+
+    fn order(&mut self) {
+        sort::by_key(&mut self.acknowledged[..], |(end, _)| *end);
+        for at in 1..self.acknowledged.len() {
+            let before = self.acknowledged[at - 1].1;
+            if before.start > self.acknowledged[at].1.start {
+                self.acknowledged[at].1 = before;
+            }
+        }
+    }
+
+    /// Returns the latest-ending write from which `read` could have obtained `value`.
+    fn source(&self, read: Op<'h>, value: &Value) -> Option<Op<'h>> {
+        last_before(&self.writes.get(value)?.possible, read.end.unwrap_or(usize::MAX))
+    }
+
+    fn judge(&self, name: &Value, promise: Promise, found: &mut Anomalies) {
+        let key = if name.is_nil() { "the key".into() } else { format!("key {}", name.to_edn()) };
+        let mut add = |class: &'static Class, title: String, ops: &[Option<Op<'h>>]| {
+            let ops = ops.iter().flatten().copied();
+            found.add(class, || Anomaly::about(class, title, ("key", name), ops));
+        };
+        let differing = self.differing();
+        if let Some([(a, first), (b, second)]) = differing {
+            let title = format!(
+                "at the end of the run, {} read {} from {key}, but {} read {}",
+                client(a),
+                shown(first),
+                client(b),
+                shown(second)
+            );
+            add(
+                &DIVERGED,
+                title,
+                &[self.source(a, first), self.source(b, second), Some(a), Some(b)],
+            );
+        }
+        for &(read, value) in &self.reads {
+            let told = || format!("{} read {} from {key}", client(read), shown(value));
+            let source = self.source(read, value);
+            if source.is_none() && !value.is_nil() {
+                let (class, why, write) = self.unwritten(value);
+                add(class, format!("{}, {why}", told()), &[write, Some(read)]);
+                continue;
+            }
+            let newer = last_before(&self.acknowledged, read.start);
+            let Some(newer) = newer.filter(|it| source.is_none_or(|old| end(old) < it.start))
+            else {
+                continue;
+            };
+            let (class, least, when) = match read.is_final() && differing.is_none() {
+                true => (&FORGOTTEN_WRITE, Promise::Durable, "at the end, "),
+                false => (&STALE_READ, Promise::Fresh, ""),
+            };
+            if promise >= least {
+                let title = format!("{when}{} after {}", told(), describe_write(newer, name));
+                add(class, title, &[source, Some(newer), Some(read)]);
+            }
+        }
+    }
+
+    /// Returns two final reads that differ although no write can have taken effect between them.
+    fn differing(&self) -> Option<[(Op<'h>, &'h Value); 2]> {
+        let finals = || self.reads.iter().copied().filter(|(read, _)| read.is_final());
+        let begin = finals().map(|(read, _)| read.start).min()?;
+        let is_settled = |(read, value): &(Op<'h>, &Value)| {
+            self.source(read, value).map_or(value.is_nil(), |write| end(write) < begin)
+        };
+        let first = finals().find(is_settled)?;
+        Some([first, finals().filter(is_settled).find(|(_, value)| *value != first.1)?])
+    }
+
+    /// Classifies a read of `value` that no write explains.
+    fn unwritten(&self, value: &Value) -> (&'static Class, &'static str, Option<Op<'h>>) {
+        let writes = self.writes.get(value);
+        match (writes.and_then(|it| it.possible.first()), writes.and_then(|it| it.failed)) {
+            (Some((_, later)), _) => {
+                (&FUTURE_READ, "but that value was not written until later", Some(later))
+            }
+            (None, Some(failed)) => {
+                (&ABORTED_READ, "but the write of that value had failed", Some(failed))
+            }
+            (None, None) => (&THIN_AIR_READ, "but that value was never written", None),
+        }
+    }
+}
+
+/// Returns the operation paired with the last position before `place`.
+fn last_before<'h>(ops: &[(usize, Op<'h>)], place: usize) -> Option<Op<'h>> {
+    ops[..ops.partition_point(|(at, _)| *at < place)].last().map(|(_, op)| *op)
+}
+
+fn shown(value: &Value) -> String {
+    if value.is_nil() { "nothing".to_owned() } else { value.to_edn() }
+}
+
+/// Describes a write, such as `client 2 had written 7`.
+fn describe_write(write: Op<'_>, key: &Value) -> String {
+    let written = parts(&write.invocation.value, !key.is_nil()).filter(|_| write.f() == "write");
+    match written {
+        Some((_, value)) => format!("{} had written {}", client(write), value.to_edn()),
+        None => format!("{} had deleted it", client(write)),
+    }
+}
