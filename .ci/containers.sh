@@ -1,12 +1,29 @@
 #!/usr/bin/env bash
-# Starts the Compose files of the queue and of the chat in containers. A worker and the leader of
-# the queue are killed while a hundred tasks get done; a client of the chat goes on when its server
-# is killed. The engine is one of its own, which ends with this.
+# Runs the Compose files of the queue and the chat on a private Docker engine, as root. It kills a
+# worker and the queue's leader during 100 tasks, and the chat server that a client is using.
 #
 #   .ci/containers.sh SQUALL
-#
-# Where no engine can be started, it says so and ends with 0.
+#   .ci/containers.sh --missing-feature    print a required kernel feature that is missing, if any
 set -euo pipefail
+
+# Each probe runs in a network namespace of its own, and so leaves nothing behind.
+missing_feature() {
+  if ! unshare --net true; then
+    echo 'network namespaces'
+  elif ! unshare --net ip link add probe type bridge; then
+    echo 'bridge devices'
+  elif ! unshare --net ip link add probe type veth peer name peer; then
+    echo 'veth devices'
+  elif ! unshare --net iptables -t nat -A POSTROUTING -j MASQUERADE; then
+    echo 'NAT in nftables'
+  fi
+}
+
+if [[ ${1:-} == --missing-feature ]]; then
+  command -v unshare ip iptables >/dev/null
+  missing_feature
+  exit
+fi
 
 squall=$(realpath "${1:?usage: .ci/containers.sh SQUALL}")
 dir=$(mktemp -d)
@@ -22,16 +39,6 @@ at_end() {
 }
 trap at_end EXIT
 
-skip() {
-  echo "skipped: $1"
-  exit 0
-}
-
-[[ $(id -u) -eq 0 ]] || skip 'an engine needs root'
-if ! command -v dockerd >/dev/null || ! command -v docker-compose >/dev/null; then
-  apt-get install -y -qq --no-install-recommends docker.io iptables docker-compose >/dev/null ||
-    skip 'no engine can be installed'
-fi
 dockerd --host "$DOCKER_HOST" --data-root "$dir/data" --exec-root "$dir/exec" \
   --pidfile "$dir/pid" >"$dir/log" 2>&1 &
 engine=$!
@@ -42,10 +49,11 @@ for _ in $(seq 100); do
 done
 if ! docker version >/dev/null 2>&1; then
   tail -3 "$dir/log"
-  skip 'no engine can be started'
+  echo 'the engine did not start'
+  exit 1
 fi
 
-# The binary as it is, with the libraries that it needs: no image has to be fetched.
+# Build the image from the binary and its libraries, so that no base image is downloaded.
 mkdir -p "$dir/image/whole" "$dir/image/data"
 cp "$squall" "$dir/image/whole/squall"
 ldd "$squall" | grep -o '/[^ ]*' | while read -r library; do
@@ -59,17 +67,17 @@ COPY --chown=65532:65532 data /data
 USER 65532:65532
 ENTRYPOINT ["/squall"]
 END
-docker build --quiet --tag squall "$dir/image" || skip 'no image can be built'
+docker build --quiet --tag squall "$dir/image"
 
 compose() {
   docker-compose --file "$dir/compose.yaml" --project-name squall-ci "$@"
 }
 
-# Starts a system, and finds who leads it: $leader and $other are ports of two members.
+# Starts a system. Sets $leader and $other to the ports of the leader and of another member.
 start() {
-  local system=$1 ports=$2 path=$3 status health
+  local system=$1 ports=$2 path=$3 status
   "$squall" run "$system" --port "$ports" --print-compose >"$dir/compose.yaml"
-  compose up --detach || skip 'no container can be started'
+  compose up --detach
   leader=
   for _ in $(seq 100); do
     for port in "$first" $((first + 1)) $((first + 2)); do
@@ -81,9 +89,7 @@ start() {
   done
   if [[ -z $leader ]]; then
     compose logs --tail 5
-    health=$(docker inspect --format '{{.State.Health.Status}}' squall-ci_n1_1 || true)
-    [[ $health != healthy ]] || skip 'the ports of containers cannot be reached from here'
-    echo "nobody leads the $system"
+    echo "the $system has no leader"
     exit 1
   fi
   other=$((leader == first ? first + 1 : first))
@@ -158,14 +164,10 @@ END
   echo '20 messages of the chat are there once, though a server was killed'
 }
 
-# Ports below those of outgoing connections.
+# Stay below the ephemeral port range.
 first=$((10000 + RANDOM % 20000))
 start queue "$first,$((first + 10))" /status '"role":"leader"'
 queue
-if ! python3 -c 'import websockets' 2>/dev/null; then
-  echo 'skipped: the chat needs the Python package websockets'
-  exit 0
-fi
 compose down --volumes
 start chat "$first" /rooms '['
 chat

@@ -11,5 +11,8 @@ fn main() -> ExitCode {
     let name = std::env::args().nth(1).unwrap_or_default();
     let starter = squall_workbench::workloads::descriptor(&name).and_then(|known| known.starter);
     let is_wanted = |source| starter.is_some_and(|it| it.programs.contains(&("rs", source)));
-    STARTERS.iter().find(|(source, _)| is_wanted(source)).map_or(ExitCode::FAILURE, |(_, run)| run())
+    STARTERS
+        .iter()
+        .find(|(source, _)| is_wanted(source))
+        .map_or(ExitCode::FAILURE, |(_, run)| run())
 }

@@ -7,9 +7,9 @@ use std::path::Path;
 use squall_raft_kv::backup::{self, Target};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
+use squall_cluster::{address, passwords};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{grouped, say, shell_word};
-use squall_cluster::{address, passwords};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
@@ -66,7 +66,8 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         let advice = "the restore is incomplete; to finish it, run it again with --merge";
         Failure::input_output(format!("{at}: {error}\n{advice}"))
     })?;
-    say(&format!("{} {} restored.", keys(count), if count == 1 { "was" } else { "were" })).map(|()| 0)
+    say(&format!("{} {} restored.", keys(count), if count == 1 { "was" } else { "were" }))
+        .map(|()| 0)
 }
 
 /// Returns a client for the store named by the flags. Uses TLS if a flag requests it or the member

@@ -74,7 +74,11 @@ fn node(args: &cli::NodeArgs) -> Result<u8, Failure> {
     let nodes = squall_workbench::nodes::NODES;
     let Some(node) = nodes.iter().find(|node| node.name == args.name) else {
         let names: Vec<_> = nodes.iter().map(|node| node.name).collect();
-        return Err(Failure::usage(squall_terminal::names::unknown("built-in node", &args.name, &names)));
+        return Err(Failure::usage(squall_terminal::names::unknown(
+            "built-in node",
+            &args.name,
+            &names,
+        )));
     };
     (node.serve)(&args.args).map(|()| 0).map_err(|error| match error {
         ServeError::Arguments(text) => Failure::usage(text),
@@ -88,4 +92,3 @@ fn guard() -> Result<u8, Failure> {
     squall_world::guard_main(std::io::stdin().lock());
     Ok(0)
 }
-

@@ -28,10 +28,11 @@ function findBrowser() {
 }
 
 const browserFile = findBrowser();
-/** Why tests are left out, or `false`. */
+/** The reason for skipping the tests, or `false`. */
 export const skip = browserFile
   ? false
   : 'no Chromium is installed: apt-get install chromium, or set SQUALL_BROWSER';
+if (skip && process.env.CI) throw new Error(skip);
 
 /** A folder that is removed when the tests end. */
 export const scratch = mkdtempSync(join(tmpdir(), 'squall-browser-'));

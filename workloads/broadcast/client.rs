@@ -4,12 +4,12 @@ use squall_check::set_full;
 use squall_node::Random;
 use squall_world::Plan;
 
-use squall_workload::manual::FIRST_WORKLOAD_VALUE;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, integers};
 use squall_workload::Body;
 use squall_workload::manual::ASKS;
+use squall_workload::manual::FIRST_WORKLOAD_VALUE;
 use squall_workload::slot_random;
 use squall_workload::topology;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, integers};
 
 /// The `broadcast` workload.
 pub(crate) static BROADCAST: Workload = Workload {

@@ -10,8 +10,8 @@ use squall_check::checkers::Reading;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 
 /// The `chat` workload.
 pub(crate) static CHAT: Workload = Workload {

@@ -3,9 +3,9 @@
 //! The implementation is in `systems/chat`. This module lists the anomaly that clients see when
 //! each of its rules is disabled.
 
-use squall_chat::{Chat, Rule as Law};
 use squall_chat::door::Word;
-use squall_chat::lines::{Lines, Line};
+use squall_chat::lines::{Line, Lines};
+use squall_chat::{Chat, Rule as Law};
 use squall_node::{Launcher, Sender};
 use squall_replica::{Options, Replicated, Service};
 use squall_workload::{Dialect, gateway, replicated};
@@ -47,7 +47,8 @@ pub fn new(args: &[String]) -> Result<Node, String> {
 
 /// Launches the production node behind a gateway, with the same arguments as [`new`].
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
-    settings(args).map(|(options, initial)| gateway::<Json>(squall_chat::launcher(options, initial)))
+    settings(args)
+        .map(|(options, initial)| gateway::<Json>(squall_chat::launcher(options, initial)))
 }
 
 /// The replication options, and the constructor of the initial state.
@@ -58,7 +59,8 @@ fn settings(args: &[String]) -> Result<Settings, String> {
         return Ok((replicated::options(args)?, Chat::newest));
     };
     let needs_snapshots = matches!(law, Law::KeepLast | Law::KeepCount);
-    let options = if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
+    let options =
+        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
     Ok((options, law.known().initial))
 }
 
@@ -78,4 +80,3 @@ impl Dialect for Json {
         Lines::answer(answer)
     }
 }
-

@@ -8,10 +8,10 @@ use squall_check::checkers::Reading;
 use squall_check::{checkers, clocks};
 use squall_node::Random;
 
-use squall_workload::manual::FIRST_WORKLOAD_VALUE;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 use squall_workload::Body;
 use squall_workload::manual::ASKS;
+use squall_workload::manual::FIRST_WORKLOAD_VALUE;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 
 /// The `clocks` workload.
 pub(crate) static CLOCKS: Workload = Workload {

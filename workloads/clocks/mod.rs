@@ -3,17 +3,22 @@
 pub(crate) mod client;
 pub mod node;
 
-use serde_json::{Value};
+use serde_json::Value;
 use squall_workload::manual::{Manual, Numbers, text};
-use squall_workload::wording::{field};
-use squall_workload::{Descriptor, Embedded, Request, Starter, plain, starters};
+use squall_workload::wording::field;
+use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("post", &["to", "number"]), ("diary", &[])], request).with_numbers(Numbers::Reserved),
-    starter: Some(Starter { does: "Sends letters, and records each event in a diary with a timestamp.", to_do: Some(
+    manual: Manual::new(&[("post", &["to", "number"]), ("diary", &[])], request)
+        .with_numbers(Numbers::Reserved),
+    starter: Some(Starter {
+        does: "Sends letters, and records each event in a diary with a timestamp.",
+        to_do: Some(
             "send the clock with each letter; the recipient advances its own clock past it.",
-        ), programs: STARTERS }),
+        ),
+        programs: STARTERS,
+    }),
     checker: Some("clocks"),
     former_promises: &["whatever led to an event has a smaller stamp"],
     wording,
@@ -23,24 +28,40 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("clocks", "clocks", "Lamport clocks, in memory only: a kill erases the diary", |args| node::Clocks::new(args).map(plain)) },
-    Embedded { rules: node::RULES_OF_VECTORS, ..built_in!("clocks", "vector-clocks", "vector clocks, which also show which events are concurrent", |args| node::Clocks::vectors(args).map(plain)) },
+    Embedded {
+        rules: node::RULES,
+        ..built_in!(
+            "clocks",
+            "clocks",
+            "Lamport clocks, in memory only: a kill erases the diary",
+            |args| node::Clocks::new(args).map(plain)
+        )
+    },
+    Embedded {
+        rules: node::RULES_OF_VECTORS,
+        ..built_in!(
+            "clocks",
+            "vector-clocks",
+            "vector clocks, which also show which events are concurrent",
+            |args| node::Clocks::vectors(args).map(plain)
+        )
+    },
 ];
 
 fn request(_: &'static str, args: &[Value]) -> Request {
-match args {
-[to, letter] => client::post(&text(to), letter.as_u64().unwrap_or(0)),
-_ => client::diary(),
-}
+    match args {
+        [to, letter] => client::post(&text(to), letter.as_u64().unwrap_or(0)),
+        _ => client::diary(),
+    }
 }
 
 fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
-Some(match f {
-"post" => format!("posted letter {} to {}", field(value, "letter")?, field(value, "to")?),
-"diary" => match value.as_list()?.len() {
-1 => "read a diary with 1 event".to_owned(),
-count => format!("read a diary with {count} events"),
-},
-_ => return None,
-})
+    Some(match f {
+        "post" => format!("posted letter {} to {}", field(value, "letter")?, field(value, "to")?),
+        "diary" => match value.as_list()?.len() {
+            1 => "read a diary with 1 event".to_owned(),
+            count => format!("read a diary with {count} events"),
+        },
+        _ => return None,
+    })
 }

@@ -3,8 +3,8 @@
 use squall_check::echo;
 use squall_node::Random;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field};
 
 /// The `echo` workload.
 pub(crate) static ECHO: Workload = Workload {

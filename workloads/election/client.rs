@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use squall_check::checkers::Reading;
 use squall_node::Random;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 
 /// The `election` workload.
 pub(crate) static ELECTION: Workload = Workload {

@@ -3,20 +3,27 @@
 pub(crate) mod client;
 
 use squall_workload::manual::{Manual, single};
-use squall_workload::{Descriptor, Embedded, Starter, plain};
+use squall_workload::{Descriptor, Embedded, Starter, built_in, plain};
 
 use crate::pn_counter::{STARTERS, node};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args)),
-    starter: Some(Starter { does: "Maintains a counter that only increases.", to_do: Some("send each node's own sum to the others; a read adds up all the sums."), programs: STARTERS }),
+    starter: Some(Starter {
+        does: "Maintains a counter that only increases.",
+        to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
+        programs: STARTERS,
+    }),
     checker: Some("g-counter"),
     former_promises: &["what was added, and no more, is read everywhere in the end"],
     table: "sums",
     ..Descriptor::new(&client::G_COUNTER, NODES)
 };
 
-const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("g-counter", "g-counter", "a CRDT that merges per-node totals", |args| node::Counter::new(args).map(plain)) },
-];
+const NODES: &[Embedded] = &[Embedded {
+    rules: node::RULES,
+    ..built_in!("g-counter", "g-counter", "a CRDT that merges per-node totals", |args| {
+        node::Counter::new(args).map(plain)
+    })
+}];

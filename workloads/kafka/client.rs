@@ -14,9 +14,9 @@ use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use crate::txn_list_append::client::Keys;
-use squall_workload::{CRASH, Function, Machine, Request, Turn, Workload, field, shown};
 use squall_workload::Body;
 use squall_workload::slot_random;
+use squall_workload::{CRASH, Function, Machine, Request, Turn, Workload, field, shown};
 
 /// The `kafka` workload.
 pub(crate) static KAFKA: Workload = Workload {

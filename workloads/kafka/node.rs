@@ -210,7 +210,12 @@ impl Kafka {
                 }
                 owner => {
                     let message = Message::Send { key, msg };
-                    return ctx.call(owner, &message, Policy::once(CALL_TIMEOUT), Pending::Whole(from));
+                    return ctx.call(
+                        owner,
+                        &message,
+                        Policy::once(CALL_TIMEOUT),
+                        Pending::Whole(from),
+                    );
                 }
             },
             Message::Poll { offsets } => {

@@ -1,4 +1,5 @@
-//! The quorum register of [`crate::lin_kv::abd`], written in async style. It uses the same messages.
+//! The quorum register of [`crate::lin_kv::abd`], written in async style. It uses the same
+//! messages.
 
 use squall_node::task::{AsyncNode, Cx};
 use squall_node::{Need, QuorumOutcome, QuorumResult, Sender, View, Wire, code};

@@ -12,8 +12,8 @@ use squall_check::linear::NilRead;
 use squall_node::Random;
 use squall_world::Plan;
 
-use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, field};
 use squall_workload::Body;
+use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, field};
 
 /// The `lin-kv` workload.
 pub(crate) static LIN_KV: Workload = Workload {

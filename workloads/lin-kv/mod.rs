@@ -1,14 +1,14 @@
 //! `lin-kv`: linearizable registers with read, write and compare-and-set.
 
-pub(crate) mod client;
 pub mod abd;
 pub mod abd_async;
+pub(crate) mod client;
 pub mod proxy;
 pub mod raft;
 
 use serde_json::{Value, json};
-use squall_workload::manual::{Manual, self};
-use squall_workload::{Descriptor, Embedded, Request, Starter, plain, starters, tasks};
+use squall_workload::manual::{self, Manual};
+use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters, tasks};
 
 use squall_replica::groups::Level;
 
@@ -16,8 +16,15 @@ use crate::store;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("read", &["key"]), ("write", &["key", "value"]), ("cas", &["key", "from", "to"])], request),
-    starter: Some(Starter { does: "Stores a value for each key.", to_do: Some("store the values in the lin-kv service, or replicate them with Raft."), programs: STARTERS }),
+    manual: Manual::new(
+        &[("read", &["key"]), ("write", &["key", "value"]), ("cas", &["key", "from", "to"])],
+        request,
+    ),
+    starter: Some(Starter {
+        does: "Stores a value for each key.",
+        to_do: Some("store the values in the lin-kv service, or replicate them with Raft."),
+        programs: STARTERS,
+    }),
     checker: Some("register"),
     former_promises: &["every key behaves as one register: linearizable"],
     deduplicating: &["raft", "raft-kv", "store"],
@@ -29,12 +36,54 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: proxy::RULES, ..built_in!("lin-kv", "lin-kv", "forwards every request to the lin-kv service, or to the one given as an argument", |args| proxy::Proxy::new(args).map(plain)) },
-    Embedded { promises: RAFT_PROMISES, ..built_in!("lin-kv", "raft", "a replicated log (Raft); read, write and cas without a service", |args| raft::new(args).map(plain)) },
-    Embedded { promises: RAFT_PROMISES, ..built_in!("lin-kv", "raft-kv", "the server that `squall run raft-kv` runs", |args| store::node::launch_raft_kv(args)) },
-    Embedded { promises: RAFT_PROMISES, ..built_in!("lin-kv", "store", "keys sharded over several `raft` groups, as in `squall run store`", |args| store::node::launch(args, Level::Leader)) },
-    Embedded { functions: Some(&["read", "write"]), ..built_in!("lin-kv", "abd", "a quorum register (Attiya, Bar-Noy, Dolev 1995) in handler style; read and write", |args| abd::Abd::new(args).map(plain)) },
-    Embedded { functions: Some(&["read", "write"]), ..built_in!("lin-kv", "abd-async", "the same quorum register in async style", |args| abd_async::Abd::new(args).map(tasks)) },
+    Embedded {
+        rules: proxy::RULES,
+        ..built_in!(
+            "lin-kv",
+            "lin-kv",
+            "forwards every request to the lin-kv service, or to the one given as an argument",
+            |args| proxy::Proxy::new(args).map(plain)
+        )
+    },
+    Embedded {
+        promises: RAFT_PROMISES,
+        ..built_in!(
+            "lin-kv",
+            "raft",
+            "a replicated log (Raft); read, write and cas without a service",
+            |args| raft::new(args).map(plain)
+        )
+    },
+    Embedded {
+        promises: RAFT_PROMISES,
+        ..built_in!("lin-kv", "raft-kv", "the server that `squall run raft-kv` runs", |args| {
+            store::node::launch_raft_kv(args)
+        })
+    },
+    Embedded {
+        promises: RAFT_PROMISES,
+        ..built_in!(
+            "lin-kv",
+            "store",
+            "keys sharded over several `raft` groups, as in `squall run store`",
+            |args| store::node::launch(args, Level::Leader)
+        )
+    },
+    Embedded {
+        functions: Some(&["read", "write"]),
+        ..built_in!(
+            "lin-kv",
+            "abd",
+            "a quorum register (Attiya, Bar-Noy, Dolev 1995) in handler style; read and write",
+            |args| abd::Abd::new(args).map(plain)
+        )
+    },
+    Embedded {
+        functions: Some(&["read", "write"]),
+        ..built_in!("lin-kv", "abd-async", "the same quorum register in async style", |args| {
+            abd_async::Abd::new(args).map(tasks)
+        })
+    },
 ];
 
 /// The messages by which a Raft member makes a commitment.
@@ -42,10 +91,14 @@ pub(crate) const RAFT_PROMISES: &[&str] = &["vote-reply", "append-reply"];
 
 /// Builds a request about one key.
 pub(crate) fn request(f: &'static str, args: &[Value]) -> Request {
-let key = &args[0];
-match &args[1..] {
-[value] => manual::request(f, &json!([key, value]), &[("key", key), ("value", value)]),
-[from, to] => manual::request(f, &json!([key, [from, to]]), &[("key", key), ("from", from), ("to", to)]),
-_ => manual::request(f, &json!([key, null]), &[("key", key)]),
-}
+    let key = &args[0];
+    match &args[1..] {
+        [value] => manual::request(f, &json!([key, value]), &[("key", key), ("value", value)]),
+        [from, to] => manual::request(
+            f,
+            &json!([key, [from, to]]),
+            &[("key", key), ("from", from), ("to", to)],
+        ),
+        _ => manual::request(f, &json!([key, null]), &[("key", key)]),
+    }
 }

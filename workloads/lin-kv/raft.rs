@@ -23,7 +23,6 @@ pub fn new(args: &[String]) -> Result<Node, String> {
     options(args).map(with_options)
 }
 
-
 /// Maps the workload's messages onto the state machine of `squall run raft-kv`. Keys and values are
 /// JSON text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use squall_check::checkers::Reading;
 use squall_node::Random;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload};
 
 /// The `lock` workload.
 pub(crate) static LOCK: Workload = Workload {

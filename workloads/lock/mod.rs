@@ -3,13 +3,17 @@
 pub(crate) mod client;
 pub mod node;
 
-use squall_workload::manual::{Manual};
-use squall_workload::{Descriptor, Embedded, Request, Starter, plain, starters};
+use squall_workload::manual::Manual;
+use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     manual: Manual::new(&[("lock", &[]), ("unlock", &[])], |f, _| Request::bare(f)),
-    starter: Some(Starter { does: "Grants a lock to one client at a time.", to_do: Some("store the lock holder in the lin-kv service, and update it with cas."), programs: STARTERS }),
+    starter: Some(Starter {
+        does: "Grants a lock to one client at a time.",
+        to_do: Some("store the lock holder in the lin-kv service, and update it with cas."),
+        programs: STARTERS,
+    }),
     checker: Some("owner-mutex"),
     former_promises: &["the lock is held by one client at a time, who gives it back"],
     wording,
@@ -18,10 +22,13 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("lock", "lock", "stores the lock holder in the lin-kv service", |args| node::Lock::new(args).map(plain)) },
-];
+const NODES: &[Embedded] = &[Embedded {
+    rules: node::RULES,
+    ..built_in!("lock", "lock", "stores the lock holder in the lin-kv service", |args| {
+        node::Lock::new(args).map(plain)
+    })
+}];
 
 fn wording(f: &str, _: &squall_history::Value) -> Option<String> {
-matches!(f, "acquire" | "release").then(|| format!("{f}d the lock"))
+    matches!(f, "acquire" | "release").then(|| format!("{f}d the lock"))
 }

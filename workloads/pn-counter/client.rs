@@ -3,12 +3,11 @@
 use squall_check::checkers::Reading;
 use squall_node::Random;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, is_integer, shown};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, is_integer, shown};
 
 /// A counter that can increase and decrease.
 pub(crate) static PN_COUNTER: Workload = COUNTER;
-
 
 pub(crate) const COUNTER: Workload = Workload {
     name: "pn-counter",

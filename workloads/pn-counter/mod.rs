@@ -5,12 +5,17 @@ pub mod node;
 pub mod seq_counter;
 
 use squall_workload::manual::{Manual, Numbers, single};
-use squall_workload::{Descriptor, Embedded, Starter, plain, starters, tasks};
+use squall_workload::{Descriptor, Embedded, Starter, built_in, plain, starters, tasks};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args)).with_numbers(Numbers::Signed),
-    starter: Some(Starter { does: "Maintains a counter that can increase and decrease.", to_do: Some("send each node's own sum to the others; a read adds up all the sums."), programs: STARTERS }),
+    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args))
+        .with_numbers(Numbers::Signed),
+    starter: Some(Starter {
+        does: "Maintains a counter that can increase and decrease.",
+        to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
+        programs: STARTERS,
+    }),
     checker: Some("counter"),
     former_promises: &["what was added, and no more, is read everywhere in the end"],
     table: "sums",
@@ -20,6 +25,19 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("pn-counter", "pn-counter", "a CRDT that merges per-node totals", |args| node::Counter::new(args).map(plain)) },
-    Embedded { rules: seq_counter::RULES, ..built_in!("pn-counter", "seq-counter", "one sum in the seq-kv service, updated by compare-and-set", |args| seq_counter::SeqCounter::new(args).map(tasks)) },
+    Embedded {
+        rules: node::RULES,
+        ..built_in!("pn-counter", "pn-counter", "a CRDT that merges per-node totals", |args| {
+            node::Counter::new(args).map(plain)
+        })
+    },
+    Embedded {
+        rules: seq_counter::RULES,
+        ..built_in!(
+            "pn-counter",
+            "seq-counter",
+            "one sum in the seq-kv service, updated by compare-and-set",
+            |args| seq_counter::SeqCounter::new(args).map(tasks)
+        )
+    },
 ];

@@ -12,9 +12,9 @@ use squall_node::{
     CallError, Duration, Form, Policy, Refusal, Sender, View, Wire, WireError, code,
 };
 
-use squall_workload::rules::{Rule, Rules};
 use crate::pn_counter::node as counter;
 use squall_workload::kv;
+use squall_workload::rules::{Rule, Rules};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`crate::lin_kv::proxy`].

@@ -5,8 +5,8 @@ use squall_check::presence;
 use squall_node::Random;
 use squall_world::Plan;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
 
 /// The `presence` workload.
 pub(crate) static PRESENCE: Workload = Workload {

@@ -11,8 +11,10 @@ use squall_check::checkers::Reading;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
-use squall_workload::{CRASH, Function, Machine, Request, Turn, Workload, field, is_integer, shown};
 use squall_workload::Body;
+use squall_workload::{
+    CRASH, Function, Machine, Request, Turn, Workload, field, is_integer, shown,
+};
 
 /// The `queue` workload.
 pub(crate) static QUEUE: Workload = Workload {

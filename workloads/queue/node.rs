@@ -3,10 +3,10 @@
 //! The implementation is in `systems/queue`. This module lists the anomaly that clients see when
 //! each of its rules is disabled.
 
+use squall_node::{Launcher, Sender};
 use squall_queue::door::Word;
 use squall_queue::jobs::{Jobs, Message};
 use squall_queue::{Queue, Rule as Law};
-use squall_node::{Launcher, Sender};
 use squall_replica::{Options, Replicated, Service};
 use squall_workload::{Dialect, gateway, replicated};
 
@@ -48,7 +48,8 @@ pub fn new(args: &[String]) -> Result<Node, String> {
 
 /// Launches the production node behind a gateway, with the same arguments as [`new`].
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
-    settings(args).map(|(options, initial)| gateway::<Json>(squall_queue::launcher(options, initial)))
+    settings(args)
+        .map(|(options, initial)| gateway::<Json>(squall_queue::launcher(options, initial)))
 }
 
 /// The replication options, and the constructor of the initial state.
@@ -59,7 +60,8 @@ fn settings(args: &[String]) -> Result<Settings, String> {
         return Ok((replicated::options(args)?, Queue::default));
     };
     let needs_snapshots = law == Law::KeepReserved;
-    let options = if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
+    let options =
+        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
     Ok((options, law.known().initial))
 }
 
@@ -79,4 +81,3 @@ impl Dialect for Json {
         Jobs::answer(answer)
     }
 }
-

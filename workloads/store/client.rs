@@ -10,8 +10,8 @@ use squall_check::store::Promise;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
-use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field};
 use squall_workload::Body;
+use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field};
 
 /// The `store` workload.
 pub(crate) static STORE: Workload = Workload {

@@ -1,5 +1,5 @@
-//! The JSON protocol of `lin-kv` and `store`, translated to the requests that Redis commands become.
-//! Keys and values are stored as JSON text.
+//! The JSON protocol of `lin-kv` and `store`, translated to the requests that Redis commands
+//! become. Keys and values are stored as JSON text.
 
 use std::borrow::Cow;
 
@@ -12,7 +12,9 @@ use squall_workload::kv::Message;
 pub(super) enum Request {
     /// A message of `lin-kv`.
     Register(Message),
-    Delete { key: String },
+    Delete {
+        key: String,
+    },
     DeleteOk,
 }
 
@@ -32,10 +34,15 @@ impl Dialect for Json {
         self.has_deletes |= matches!(request, Request::Delete { .. });
         Some(match request {
             Request::Register(Message::Read { key }) => Word::Get(bytes(key)),
-            Request::Register(Message::Write { key, value }) => Word::Set { key: bytes(key), value: bytes(value), only_if: None },
-            Request::Register(Message::Cas { key, from, to, create }) => {
-                Word::Swap { key: bytes(key), expected: bytes(from), new: bytes(to), create: *create }
+            Request::Register(Message::Write { key, value }) => {
+                Word::Set { key: bytes(key), value: bytes(value), only_if: None }
             }
+            Request::Register(Message::Cas { key, from, to, create }) => Word::Swap {
+                key: bytes(key),
+                expected: bytes(from),
+                new: bytes(to),
+                create: *create,
+            },
             Request::Delete { key } => Word::Del(vec![bytes(key)]),
             Request::Register(_) | Request::DeleteOk => return None,
         })
@@ -66,7 +73,9 @@ impl Wire for Request {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Self::Register(message) => message.encode(out),
-            Self::Delete { key } => out.extend(format!("{{\"type\":\"delete\",\"key\":{key}}}").bytes()),
+            Self::Delete { key } => {
+                out.extend(format!("{{\"type\":\"delete\",\"key\":{key}}}").bytes());
+            }
             Self::DeleteOk => out.extend(b"{\"type\":\"delete_ok\"}"),
         }
     }

@@ -46,5 +46,3 @@ pub(crate) fn launch(args: &[String], level: Level) -> Result<Launcher, String> 
 pub(crate) fn launch_raft_kv(args: &[String]) -> Result<Launcher, String> {
     options(args).map(|options| gateway::<Json>(squall_raft_kv::node::launcher(options)))
 }
-
-

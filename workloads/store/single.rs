@@ -111,7 +111,9 @@ impl Node for Single {
                 }
             }
             Input::Message { from, body } if ctx.me() == first => self.serve(ctx, from, &body),
-            Input::Message { from, body } => ctx.call(first, &body, Policy::once(CALL_TIMEOUT), from),
+            Input::Message { from, body } => {
+                ctx.call(first, &body, Policy::once(CALL_TIMEOUT), from);
+            }
             Input::Reply { pending, outcome: Ok((_, answer)) } => ctx.reply(pending, &answer),
             Input::Reply { pending, outcome: Err(CallError::Refused(refusal)) } => {
                 ctx.refuse(pending, refusal.code, refusal.text);

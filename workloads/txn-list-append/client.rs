@@ -14,9 +14,11 @@ use squall_history::Event;
 use squall_node::Random;
 use squall_world::Plan;
 
-use squall_workload::{Evidence, Function, Machine, Request, Turn, Workload, add_note, field, shown};
 use squall_workload::Body;
 use squall_workload::slot_random;
+use squall_workload::{
+    Evidence, Function, Machine, Request, Turn, Workload, add_note, field, shown,
+};
 
 /// Transactions that append to lists.
 pub(crate) static LIST_APPEND: Workload = APPENDS;
@@ -38,7 +40,6 @@ pub(crate) const APPENDS: Workload = Workload {
     rpcs: "txn {\"txn\":[[\"r\",K,null],[\"append\",K,V]]} -> txn_ok {\"txn\":\
            [[\"r\",K,[V]],[\"append\",K,V]]}",
 };
-
 
 pub(crate) fn check(seen: &Evidence<'_>, checker: &str) -> Outcome {
     let names = seen.plan.text_knob("consistency_models").unwrap_or_default();

@@ -5,15 +5,19 @@ pub mod node;
 pub mod raft;
 
 use serde_json::{Value, json};
-use squall_workload::manual::{Manual, self};
-use squall_workload::{Descriptor, Embedded, Request, Starter, plain, starters, tasks};
+use squall_workload::manual::{self, Manual};
+use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters, tasks};
 
 use crate::lin_kv::RAFT_PROMISES;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     manual: Manual::new(&[("read", &["key"]), ("append", &["key", "value"])], request),
-    starter: Some(Starter { does: "Runs transactions that read lists and append to them.", to_do: Some("store all lists in the lin-kv service, and update them with cas."), programs: STARTERS }),
+    starter: Some(Starter {
+        does: "Runs transactions that read lists and append to them.",
+        to_do: Some("store all lists in the lin-kv service, and update them with cas."),
+        programs: STARTERS,
+    }),
     checker: Some("list-append"),
     deduplicating: &["raft-txn"],
     ..Descriptor::new(&client::LIST_APPEND, NODES)
@@ -22,19 +26,35 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("txn-list-append", "txn-list-append", "a log of transactions in the lin-kv service", |args| node::Txn::new(args).map(tasks)) },
+    Embedded {
+        rules: node::RULES,
+        ..built_in!(
+            "txn-list-append",
+            "txn-list-append",
+            "a log of transactions in the lin-kv service",
+            |args| node::Txn::new(args).map(tasks)
+        )
+    },
     RAFT,
 ];
 
-pub(crate) const RAFT: Embedded = Embedded { promises: RAFT_PROMISES, ..built_in!("txn-list-append", "raft-txn", "transactions as commands in a replicated log (Raft); no service", |args| raft::new(args).map(plain)) };
+pub(crate) const RAFT: Embedded = Embedded {
+    promises: RAFT_PROMISES,
+    ..built_in!(
+        "txn-list-append",
+        "raft-txn",
+        "transactions as commands in a replicated log (Raft); no service",
+        |args| raft::new(args).map(plain)
+    )
+};
 
 /// Builds a transaction of one step.
 pub(crate) fn request(f: &'static str, args: &[Value]) -> Request {
-let step = match f {
-"read" => "r",
-"write" => "w",
-other => other,
-};
-let steps = json!([[step, args[0], args.get(1)]]);
-manual::request("txn", &steps, &[("txn", &steps)])
+    let step = match f {
+        "read" => "r",
+        "write" => "w",
+        other => other,
+    };
+    let steps = json!([[step, args[0], args.get(1)]]);
+    manual::request("txn", &steps, &[("txn", &steps)])
 }

@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use squall_node::task::{AsyncNode, Cx};
 use squall_node::{CallError, Duration, Form, Policy, Refusal, Sender, Wire, WireError, code};
 
-use squall_workload::rules::{Rule, Rules};
 use squall_workload::decode;
 use squall_workload::kv;
+use squall_workload::rules::{Rule, Rules};
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`crate::lin_kv::proxy`].
@@ -98,7 +98,6 @@ impl Txn {
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
     }
-
 
     /// Evaluates a transaction on a copy of the keys that it touches, and returns the completed
     /// steps.

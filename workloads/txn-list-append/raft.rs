@@ -9,6 +9,8 @@ use std::sync::Arc;
 use squall_node::{Refusal, WireError, code};
 use squall_replica::{Applied, Ask, Replicated, Service, Source, State};
 
+use squall_workload::replicated;
+
 use crate::lin_kv::raft;
 use crate::txn_list_append::node::{Keys, Message, Step, apply};
 
@@ -20,7 +22,7 @@ pub type Node = Replicated<Store>;
 /// # Errors
 /// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
-    raft::options(args).map(Replicated::new)
+    replicated::options(args).map(Replicated::new)
 }
 
 /// The values of all keys.

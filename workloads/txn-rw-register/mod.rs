@@ -3,22 +3,43 @@
 pub(crate) mod client;
 pub mod node;
 
-use squall_workload::manual::{Manual};
-use squall_workload::{Descriptor, Embedded, Starter, plain, tasks};
+use squall_workload::manual::Manual;
+use squall_workload::{Descriptor, Embedded, Starter, built_in, plain, tasks};
 
 use crate::txn_list_append::{RAFT, STARTERS, node as log, request};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     manual: Manual::new(&[("read", &["key"]), ("write", &["key", "value"])], request),
-    starter: Some(Starter { does: "Runs transactions that read and write registers.", to_do: Some("store all values in the lin-kv service, and update them with cas."), programs: STARTERS }),
+    starter: Some(Starter {
+        does: "Runs transactions that read and write registers.",
+        to_do: Some("store all values in the lin-kv service, and update them with cas."),
+        programs: STARTERS,
+    }),
     checker: Some("rw-register"),
     deduplicating: &["raft-txn"],
     ..Descriptor::new(&client::RW_REGISTER, NODES)
 };
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: log::RULES, ..built_in!("txn-rw-register", "txn-rw-register", "a log of transactions in the lin-kv service", |args| log::Txn::new(args).map(tasks)) },
+    Embedded {
+        rules: log::RULES,
+        ..built_in!(
+            "txn-rw-register",
+            "txn-rw-register",
+            "a log of transactions in the lin-kv service",
+            |args| log::Txn::new(args).map(tasks)
+        )
+    },
     Embedded { workload: "txn-rw-register", ..RAFT },
-    Embedded { model: Some("read-committed"), rules: node::RULES, ..built_in!("txn-rw-register", "local-txn", "every node has all registers and never waits: always available, read committed", |args| node::LocalTxn::new(args).map(plain)) },
+    Embedded {
+        model: Some("read-committed"),
+        rules: node::RULES,
+        ..built_in!(
+            "txn-rw-register",
+            "local-txn",
+            "every node has all registers and never waits: always available, read committed",
+            |args| node::LocalTxn::new(args).map(plain)
+        )
+    },
 ];

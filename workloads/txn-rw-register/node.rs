@@ -21,9 +21,9 @@ use squall_node::{
     code, mix,
 };
 
+use crate::txn_list_append::node::{Asked, Step, apply};
 use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
-use crate::txn_list_append::node::{Asked, Step, apply};
 
 /// How long a node batches writes before it replicates them.
 const GATHER: Duration = Duration::from_millis(50);

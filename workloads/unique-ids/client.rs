@@ -3,8 +3,8 @@
 use squall_check::checkers::Reading;
 use squall_node::Random;
 
-use squall_workload::{Function, Machine, Request, Turn, Workload, field};
 use squall_workload::Body;
+use squall_workload::{Function, Machine, Request, Turn, Workload, field};
 
 /// The `unique-ids` workload.
 pub(crate) static UNIQUE_IDS: Workload = Workload {

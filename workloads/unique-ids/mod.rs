@@ -4,14 +4,18 @@ pub(crate) mod client;
 pub mod node;
 pub mod tso;
 
-use squall_workload::manual::{Manual};
-use squall_workload::wording::{short};
+use squall_workload::manual::Manual;
+use squall_workload::wording::short;
 use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     manual: Manual::new(&[("generate", &[])], |f, _| Request::bare(f)),
-    starter: Some(Starter { does: "Generates unique ids.", to_do: Some("each node counts 1, 2, 3, …; generate ids that are unique across nodes."), programs: STARTERS }),
+    starter: Some(Starter {
+        does: "Generates unique ids.",
+        to_do: Some("each node counts 1, 2, 3, …; generate ids that are unique across nodes."),
+        programs: STARTERS,
+    }),
     checker: Some("unique-ids"),
     former_promises: &["no id is given out twice"],
     wording,
@@ -21,10 +25,21 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[Embedded] = &[
-    Embedded { rules: node::RULES, ..built_in!("unique-ids", "unique-ids", "builds ids from the node name, incarnation and a counter", |args| node::UniqueIds::new(args).map(plain)) },
-    built_in!("unique-ids", "tso", "gets its ids from the lin-tso service", |args| tso::Tso::new(args).map(plain)),
+    Embedded {
+        rules: node::RULES,
+        ..built_in!(
+            "unique-ids",
+            "unique-ids",
+            "builds ids from the node name, incarnation and a counter",
+            |args| node::UniqueIds::new(args).map(plain)
+        )
+    },
+    built_in!("unique-ids", "tso", "gets its ids from the lin-tso service", |args| tso::Tso::new(
+        args
+    )
+    .map(plain)),
 ];
 
 fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
-(f == "generate").then(|| format!("got the ID {}", short(value)))
+    (f == "generate").then(|| format!("got the ID {}", short(value)))
 }

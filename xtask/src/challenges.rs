@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::measure::{Program, Finished, Scratch, number_at, squall};
+use crate::measure::{Finished, Program, Scratch, number_at, squall};
 use crate::{Error, root, tell};
 
 /// A challenge's published command, without `--bin`, and its target.

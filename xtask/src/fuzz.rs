@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-use crate::measure::{Program, Finished, Scratch};
+use crate::measure::{Finished, Program, Scratch};
 use crate::{Error, root, say, tell};
 
 /// Compiler flags that instrument branches and comparisons to guide the fuzzer.

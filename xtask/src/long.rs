@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use crate::measure::{Program, Scratch, command, benchmark, squall};
+use crate::measure::{Program, Scratch, benchmark, command, squall};
 use crate::{Error, tell};
 
 /// A short, intense run: three nodes and two seconds of faults, followed by recovery.

@@ -68,7 +68,10 @@ pub use base::anomaly::{ANOMALIES, Anomaly, Class, Core, Edge, EdgeKind, OpRef};
 pub use base::faults::{FaultSpan, cut_off, in_force};
 pub use base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 pub use engines::{consistency, isolation, linear};
-pub use models::{answers, bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence, progress, queue, serving, set_full, statistics, store, unique_ids};
-pub use explain::{text};
+pub use explain::text;
+pub use models::{
+    answers, bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence,
+    progress, queue, serving, set_full, statistics, store, unique_ids,
+};
 #[doc(no_inline)]
 pub use squall_history::History;

@@ -1,8 +1,8 @@
 //! Runs a system's real members: starts, kills, pauses and partitions their processes, generates
 //! load, and feeds the page.
 //!
-//! A system is a directory in `systems/` that exports one [`Descriptor`]. This crate knows no system
-//! by name.
+//! A system is a directory in `systems/` that exports one [`Descriptor`]. This crate knows no
+//! system by name.
 
 mod args;
 mod channel;

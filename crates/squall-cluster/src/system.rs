@@ -44,9 +44,25 @@ type CheckLevels = fn(&[String]) -> Result<(), Failure>;
 impl Descriptor {
     /// Describes a system with fixed members, whose clients are external programs.
     #[must_use]
-    pub const fn new(name: &'static str, help: &'static str, doors: &'static [Door], serve: Serve) -> Self {
+    pub const fn new(
+        name: &'static str,
+        help: &'static str,
+        doors: &'static [Door],
+        serve: Serve,
+    ) -> Self {
         let (clients, panel, worker, check_levels) = (ClientProfile::EXTERNAL, None, None, None);
-        Self { name, help, doors, serve, clients, panel, worker, check_levels, announces: false, grows: false }
+        Self {
+            name,
+            help,
+            doors,
+            serve,
+            clients,
+            panel,
+            worker,
+            check_levels,
+            announces: false,
+            grows: false,
+        }
     }
 }
 
@@ -145,13 +161,16 @@ pub struct ClientProfile {
 type Parse = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
 
 impl ClientProfile {
-/// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.
-pub const EXTERNAL: Self = Self {
-    functions: &[],
-    parse: |_, _| Err("send requests to this system over HTTP".to_owned()),
-    load: None,
-    page_rate: 0,
-    things: "requests",
-    example: "isolate n3", hint: "kill the leader.", table: "answers", wording: |_, _| None,
-};
+    /// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.
+    pub const EXTERNAL: Self = Self {
+        functions: &[],
+        parse: |_, _| Err("send requests to this system over HTTP".to_owned()),
+        load: None,
+        page_rate: 0,
+        things: "requests",
+        example: "isolate n3",
+        hint: "kill the leader.",
+        table: "answers",
+        wording: |_, _| None,
+    };
 }

@@ -14,7 +14,8 @@ pub(crate) fn wording(header: &Header) -> Wording {
 pub(crate) fn with_layout(mut about: Value) -> Value {
     if let Some(known) = about["workload"].as_str().and_then(descriptor) {
         about["table"] = known.table.into();
-        about["keyed"] = known.manual.functions.iter().any(|(_, args)| args.contains(&"key")).into();
+        about["keyed"] =
+            known.manual.functions.iter().any(|(_, args)| args.contains(&"key")).into();
     }
     about
 }

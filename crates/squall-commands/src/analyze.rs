@@ -7,10 +7,10 @@ use squall_workbench::{Judged, judge_kept, write_results};
 use squall_world::Plan;
 
 use crate::cli::AnalyzeArgs;
-use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, say};
 use crate::runs;
 use crate::test::{Shown, now, report};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{Paint, say};
 
 /// Rechecks a saved run and reports whether its verdict has changed.
 pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {

@@ -24,7 +24,7 @@ use squall_history::{
     History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
 };
 
-use crate::cli::{self, CheckArgs};
+use crate::cli::CheckArgs;
 use squall_terminal::exit::{DATA, Failure};
 use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
 
@@ -166,11 +166,15 @@ impl<'a> Request<'a> {
     fn of(args: &'a CheckArgs) -> Result<Self, Failure> {
         let names: Vec<_> = CHECKERS.iter().map(|checker| checker.name).collect();
         let checker = args.model.as_deref().map(|name| {
-            checkers::find(name).ok_or_else(|| Failure::usage(squall_terminal::names::unknown("model", name, &names)))
+            checkers::find(name).ok_or_else(|| {
+                Failure::usage(squall_terminal::names::unknown("model", name, &names))
+            })
         });
         let names: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
         let format = args.format.as_deref().map(|name| {
-            formats::find(name).ok_or_else(|| Failure::usage(squall_terminal::names::unknown("format", name, &names)))
+            formats::find(name).ok_or_else(|| {
+                Failure::usage(squall_terminal::names::unknown("format", name, &names))
+            })
         });
         let nil_read = rule("--nil-read", args.nil_read.as_deref(), NIL_READS);
         let failed_cas = rule("--failed-cas", args.failed_cas.as_deref(), FAILED_CASES);

@@ -7,14 +7,14 @@ use std::path::Path;
 
 use clap::Parser;
 
-use squall_terminal::names::unknown;
 use crate::cli::{Cli, DemoArgs, Verb};
-use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, is_interactive, say};
 use crate::saved::Kept;
-use squall_page::{Handle, Port, open};
-use squall_terminal::stop;
 use crate::{runs, test};
+use squall_page::{Handle, Port, open};
+use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
+use squall_terminal::out::{Paint, is_interactive, say};
+use squall_terminal::stop;
 
 /// A service with a deliberate bug.
 struct Demo {
@@ -80,13 +80,14 @@ pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
     let Some(Verb::Test(test)) = words.verb else {
         unreachable!("every demo is a valid test command")
     };
-    let code = test::run(&test)?;
+    let code = test::run_as_demo(&test)?;
     let next =
         match names.iter().position(|known| known == &demo.name).and_then(|at| names.get(at + 1)) {
             Some(next) => format!("next       squall demo {next}"),
             None => "next       squall test --help".to_owned(),
         };
-    let has_page = std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
+    let has_page =
+        std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
     let watch = if has_page { "" } else { "watch it   squall view latest\n" };
     say(&if args.fixed {
         format!("\n{}\n\n{watch}{next}", demo.mended)

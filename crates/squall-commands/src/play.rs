@@ -9,13 +9,13 @@ use squall_workbench::Word;
 use squall_world::ClockKind;
 
 use crate::cli::PlayArgs;
-use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, say};
 use crate::simulation::{Live, Play};
+use crate::test::{Request, Timing, random_seed};
 use squall_page::words::is_exit;
 use squall_page::{Handle, Port, open};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{remark, say};
 use squall_terminal::stop;
-use crate::test::{Request, Timing, random_seed};
 
 /// How often the terminal checks whether the run was ended from the page.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -102,7 +102,7 @@ fn is_gone() -> Failure {
 
 /// Forwards each line of standard input until end of file.
 fn read(words: &Sender<String>) {
-stop::fail_background_reads();
+    stop::fail_background_reads();
     let mut line = Vec::new();
     loop {
         line.clear();

@@ -16,14 +16,15 @@ use squall_workbench::{
 use squall_world::{ClockKind, Plan};
 
 use crate::cli::ReplayArgs;
-use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
 use crate::needed::MinimalPlan;
-use squall_terminal::out::{Paint, plain, remark, say};
 use crate::runs;
-use squall_terminal::stop;
 use crate::test::{
-    LogOptions, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report, stamp,
+    LogOptions, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report,
+    stamp,
 };
+use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
+use squall_terminal::out::{Paint, plain, remark, say};
+use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
 /// time.
@@ -115,7 +116,12 @@ fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Fail
 }
 
 /// Returns the `--json` output.
-fn json(shown: &Shown<'_>, compared: &Compared, smallest: Option<&MinimalPlan>, exit: u8) -> String {
+fn json(
+    shown: &Shown<'_>,
+    compared: &Compared,
+    smallest: Option<&MinimalPlan>,
+    exit: u8,
+) -> String {
     let Shown { plan, judged, .. } = shown;
     let (lines, mut verdict) = report::json_parts(shown);
     verdict["exit"] = exit.into();
@@ -198,7 +204,8 @@ fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
-    let (judged, wall) = perform(plan, &kept, LogOptions::default()).inspect_err(|_| kept.abandon())?;
+    let (judged, wall) =
+        perform(plan, &kept, LogOptions::default()).inspect_err(|_| kept.abandon())?;
     Ok((judged, wall, Some(kept)))
 }
 

@@ -9,12 +9,12 @@ use squall_view::Scene;
 use squall_workbench::needed_faults;
 use squall_world::{Edit, Plan};
 
-use squall_page::{Ask, Look, Source, of_results};
-use squall_terminal::exit::Failure;
 use crate::needed;
-use squall_terminal::out::shell_word;
 use crate::test::COMMAND_FILE;
 use crate::test::report::cluster;
+use squall_page::{Ask, Look, Source, of_results};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::shell_word;
 
 /// A saved run, fully loaded into memory.
 #[derive(Debug)]
@@ -31,8 +31,9 @@ impl Kept {
         let file = File::open(&trace).map_err(|error| {
             Failure::no_input(format!("no saved run in {}: {error}", folder.display()))
         })?;
-        let (header, scene) = Scene::read_with(&mut BufReader::with_capacity(1 << 20, file), crate::about::wording)
-            .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
+        let (header, scene) =
+            Scene::read_with(&mut BufReader::with_capacity(1 << 20, file), crate::about::wording)
+                .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
         let results = fs::read_to_string(folder.join("results.json")).ok();
         let results: Value =
             results.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();

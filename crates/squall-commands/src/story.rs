@@ -47,14 +47,14 @@ pub(crate) fn told_alone(outcome: &Outcome, judged: &Judged, paint: Paint, out: 
     out.push('\n');
 }
 
-    /// Styles a fragment of an anomaly report according to its `tone`.
-    pub(crate) fn toned(paint: Paint, tone: Tone, text: &str) -> String {
-        match tone {
-            Tone::Class => paint.bad(text),
-            Tone::Head => paint.bold(text),
-            Tone::Fault => paint.doubtful(text),
-            Tone::Faint => paint.faint(text),
-            Tone::Number => text.parse().map_or_else(|_| text.to_owned(), grouped),
-            Tone::Plain => plain(&with_you(text)).into_owned(),
-        }
+/// Styles a fragment of an anomaly report according to its `tone`.
+pub(crate) fn toned(paint: Paint, tone: Tone, text: &str) -> String {
+    match tone {
+        Tone::Class => paint.bad(text),
+        Tone::Head => paint.bold(text),
+        Tone::Fault => paint.doubtful(text),
+        Tone::Faint => paint.faint(text),
+        Tone::Number => text.parse().map_or_else(|_| text.to_owned(), grouped),
+        Tone::Plain => plain(&with_you(text)).into_owned(),
     }
+}

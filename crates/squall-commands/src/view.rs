@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use crate::cli::ViewArgs;
-use squall_terminal::exit::Failure;
-use squall_terminal::out::say;
+use crate::runs;
 use crate::saved::Kept;
 use squall_page::{Handle, Port, assets, open};
-use crate::runs;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::say;
 use squall_terminal::stop;
 
 /// Serves a run until the user stops the program, or exports it to a file.

@@ -27,7 +27,10 @@ pub fn plain(text: &str) -> Cow<'_, str> {
 /// but the first start with `indent`.
 #[must_use]
 pub fn wrapped(text: &str, chars_max: usize, indent: &str) -> Vec<String> {
-    let options = textwrap::Options::new(chars_max).subsequent_indent(indent).break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let options = textwrap::Options::new(chars_max)
+        .subsequent_indent(indent)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
     textwrap::wrap(text, options).into_iter().map(Cow::into_owned).collect()
 }
 

@@ -8,19 +8,19 @@ use serde_json::json;
 use squall_check::Verdict;
 use squall_workbench::{Judged, Word, figure};
 
+use crate::cli::LessonArgs;
 use crate::course::{LessonMetadata, Star};
 use crate::map::stars_of;
+use crate::new;
 use crate::place::Place;
 use crate::progress::{DONE, Progress};
 use crate::watch::newest;
 use crate::{questions, storm};
-use crate::cli::LessonArgs;
 use squall_commands::cli::{Cli, TestArgs, Verb};
+use squall_commands::test::{Decisive, report};
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use crate::new;
 use squall_terminal::out::{Paint, Status, paragraph, plain, say};
 use squall_terminal::stop;
-use squall_commands::test::{Decisive, report};
 
 /// The star and seed that failed last, which are tried first next time.
 #[derive(Clone, Copy, Debug)]
@@ -273,7 +273,12 @@ fn signs(judged: &Judged) -> Vec<String> {
 
 impl Star {
     /// Returns the first of the star's runs that does not hold, or else its main run.
-    fn judge(&self, facts: &LessonMetadata, program: &Path, seed: Option<u64>) -> Result<Decisive, Failure> {
+    fn judge(
+        &self,
+        facts: &LessonMetadata,
+        program: &Path,
+        seed: Option<u64>,
+    ) -> Result<Decisive, Failure> {
         let main = Decisive::find(&self.test(&self.flags, facts, program)?, seed)?;
         if main.judged.word == Word::Held {
             for flags in self.also.iter().take_while(|_| !stop::is_asked()) {
@@ -287,7 +292,12 @@ impl Star {
     }
 
     /// Parses the flags of one run as if they had been typed.
-    fn test(&self, flags: &str, facts: &LessonMetadata, program: &Path) -> Result<TestArgs, Failure> {
+    fn test(
+        &self,
+        flags: &str,
+        facts: &LessonMetadata,
+        program: &Path,
+    ) -> Result<TestArgs, Failure> {
         let workload = self.workload.as_deref().unwrap_or(&facts.workload);
         let program = program.to_string_lossy();
         let words = ["squall", "test", "-w", workload, "--bin", &program];

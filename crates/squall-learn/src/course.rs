@@ -10,8 +10,8 @@ use std::sync::OnceLock;
 
 use serde::Deserialize;
 
-use squall_terminal::names::unknown;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 
 /// The contents of a lesson's directory.
 #[derive(Debug)]
@@ -59,9 +59,6 @@ impl Part {
         lessons().filter(|lesson| self.numbers.contains(&lesson.number()))
     }
 }
-
-
-
 
 /// A lesson's metadata, from `lesson.toml`.
 #[derive(Clone, Debug, Deserialize)]

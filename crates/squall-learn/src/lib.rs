@@ -13,8 +13,8 @@ pub mod new;
 mod check;
 mod course;
 mod diagram;
-mod map;
 mod layout;
+mod map;
 mod place;
 mod progress;
 mod questions;
@@ -31,9 +31,9 @@ use std::path::PathBuf;
 use self::course::Lesson;
 use self::text::{Part, in_terminal};
 use crate::cli::{LearnArgs, LearnVerb};
+use squall_page::Port;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Paint, say};
-use squall_page::Port;
 
 /// Dispatches the subcommand.
 pub fn run(args: &LearnArgs) -> Result<u8, Failure> {

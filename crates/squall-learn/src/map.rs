@@ -1,11 +1,11 @@
 //! `squall learn`: lists the lessons, the learner's progress and the next step.
 
-use crate::course::{LessonMetadata, Lesson, PARTS, Part, lessons};
+use crate::course::{Lesson, LessonMetadata, PARTS, Part, lessons};
 use crate::here;
 use crate::place::home_of;
 use crate::progress::{Progress, STARS_MAX};
-use squall_terminal::names::unknown;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 use squall_terminal::out::{Paint, paragraph, say};
 
 /// A learning path: a selection of lessons in a particular order.

@@ -17,12 +17,10 @@ use std::path::{Path, PathBuf};
 pub(crate) use self::own::{
     build, create, language_in, language_name, library, main_file, main_in,
 };
-use squall_terminal::names::unknown;
-use crate::cli::{NewArgs};
+use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 use squall_terminal::out::{paragraph, say, shell_word};
-
-
 
 /// A workload's starter.
 struct Starter {
@@ -61,7 +59,6 @@ struct Language {
     /// A hint about another way to run the program, if any.
     or: &'static str,
 }
-
 
 const PYTHON: &str = include_str!("../../../nodes/python/squall.py");
 const JAVASCRIPT: &str = include_str!("../../../nodes/javascript/squall.js");
@@ -236,7 +233,11 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
         .find(|it| [it.name, it.short].contains(&&*args.language))
         .ok_or_else(|| not_known("language", &args.language, LANGUAGES.iter().map(|it| it.name)))?;
     let starter = starters().find(|it| it.workload == args.workload).ok_or_else(|| {
-        not_known("workload", &args.workload, starters().map(|it| it.workload).chain(programs::names()))
+        not_known(
+            "workload",
+            &args.workload,
+            starters().map(|it| it.workload).chain(programs::names()),
+        )
     })?;
     let starter = &starter;
     let folder = args.dir.clone().unwrap_or_else(|| default_folder(starter.workload));
@@ -305,7 +306,8 @@ fn not_known(what: &str, name: &str, known: impl Iterator<Item = &'static str>) 
 /// Returns the starter's source, with its description inserted as the opening comment.
 fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
     let found = starter.programs.iter().find(|(extension, _)| *extension == language.extension);
-    let missing = || Failure::usage(format!("{} has no starter in {}", starter.workload, language.name));
+    let missing =
+        || Failure::usage(format!("{} has no starter in {}", starter.workload, language.name));
     let text = (language.adapt)(found.ok_or_else(missing)?.1);
     let line = text.lines().find(|line| line.contains("ABOUT")).unwrap_or_default();
     // In Python, the opening comment is a docstring, whose lines need no prefix.
@@ -315,7 +317,9 @@ fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
     let blank = start.trim_end();
     let about = match to_do {
         None => (*does).to_owned(),
-        Some(to_do) => format!("{does}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}"),
+        Some(to_do) => {
+            format!("{does}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}")
+        }
     };
     Ok(text.replacen("ABOUT", &about, 1))
 }

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::course::Lesson;
 use crate::here;
-use squall_terminal::exit::Failure;
 use crate::new;
+use squall_terminal::exit::Failure;
 
 /// A lesson and the directory that holds the learner's program.
 #[derive(Debug)]

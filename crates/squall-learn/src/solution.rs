@@ -1,11 +1,11 @@
 //! `squall learn solution`: shows the sample solution of a completed lesson.
 
+use crate::cli::SolutionArgs;
+use crate::new;
 use crate::place::Place;
 use crate::progress::Progress;
 use crate::start::in_language;
-use crate::cli::SolutionArgs;
 use squall_terminal::exit::Failure;
-use crate::new;
 use squall_terminal::out::say;
 
 /// Prints the sample solution.

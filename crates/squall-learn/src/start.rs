@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use crate::cli::StartArgs;
 use crate::course::{Lesson, Program, lessons};
 use crate::here;
-use crate::place::home_of;
-use squall_terminal::names::unknown;
-use crate::cli::{StartArgs};
-use squall_terminal::exit::Failure;
 use crate::new;
-use squall_terminal::out::{paragraph, say, shell_word};
+use crate::place::home_of;
 use squall_commands::test::node_without_typescript;
+use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
+use squall_terminal::out::{paragraph, say, shell_word};
 
 /// Creates the directory and prints the next steps.
 pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {

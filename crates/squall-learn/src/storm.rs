@@ -8,13 +8,13 @@ use std::sync::Arc;
 use squall_workbench::{Word, judge, judge_kept};
 use squall_world::{ClockKind, Plan};
 
-use crate::place::Place;
 use crate::cli::StormArgs;
+use crate::new;
+use crate::place::Place;
+use squall_commands::test::in_virtual_time;
+use squall_commands::{replay, runs};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{paragraph, say};
-use squall_commands::test::in_virtual_time;
-use crate::new;
-use squall_commands::{replay, runs};
 
 /// The name of the saved plan in the lesson's directory.
 const FILE: &str = "storm.json";

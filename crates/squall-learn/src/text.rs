@@ -6,7 +6,7 @@
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
 use crate::diagram::Diagram;
-use crate::layout::{Cell, TextLayout, Style};
+use crate::layout::{Cell, Style, TextLayout};
 use squall_terminal::out::Paint;
 
 /// The part of a lesson to show.

@@ -6,8 +6,8 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use crate::check::Grader;
-use crate::place::Place;
 use crate::cli::LessonArgs;
+use crate::place::Place;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{is_interactive, remark, say};
 use squall_terminal::stop;

@@ -67,7 +67,8 @@ pub use bytes::Bytes;
 pub use ctx::{Ask, Ctx, Files};
 pub use disk::{Bounds, Disk, DiskError, NoDisk, Position, READ_BYTES_MAX, Record};
 pub use driver::{
-    Arrival, Drive, Driver, DriverInput, Identity, Launcher, Moment, Nested, Nests, Rules, Stepped, Token,
+    Arrival, Drive, Driver, DriverInput, Identity, Launcher, Moment, Nested, Nests, Rules, Stepped,
+    Token,
 };
 pub use effect::{Check, Effect, Effects, Outgoing, Reads};
 pub use input::{

@@ -58,13 +58,22 @@ pub fn open(port: Port, source: Handle) -> Result<String, Failure> {
 }
 
 /// Like [`open`], with the script and the style sheet of a system's own panel.
-pub fn open_with(port: Port, source: Handle, panel: Option<(&'static str, &'static str)>) -> Result<String, Failure> {
+pub fn open_with(
+    port: Port,
+    source: Handle,
+    panel: Option<(&'static str, &'static str)>,
+) -> Result<String, Failure> {
     let listener = listen(port)?;
     let address = listener.local_addr()?;
     let key = key()?;
     let url = format!("http://{address}/?key={key}");
     let site = Arc::new(Site { source, key });
-    squall_web::start(listener, router(site, panel.unwrap_or_default()), Limits { body_bytes: ACT_BYTES_MAX })?.detach();
+    squall_web::start(
+        listener,
+        router(site, panel.unwrap_or_default()),
+        Limits { body_bytes: ACT_BYTES_MAX },
+    )?
+    .detach();
     Ok(url)
 }
 
@@ -93,8 +102,11 @@ pub fn listen(port: Port) -> Result<TcpListener, Failure> {
 
 fn router(site: Arc<Site>, (script, style): (&'static str, &'static str)) -> Router {
     Router::new()
-.route("/panel.js", get(move || async move { ([("content-type", "text/javascript")], script) }))
-.route("/panel.css", get(move || async move { ([("content-type", "text/css")], style) }))
+        .route(
+            "/panel.js",
+            get(move || async move { ([("content-type", "text/javascript")], script) }),
+        )
+        .route("/panel.css", get(move || async move { ([("content-type", "text/css")], style) }))
         .route("/", get(assets::index))
         .route("/ui/{name}", get(assets::part))
         .route("/rows", get(rows))

@@ -22,14 +22,28 @@ pub enum Action {
     /// `isolate n2`, `isolate n1 n2`: cuts all links between the named nodes and the rest.
     Isolate(Vec<String>),
     /// `cut n1 n3`: cuts a link. `cut n1>n3` drops only the messages from n1 to n3.
-    Cut { from: String, to: String, is_one_way: bool },
+    Cut {
+        /// The sending node.
+        from: String,
+        /// The receiving node.
+        to: String,
+        /// Whether the opposite direction still works.
+        is_one_way: bool,
+    },
     /// `heal`, `heal n2`, `heal n1 n3`: restores all links, one node's links, or a single link.
     Heal(Vec<String>),
     /// `drop n1 n2 append 5`: acts on one message, here `append` number 5 (counting from 0) from n1
     /// to n2.
     Message(MessageAction, MessageId),
     /// `set x 7 at n3`: sends a client request to a node.
-    Ask { node: String, f: String, args: Vec<String> },
+    Ask {
+        /// The node that receives the request.
+        node: String,
+        /// The operation.
+        f: String,
+        /// The operation's arguments, as typed.
+        args: Vec<String>,
+    },
     /// `put 100`: adds this many tasks to a queue.
     Put(u64),
     /// `load 12`: sets the background load, in requests per second.
@@ -69,9 +83,13 @@ pub enum MessageAction {
 /// with that name on the link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessageId {
+    /// The sender.
     pub from: String,
+    /// The receiver.
     pub to: String,
+    /// The message type.
     pub name: String,
+    /// The number of earlier messages of this type on the link.
     pub link: u64,
 }
 
@@ -171,11 +189,7 @@ impl Action {
     ///
     /// # Errors
     /// Returns a message that describes the problem and suggests a valid command.
-    pub fn parse(
-        phrase: &str,
-        nodes: &[String],
-        functions: &[Function],
-    ) -> Result<Self, String> {
+    pub fn parse(phrase: &str, nodes: &[String], functions: &[Function]) -> Result<Self, String> {
         // Accept a leading slash, as in chat commands.
         let phrase = phrase.trim_start().trim_start_matches('/');
         let words: Vec<&str> = phrase.split_whitespace().collect();
@@ -382,7 +396,10 @@ mod tests {
             ("WRITE x 7 AT N3", set.clone()),
             ("write x 7 n3", set),
             ("set x a>b at n1", arrow),
-            ("get x at n1", Action::Ask { node: name("n1"), f: name("read"), args: vec![name("x")] }),
+            (
+                "get x at n1",
+                Action::Ask { node: name("n1"), f: name("read"), args: vec![name("x")] },
+            ),
             ("drop n1 n2 append 5", Action::Message(MessageAction::Drop, append)),
             ("step", Action::Step),
             ("load off", Action::Load(0)),

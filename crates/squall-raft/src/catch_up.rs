@@ -25,7 +25,8 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
         follower.set_answered(0);
-        if let ReplicationMode::Snapshot { want: next, is_answered, tries, .. } = &mut follower.pace {
+        if let ReplicationMode::Snapshot { want: next, is_answered, tries, .. } = &mut follower.pace
+        {
             if last != current {
                 cx.mark("raft: a snapshot begins again, as there is a newer one");
             }
@@ -41,7 +42,9 @@ impl Raft {
     /// Sends the next snapshot part that a follower needs.
     pub(crate) fn send_part(&mut self, cx: &mut dyn Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
-        let Some(ReplicationMode::Snapshot { want, .. }) = leader.followers.get(&to).map(|it| it.pace) else {
+        let Some(ReplicationMode::Snapshot { want, .. }) =
+            leader.followers.get(&to).map(|it| it.pace)
+        else {
             return;
         };
         match self.snapshots.part(cx.disk(), want) {

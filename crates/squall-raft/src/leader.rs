@@ -150,7 +150,8 @@ impl Follower {
             self.flying_bytes -= bytes;
             self.flying.pop_front();
         }
-        let is_installed = matches!(self.pace, ReplicationMode::Snapshot { last, .. } if last.index <= index);
+        let is_installed =
+            matches!(self.pace, ReplicationMode::Snapshot { last, .. } if last.index <= index);
         if is_installed || matches!(self.pace, ReplicationMode::Probe { .. }) {
             self.pace = ReplicationMode::Stream;
         }
@@ -159,7 +160,9 @@ impl Follower {
     fn may_get_more(&self) -> bool {
         match self.pace {
             ReplicationMode::Probe { waits } => !waits,
-            ReplicationMode::Stream => self.flying.len() < IN_FLIGHT_MAX && self.flying_bytes < IN_FLIGHT_BYTES_MAX,
+            ReplicationMode::Stream => {
+                self.flying.len() < IN_FLIGHT_MAX && self.flying_bytes < IN_FLIGHT_BYTES_MAX
+            }
             ReplicationMode::Snapshot { .. } => false,
         }
     }
@@ -184,7 +187,8 @@ impl Leader {
     /// Returns whether a follower is actively receiving the snapshot, which must then be kept.
     pub(crate) fn is_sending(&self) -> bool {
         let gets = |it: &Follower| {
-            matches!(it.pace, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX) && it.missed < 2
+            matches!(it.pace, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX)
+                && it.missed < 2
         };
         self.followers.values().any(gets)
     }
@@ -252,7 +256,8 @@ impl Raft {
         let (repeats, config) = (Rule::RepeatLost.holds(self.config.without), &self.config);
         let mut beats = Vec::new();
         for (&node, follower) in &mut leader.followers {
-            let waits = !follower.flying.is_empty() || follower.pace == ReplicationMode::Probe { waits: true };
+            let waits = !follower.flying.is_empty()
+                || follower.pace == ReplicationMode::Probe { waits: true };
             follower.stalls = if waits { follower.stalls.saturating_add(1) } else { 0 };
             if follower.stalls > STALLS_MAX && repeats {
                 follower.ask_again();
@@ -347,8 +352,9 @@ impl Raft {
     pub fn flush(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
-        let wants =
-            |it: &Follower| it.may_get_more() && (it.next <= last || it.pace != ReplicationMode::Stream);
+        let wants = |it: &Follower| {
+            it.may_get_more() && (it.next <= last || it.pace != ReplicationMode::Stream)
+        };
         let mut next = leader.followers.iter().find(|(_, it)| wants(it)).map(|(&node, _)| node);
         while let Some(node) = next {
             self.send_entries(cx, node);
@@ -373,7 +379,8 @@ impl Raft {
                 // The entries that the follower needs have been compacted (R §7).
                 let last = self.snapshots.current().last;
                 follower.land();
-                follower.pace = ReplicationMode::Snapshot { last, want: 0, is_answered: true, tries: 0 };
+                follower.pace =
+                    ReplicationMode::Snapshot { last, want: 0, is_answered: true, tries: 0 };
                 return self.send_part(cx, to);
             };
             // Keep probes small, because most of them are rejected.

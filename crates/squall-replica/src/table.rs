@@ -92,7 +92,10 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 
     /// Returns the value of a key for modification.
-    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V> where K: Borrow<Q> {
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+    {
         let at = self.leaf_of(key)?;
         let place = search(&self.leaves[at].1, key).ok()?;
         Some(&mut Arc::make_mut(&mut Arc::make_mut(&mut self.leaves)[at].1)[place].1)

@@ -104,10 +104,7 @@ fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>
 }
 
 /// Runs turns until the input ends. Each turn waits, steps the node, syncs and writes.
-fn turn(
-    outside: &mut dyn Outside,
-    mut process: Process<'_>,
-) -> Result<(), ServeError> {
+fn turn(outside: &mut dyn Outside, mut process: Process<'_>) -> Result<(), ServeError> {
     let mut input = Lines::default();
     loop {
         let is_open = outside.wait(process.next_due(), &mut input.bytes)?;

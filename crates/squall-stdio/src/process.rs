@@ -7,8 +7,8 @@ use serde::Deserialize;
 use squall_disk::{Device, Store};
 use squall_node::{
     Arrival, Check, Disk, DiskError, Drive, DriverInput, Effect, Effects, EventNo, Form, Identity,
-    Instant, Lineage, Moment, Outgoing, Position, Refusal, Roster, Timers, code,
-    draw_key, error_body, hash_text, splice_ids,
+    Instant, Lineage, Moment, Outgoing, Position, Refusal, Roster, Timers, code, draw_key,
+    error_body, hash_text, splice_ids,
 };
 use squall_wire::{BINARY_NAME, Line, decode_binary, parse_line, write_binary, write_node_line};
 

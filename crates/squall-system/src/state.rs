@@ -100,11 +100,16 @@ impl<S: System> State for SharedState<S> {
 
     /// Applies a command to a copy, so that an error or panic leaves the state unchanged. Every
     /// member replays the command at startup and must be able to get past it.
-    fn apply(&mut self, at: Applied, Entry(command): &Self::Command) -> Result<RouteMessage, Refusal> {
+    fn apply(
+        &mut self,
+        at: Applied,
+        Entry(command): &Self::Command,
+    ) -> Result<RouteMessage, Refusal> {
         let mut next = S::clone(&self.0);
         let done = panic::catch_unwind(AssertUnwindSafe(|| next.apply(at, command)));
         let text = format!("{} panicked while applying this command", S::NAME);
-        let answer = RouteMessage::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
+        let answer =
+            RouteMessage::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
         self.0 = Arc::new(next);
         Ok(answer)
     }

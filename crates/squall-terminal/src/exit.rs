@@ -96,13 +96,8 @@ impl Failure {
     }
 }
 
-
-
-
-
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
         Self::input_output(error.to_string())
     }
 }
-

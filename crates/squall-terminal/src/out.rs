@@ -147,14 +147,10 @@ impl Paint {
         self.with("2", text)
     }
 
-
     fn with(self, code: &str, text: &str) -> String {
         if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }
-
-
-
 
 /// Replaces negative client numbers, which mark requests made interactively, with "you".
 pub fn with_you(text: &str) -> Cow<'_, str> {

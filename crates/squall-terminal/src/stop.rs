@@ -57,7 +57,6 @@ impl Stop {
     }
 }
 
-
 /// Whether the parent, such as `nohup`, has set SIGHUP to be ignored.
 fn is_hangup_ignored() -> bool {
     if let Ok(status) = std::fs::read_to_string("/proc/self/status") {
@@ -80,7 +79,11 @@ fn set_handler() {
     let hangup = (!is_hangup_ignored()).then_some(SIGHUP);
     let mut signals = match Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup)) {
         Ok(signals) => signals,
-        Err(error) => return remark(&format!("squall: Ctrl-C will end this test without a verdict: {error}")),
+        Err(error) => {
+            return remark(&format!(
+                "squall: Ctrl-C will end this test without a verdict: {error}"
+            ));
+        }
     };
     std::thread::spawn(move || {
         for _ in &mut signals {

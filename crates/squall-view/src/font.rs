@@ -59,7 +59,8 @@ impl Font {
             Anchor::Middle => x - self.width(text, size) / 2.0,
             Anchor::End => x - self.width(text, size),
         };
-        let mut pencil = GlyphPath { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
+        let mut pencil =
+            GlyphPath { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
         for char in text.chars() {
             self.0.outline_glyph(self.0.glyph_index(char).unwrap_or_default(), &mut pencil);
             pencil.at.0 += self.advance(char) * pencil.scale;

@@ -77,7 +77,12 @@ impl Client {
         let url: Uri = url.parse().map_err(|error| refused(&error))?;
         let runtime = match &mut self.runtime {
             Some(runtime) => runtime,
-            none => none.insert(Builder::new_current_thread().enable_all().build().map_err(|error| refused(&error))?),
+            none => none.insert(
+                Builder::new_current_thread()
+                    .enable_all()
+                    .build()
+                    .map_err(|error| refused(&error))?,
+            ),
         };
         let exchange = exchange(&mut self.connection, &url, body);
         let reply = runtime.block_on(async { tokio::time::timeout(patience, exchange).await });
@@ -101,7 +106,11 @@ impl Drop for Client {
 }
 
 /// Sends one request, on the idle connection if it is still open.
-async fn exchange(idle: &mut Option<SendRequest<String>>, url: &Uri, body: Option<&Value>) -> Result<Reply, NoReply> {
+async fn exchange(
+    idle: &mut Option<SendRequest<String>>,
+    url: &Uri,
+    body: Option<&Value>,
+) -> Result<Reply, NoReply> {
     let unknown = |error: &dyn fmt::Display| NoReply::Unknown(error.to_string());
     // The first yield polls the sockets, and the second lets a closed connection's task end.
     tokio::task::yield_now().await;
@@ -134,7 +143,9 @@ async fn connect(url: &Uri) -> Result<SendRequest<String>, NoReply> {
         _ => NoReply::Refused(error.to_string()),
     })?;
     stream.set_nodelay(true).ok();
-    let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| NoReply::Refused(error.to_string()))?;
+    let (sender, connection) = handshake(TokioIo::new(stream))
+        .await
+        .map_err(|error| NoReply::Refused(error.to_string()))?;
     tokio::spawn(connection);
     Ok(sender)
 }

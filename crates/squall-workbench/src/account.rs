@@ -121,7 +121,8 @@ impl Account {
         let path = folder.join("results.json");
         let text = fs::read_to_string(&path).map_err(|why| KeptError::Read(path.clone(), why))?;
         let wrong = |why: String| KeptError::Damaged(path.clone(), why);
-        let told: SavedResults = serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
+        let told: SavedResults =
+            serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
         let (recorded, last) = read_trace(plan, &folder.join("trace.jsonl"))?;
         // Findings produced by the checkers will be recomputed.
         let found = told.findings.into_iter().filter(|found| !found.is_of_judge());

@@ -35,10 +35,12 @@ const FIGURES: &[(&str, &[&str])] = &[
 /// A metric's name, and its path in the results.
 type Figure = (&'static str, Vec<&'static str>);
 
-/// Returns [`FIGURES`] and the workloads' other metrics, which are fields of their checkers' results.
+/// Returns [`FIGURES`] and the workloads' other metrics, which are fields of their checkers'
+/// results.
 fn all_figures() -> &'static [Figure] {
     static ALL: std::sync::LazyLock<Vec<Figure>> = std::sync::LazyLock::new(|| {
-        let mut all: Vec<Figure> = FIGURES.iter().map(|(name, path)| (*name, path.to_vec())).collect();
+        let mut all: Vec<Figure> =
+            FIGURES.iter().map(|(name, path)| (*name, path.to_vec())).collect();
         for name in WORKLOADS.iter().flat_map(|workload| workload.figures) {
             if all.iter().all(|(known, _)| known != name) {
                 all.push((name, vec!["workload", name]));
@@ -104,13 +106,12 @@ impl Assertion {
     /// # Errors
     /// Fails if they do not. The error lists the available metrics.
     pub fn fits(&self, workload: &Workload) -> Result<(), String> {
-        let has = |(name, path): &Figure| {
-            path[0] != "workload" || workload.figures.contains(name)
-        };
+        let has = |(name, path): &Figure| path[0] != "workload" || workload.figures.contains(name);
         if all_figures().iter().any(|figure| figure.0 == self.name && has(figure)) {
             return Ok(());
         }
-        let known: Vec<_> = all_figures().iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
+        let known: Vec<_> =
+            all_figures().iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
         let (name, workload) = (&self.name, workload.name);
         Err(format!("{workload} has no metric {name:?}; its metrics are: {}", known.join(", ")))
     }

@@ -13,8 +13,8 @@ use crate::clients::{Asked, ByHand, Load};
 use crate::liveness::OUTAGE_KINDS;
 use crate::nodes;
 use crate::run::{RunError, is_program};
-use squall_workload::topology::TOPOLOGIES;
 use crate::workloads::{Consistency, Workload, consistency};
+use squall_workload::topology::TOPOLOGIES;
 
 /// Maximum number of clients. A larger value is almost certainly a mistake.
 const CONCURRENCY_MAX: u64 = 1_000_000;
@@ -22,7 +22,8 @@ const CONCURRENCY_MAX: u64 = 1_000_000;
 pub const LWW_REPLICAS_MAX: u64 = 1_000;
 
 /// Upper limits for numeric workload options.
-pub const OPTION_LIMITS: &[(&str, u64)] = &[("key_count", 1_000_000), ("max_txn_length", 100_000), ("pipeline", 1_000)];
+pub const OPTION_LIMITS: &[(&str, u64)] =
+    &[("key_count", 1_000_000), ("max_txn_length", 100_000), ("pipeline", 1_000)];
 
 /// All known knobs.
 #[derive(Debug, Deserialize)]

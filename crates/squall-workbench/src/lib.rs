@@ -24,7 +24,6 @@ pub mod nodes;
 pub mod services;
 
 mod account;
-mod sandbox;
 mod in_force;
 mod judge;
 mod liveness;
@@ -32,6 +31,7 @@ mod perf;
 mod recovery;
 mod requests;
 mod results;
+mod sandbox;
 
 mod asserts;
 mod conflicts;
@@ -50,15 +50,15 @@ mod words;
 mod errors;
 mod failures;
 
+#[expect(deprecated, reason = "released programs may use them")]
+pub use self::{sweep::sweep_twice, words::words_of};
 pub use account::KeptError;
 pub use asserts::{Assertion, figure, figures};
-pub use squall_workload::Body;
 pub use clients::{Asked, ByHand, Load, check_by_hand, functions_by_hand};
 pub use difference::Difference;
 pub use double::{Divergence, compare, double_run, trace_of};
 pub use errors::ERRORS;
 pub use generate::{Clock, plan, plan_aimed, plan_with};
-pub use sandbox::guard_programs_with;
 pub use in_force::is_impossible;
 pub use judge::{Asserted, Judged, judge, judge_kept};
 pub use knobs::{LWW_REPLICAS_MAX, OPTION_LIMITS};
@@ -73,13 +73,13 @@ pub use run::{
     Build, Habitat, LAW_BREAKERS, RunError, build, build_processes, check_plan, has_program,
     header, run, timer_is_here,
 };
+pub use sandbox::guard_programs_with;
 pub use settings::{NodeChoice, Settings};
 pub use squall_node::mix;
 pub use squall_view::is_drawing;
+pub use squall_workload::Body;
+pub use squall_workload::topology::{TOPOLOGIES, Topology};
 pub use store::{Kept, Store, StoreError, write_results};
 pub use sweep::{Row, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice};
-#[expect(deprecated, reason = "released programs may use them")]
-pub use self::{sweep::sweep_twice, words::words_of};
-pub use squall_workload::topology::{TOPOLOGIES, Topology};
 pub use trial::Trial;
 pub use words::{LeaderSign, Talk, listen};

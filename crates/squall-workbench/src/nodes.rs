@@ -3,27 +3,27 @@
 use squall_workloads::DESCRIPTORS;
 
 pub use squall_workload::{Embedded, Rule, Seat, ServeError, kv};
-pub use squall_workloads::lin_kv::abd;
-pub use squall_workloads::lin_kv::abd_async;
 pub use squall_workloads::broadcast::node as broadcast;
 pub use squall_workloads::chat::node as chat;
 pub use squall_workloads::clocks::node as clocks;
-pub use squall_workloads::pn_counter::node as counter;
 pub use squall_workloads::echo::node as echo;
 pub use squall_workloads::election::node as election;
-pub use squall_workloads::kafka::node as kafka;
 pub use squall_workloads::kafka::naive as kafka_naive;
+pub use squall_workloads::kafka::node as kafka;
+pub use squall_workloads::lin_kv::abd;
+pub use squall_workloads::lin_kv::abd_async;
 pub use squall_workloads::lin_kv::proxy as lin_kv;
-pub use squall_workloads::txn_rw_register::node as local_txn;
+pub use squall_workloads::lin_kv::raft;
 pub use squall_workloads::lock::node as lock;
+pub use squall_workloads::pn_counter::node as counter;
+pub use squall_workloads::pn_counter::seq_counter;
 pub use squall_workloads::presence::node as presence;
 pub use squall_workloads::queue::node as queue;
-pub use squall_workloads::lin_kv::raft;
-pub use squall_workloads::txn_list_append::raft as raft_txn;
-pub use squall_workloads::pn_counter::seq_counter;
-pub use squall_workloads::unique_ids::tso;
 pub use squall_workloads::txn_list_append::node as txn;
+pub use squall_workloads::txn_list_append::raft as raft_txn;
+pub use squall_workloads::txn_rw_register::node as local_txn;
 pub use squall_workloads::unique_ids::node as unique_ids;
+pub use squall_workloads::unique_ids::tso;
 
 /// All built-in nodes, grouped by workload. The first node of a workload is its default.
 pub static NODES: &[Embedded] = &{

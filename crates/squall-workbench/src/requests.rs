@@ -228,7 +228,10 @@ pub(crate) fn refusals_count(requests: &History, has_faults: bool) -> Vec<Name> 
 }
 
 /// Removes exceptions that are already reported as the reason for refused requests.
-pub(crate) fn remove_reported_exceptions(findings: &mut Vec<(Finding, u64)>, judged: &[(Finding, u64)]) {
+pub(crate) fn remove_reported_exceptions(
+    findings: &mut Vec<(Finding, u64)>,
+    judged: &[(Finding, u64)],
+) {
     let is_refusal = |(it, _): &&(Finding, u64)| [REFUSED, REFUSED_PEER].contains(&it.code);
     let refusals = findings.iter().chain(judged).filter(is_refusal);
     let refusals: Vec<String> = refusals.map(|(finding, _)| finding.what.clone()).collect();

@@ -17,10 +17,10 @@ use squall_world::{
 };
 
 use crate::clients::Clients;
-use crate::panicking_clients::PanickingClients;
-use crate::sandbox;
 use crate::knobs;
 use crate::nodes::{self, Embedded, Seat};
+use crate::panicking_clients::PanickingClients;
+use crate::sandbox;
 use crate::services::{SERVICES, Service};
 use crate::workloads::{self, Workload};
 

@@ -9,8 +9,8 @@ use squall_world::faults::Fault;
 
 use crate::asserts::Assertion;
 use crate::nodes::Embedded;
-use squall_workload::topology::{TOPOLOGIES, Topology};
 use crate::workloads::{self, Workload};
+use squall_workload::topology::{TOPOLOGIES, Topology};
 
 /// The configuration of a test, without its seed.
 #[derive(Clone, Debug)]

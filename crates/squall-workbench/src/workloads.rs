@@ -1,6 +1,8 @@
 //! The registry of workloads, which are defined in the top-level directory `workloads/`.
 
-pub use squall_workload::{Consistency, Descriptor, Evidence, Function, Machine, Request, Starter, Turn, Workload};
+pub use squall_workload::{
+    Consistency, Descriptor, Evidence, Function, Machine, Request, Starter, Turn, Workload,
+};
 pub use squall_workloads::DESCRIPTORS;
 
 /// All workloads, sorted by name.

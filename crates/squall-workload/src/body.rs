@@ -120,4 +120,3 @@ pub fn shown(text: &str) -> String {
     let start: String = text.chars().take(77).collect();
     format!("{start}...")
 }
-

@@ -114,7 +114,9 @@ pub fn serve(launch: Launch, args: &[String]) -> Result<(), ServeError> {
     squall_stdio::Options::from_environment()
         .and_then(|options| squall_stdio::serve_launcher(&launcher, &options))
         .map_err(|error| match error {
-            squall_stdio::ServeError::Environment { .. } => ServeError::Environment(error.to_string()),
+            squall_stdio::ServeError::Environment { .. } => {
+                ServeError::Environment(error.to_string())
+            }
             _ => ServeError::Failed(error.to_string()),
         })
 }

@@ -39,7 +39,13 @@ struct Gateway<D> {
 }
 
 impl<D: Dialect> Gateway<D> {
-    fn request(&mut self, at: Moment, arrival: Arrival<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+    fn request(
+        &mut self,
+        at: Moment,
+        arrival: Arrival<'_>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped {
         let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
         let request = D::Json::decode(arrival.name, arrival.form, arrival.body)
             .and_then(|json| self.dialect.request(from, &json).ok_or(WireError::UnknownName));
@@ -58,7 +64,9 @@ impl<D: Dialect> Gateway<D> {
     }
 
     fn respond(&mut self, message: &mut Outgoing) {
-        let Ok(native) = D::Native::decode(&message.name, message.form, &message.body) else { return };
+        let Ok(native) = D::Native::decode(&message.name, message.form, &message.body) else {
+            return;
+        };
         let to = Sender { actor: message.to, msg_id: message.in_reply_to };
         let (json, mut body) = (self.dialect.response(to, native), Vec::new());
         json.encode(&mut body);
@@ -68,10 +76,18 @@ impl<D: Dialect> Gateway<D> {
 }
 
 impl<D: Dialect> Drive for Gateway<D> {
-    fn step(&mut self, at: Moment, input: DriverInput<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+    fn step(
+        &mut self,
+        at: Moment,
+        input: DriverInput<'_>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped {
         let first = fx.list.len();
         let stepped = match input {
-            DriverInput::Message(arrival) if arrival.form == Form::Json && arrival.in_reply_to.is_none() => {
+            DriverInput::Message(arrival)
+                if arrival.form == Form::Json && arrival.in_reply_to.is_none() =>
+            {
                 self.request(at, arrival, disk, fx)
             }
             input => self.node.step(at, input, disk, fx),

@@ -39,7 +39,10 @@ pub enum Numbers {
 impl Manual {
     /// Declares manual requests whose numbers are unsigned.
     #[must_use]
-    pub const fn new(functions: &'static [(&'static str, &'static [&'static str])], request: fn(&'static str, &[Value]) -> Request) -> Self {
+    pub const fn new(
+        functions: &'static [(&'static str, &'static [&'static str])],
+        request: fn(&'static str, &[Value]) -> Request,
+    ) -> Self {
         Self { functions, numbers: Numbers::Unsigned, request }
     }
 
@@ -55,36 +58,39 @@ impl Manual {
     /// Fails with a message that describes the problem and the correct usage.
     pub fn parse(&self, workload: &str, f: &str, args: &[String]) -> Result<Request, String> {
         let known = self.functions;
-    let Some((f, names)) = known.iter().find(|(name, _)| *name == f) else {
-        let known: Vec<_> = known.iter().map(|(name, _)| *name).collect();
-        return Err(format!(
-            "{workload} has no request {f:?}; expected one of: {}",
-            known.join(", ")
-        ));
-    };
-    let how =
-        || [&[*f], *names].concat().join(" ").to_uppercase().replacen(&f.to_uppercase(), f, 1);
-    let args = &*joined(names, args);
-    if args.len() != names.len() {
-        return Err(format!("usage: {}", how()));
-    }
-    for (name, arg) in names.iter().zip(args) {
-        let is_number =
-            arg.parse::<i64>().is_ok_and(|number| number >= 0 || self.numbers == Numbers::Signed);
-        if *name == "number" && !is_number {
-            return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
-        }
-        if *name == "number" && self.numbers == Numbers::Reserved && arg.parse().is_ok_and(|it: u64| it >= FIRST_WORKLOAD_VALUE)
-        {
+        let Some((f, names)) = known.iter().find(|(name, _)| *name == f) else {
+            let known: Vec<_> = known.iter().map(|(name, _)| *name).collect();
             return Err(format!(
-                "{arg} is reserved for the workload: use a number below {FIRST_WORKLOAD_VALUE}"
+                "{workload} has no request {f:?}; expected one of: {}",
+                known.join(", ")
             ));
+        };
+        let how =
+            || [&[*f], *names].concat().join(" ").to_uppercase().replacen(&f.to_uppercase(), f, 1);
+        let args = &*joined(names, args);
+        if args.len() != names.len() {
+            return Err(format!("usage: {}", how()));
         }
-        // The history stores a register's key inside a list, so it must not contain delimiters.
-        if *name == "key" && arg.contains([',', '[', ']', '{', '"']) {
-            return Err(format!("{arg:?} is not a valid key: use a word or a number"));
+        for (name, arg) in names.iter().zip(args) {
+            let is_number = arg
+                .parse::<i64>()
+                .is_ok_and(|number| number >= 0 || self.numbers == Numbers::Signed);
+            if *name == "number" && !is_number {
+                return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
+            }
+            if *name == "number"
+                && self.numbers == Numbers::Reserved
+                && arg.parse().is_ok_and(|it: u64| it >= FIRST_WORKLOAD_VALUE)
+            {
+                return Err(format!(
+                    "{arg} is reserved for the workload: use a number below {FIRST_WORKLOAD_VALUE}"
+                ));
+            }
+            // The history stores a register's key inside a list, so it must not contain delimiters.
+            if *name == "key" && arg.contains([',', '[', ']', '{', '"']) {
+                return Err(format!("{arg:?} is not a valid key: use a word or a number"));
+            }
         }
-    }
         let values: Vec<Value> = args.iter().map(|arg| value(arg)).collect();
         Ok((self.request)(f, &values))
     }

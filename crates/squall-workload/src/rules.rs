@@ -3,7 +3,6 @@
 //! `squall test -w WORKLOAD … -- --without RULE` runs a node with one rule disabled. Nothing else
 //! changes, so clients see exactly the anomaly that this rule prevents.
 
-
 /// A part of a node's protocol that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
@@ -55,10 +54,7 @@ impl Rules {
 ///
 /// # Errors
 /// If the rule is unknown.
-pub fn without(
-    args: &[String],
-    known: &'static [Rule],
-) -> Result<Option<&'static str>, String> {
+pub fn without(args: &[String], known: &'static [Rule]) -> Result<Option<&'static str>, String> {
     let [flag, name] = args else { return Ok(None) };
     if flag != "--without" {
         return Ok(None);
@@ -74,4 +70,3 @@ pub fn without(
         }
     }
 }
-

@@ -44,8 +44,8 @@ pub use host::{
     Processes, Unstartable, WRITE_QUEUE_BYTES_MAX, guard_main,
 };
 pub use host::{
-    Factory, Finding, Host, HostInput, Hosted, InProcess, Life, Line, Notice, Op, Output, Outputs, Phase,
-    Progress, Spoken, Stage, is_in_node,
+    Factory, Finding, Host, HostInput, Hosted, InProcess, Life, Line, Notice, Op, Output, Outputs,
+    Phase, Progress, Spoken, Stage, is_in_node,
 };
 pub use link::{Latency, Shape};
 pub use plan::{

@@ -4,16 +4,13 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::CommandFactory;
-use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::error::ErrorKind;
+use squall_commands::cli::parse_error_line;
 use squall_world::faults::find_all;
 
 use super::Cli;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::remark;
-
-/// Flags that users may expect, each with the reason why it is not supported.
-const REFUSED: &[(&str, &str)] =
-    &[("--compat-latency", "each message is delayed independently and never waits for another")];
 
 /// Reports a usage error in one line and returns exit code 64, overriding clap's default. Help and
 /// version requests return 0.
@@ -23,41 +20,7 @@ pub(crate) fn report_usage_error(error: &clap::Error) -> ExitCode {
             Err(why) if why.kind() != std::io::ErrorKind::BrokenPipe => Failure::from(why).tell(),
             _ => ExitCode::SUCCESS,
         },
-        _ => Failure::usage(parse_error_line(error)).tell(),
-    }
-}
-
-/// Formats a parser error as a single line.
-pub(super) fn parse_error_line(error: &clap::Error) -> String {
-    let of = |kind| match error.get(kind) {
-        Some(ContextValue::String(text)) => Some(text.as_str()),
-        _ => None,
-    };
-    match (error.kind(), of(ContextKind::InvalidArg), of(ContextKind::InvalidSubcommand)) {
-        (ErrorKind::UnknownArgument, Some(flag), _) if flag.starts_with('-') => {
-            if let Some((_, why)) = REFUSED.iter().find(|(known, _)| *known == flag) {
-                return format!("unsupported flag {flag}: {why}");
-            }
-            let near = of(ContextKind::SuggestedArg);
-            let hint = near.map_or_else(String::new, |near| format!(" did you mean {near}?"));
-            format!("unknown flag {flag};{hint} --help lists all flags")
-        }
-        (ErrorKind::UnknownArgument, Some(word), _) => {
-            format!("unexpected argument {word:?}")
-        }
-        (ErrorKind::InvalidSubcommand, _, Some(verb)) => {
-            let command = Cli::command();
-            let verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set());
-            let mut verbs: Vec<_> = verbs.map(clap::Command::get_name).collect();
-            verbs.sort_unstable();
-            unknown("command", verb, &verbs)
-        }
-        _ => {
-            let text = error.to_string();
-            let lines = text.lines().map(str::trim).take_while(|line| !line.is_empty());
-            let text = lines.collect::<Vec<_>>().join(" ");
-            text.trim_start_matches("error: ").to_owned()
-        }
+        _ => Failure::usage(parse_error_line(error, &Cli::command())).tell(),
     }
 }
 
@@ -144,6 +107,3 @@ pub(crate) fn space_separated_faults(args: &[OsString]) -> Option<String> {
     (faults.len() > 1)
         .then(|| format!("separate faults with commas: --nemesis {}", faults.join(",")))
 }
-
-
-

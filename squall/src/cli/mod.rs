@@ -10,7 +10,9 @@ use squall_commands::cli::{analyze, check, demo, doc, doctor, replay, serve, vie
 use squall_learn::cli::{learn, new};
 
 pub(crate) use self::backup::{BackupArgs, RestoreArgs, StoreArgs};
-pub(crate) use self::mistakes::{normalize_dashes, normalize_lists, report_usage_error, space_separated_faults};
+pub(crate) use self::mistakes::{
+    normalize_dashes, normalize_lists, report_usage_error, space_separated_faults,
+};
 pub(crate) use self::node::NodeArgs;
 
 /// The text printed when `squall` is run without arguments.
@@ -33,7 +35,6 @@ injects network and node faults, and checks the results that clients observe.
 
   squall test --help                list all test flags
 ";
-
 
 /// Test distributed systems under reproducible faults.
 #[derive(Debug, Parser)]

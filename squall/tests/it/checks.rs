@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use serde_json::json;
@@ -449,21 +448,14 @@ fn history_of_a_saved_run_gets_a_consistent_verdict() {
     }
 }
 
-/// Returns `$HISTORIES_DIR`, or by default `../shared/data/histories` relative to the workspace.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn histories() -> Option<PathBuf> {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/histories");
-    let folder = std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from);
-    let folder = folder.canonicalize().ok().filter(|folder| folder.is_dir());
-    if folder.is_none() {
-        println!("skipped: real histories not found (set HISTORIES_DIR)");
-    }
-    folder
-}
-
+#[cfg(feature = "histories")]
 #[test]
 fn real_histories_get_the_expected_verdicts() {
-    let Some(folder) = histories() else { return };
+    use std::path::{Path, PathBuf};
+
+    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/histories");
+    let folder = std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from);
+    let folder = folder.canonicalize().expect("HISTORIES_DIR holds the histories");
     let shell = Shell::new();
     let verdicts = fs::read_to_string(folder.join("etcd-register/VERDICTS.tsv")).unwrap();
     let mut expected = Vec::new();

@@ -12,6 +12,7 @@ fn every_demo_fails_until_it_is_fixed() {
         let broken = shell.run(&format!("demo {name} --check"));
         broken.assert_code(1);
         assert!(broken.out.contains(&format!("squall demo {name} --fixed")), "{}", broken.out);
+        assert!(!broken.out.contains("Analysis invalid"), "{}", broken.out);
         shell.run(&format!("demo {name} --fixed --check")).assert_code(0);
     }
     shell.run("demo").assert_code(0);

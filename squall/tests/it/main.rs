@@ -7,6 +7,7 @@
 #[allow(dead_code, reason = "the other binary of tests uses the rest")]
 mod shell;
 
+mod ambiguous_input;
 mod analyze;
 mod bad_files;
 mod benches;
@@ -16,16 +17,15 @@ mod documentation;
 mod explanations;
 mod go_histories;
 mod junit;
-mod saved_runs;
 mod lessons;
-mod shrinking;
+mod maelstrom_flags;
 mod plays;
 mod replays;
-mod rules;
-mod starters;
 mod reports;
+mod rules;
+mod saved_runs;
+mod shrinking;
+mod starters;
 mod sweeps;
-mod ambiguous_input;
-mod maelstrom_flags;
 mod usage;
 mod verdicts;

@@ -52,7 +52,6 @@ impl Shell {
     }
 }
 
-
 /// The exit code and output of a finished command.
 #[derive(Debug)]
 pub(crate) struct Ended {

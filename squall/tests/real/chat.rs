@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::members::{Cluster, free_port, until};
+use crate::skip::skip;
 use crate::starters::succeeds;
 
 /// A Python client that sends messages through one member and resumes on another.
@@ -123,13 +124,13 @@ fn third_party_clients_can_chat_through_any_member() {
         fs::write(folder.join("away.py"), AWAY).unwrap();
         assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &folder));
     } else {
-        println!("skipped: websockets is not installed");
+        skip("websockets is not installed");
     }
     if succeeds("node -e 'require(\"ws\")'", Path::new(".")) {
         fs::write(folder.join("chat.cjs"), NODE).unwrap();
         assert!(succeeds(&format!("node chat.cjs ws://{third}/ws"), &folder));
     } else {
-        println!("skipped: ws is not installed");
+        skip("ws is not installed");
     }
     let other =
         format!("curl -s -o /dev/null -w '%{{http_code}}' -H 'Origin: http://evil' {first}");
@@ -303,7 +304,7 @@ asyncio.run(main(sys.argv[1]))
 #[test]
 fn clients_from_every_course_step_work() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return println!("skipped: websockets is not installed");
+        return skip("websockets is not installed");
     }
     let mut cluster = Cluster::of("chat", 1);
     cluster.start(0, "");
@@ -414,7 +415,7 @@ asyncio.run(main(sys.argv[1]))
 #[test]
 fn invalid_input_is_rejected_without_affecting_other_clients() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return println!("skipped: websockets is not installed");
+        return skip("websockets is not installed");
     }
     let mut cluster = Cluster::of("chat", 1);
     cluster.start(0, "");
@@ -453,7 +454,7 @@ fn bundled_clients_fail_over_to_another_server() {
     ] {
         cluster.shell.run(&format!("new {language} chat-client --dir {language}")).assert_code(0);
         if !succeeds(&prepare, &folder) {
-            println!("skipped: the client in {language}");
+            skip(&format!("the client in {language}"));
             continue;
         }
         let mut client = Command::new("sh")
@@ -523,7 +524,7 @@ asyncio.run(main(*sys.argv[1:]))
 #[test]
 fn member_without_a_quorum_completes_requests_later() {
     if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return println!("skipped: websockets is not installed");
+        return skip("websockets is not installed");
     }
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));

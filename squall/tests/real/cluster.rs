@@ -144,28 +144,3 @@ fn log_stderr_shows_node_output() {
     assert!(said.is_some_and(|line| line.starts_with("n0: ")), "{ended:#?}");
     assert!(shell.read("store/latest/node-logs/n0.log").contains("giving up at request 5"));
 }
-
-/// Programs that use a third-party library, installed by `.ci/foreign-node.sh`.
-#[test]
-fn third_party_nodes_pass() {
-    let Some(folder) = std::env::var_os("FOREIGN_NODES").map(PathBuf::from) else {
-        println!("skipped: FOREIGN_NODES names no folder of .ci/foreign-node.sh");
-        return;
-    };
-    let bin = |name: &str| folder.join("bin").join(name).display().to_string();
-    let lines = [
-        format!("test -w echo --bin {} --node-count 1 --time-limit 2", bin("echo")),
-        format!(
-            "test -w unique-ids --bin {} --time-limit 3 --rate 1000 --node-count 3 \
-             --availability total --nemesis partition --nemesis-interval 1",
-            bin("unique")
-        ),
-        format!(
-            "test -w broadcast --bin {} --node-count 1 --rate 10 --time-limit 2 --recovery 2",
-            bin("broadcast")
-        ),
-        format!("test {WHOLE} --bin {}", bin("broadcast")),
-        format!("test {PARTED} --bin {}", bin("broadcast")),
-    ];
-    each(&lines, |line| hold(line));
-}

@@ -16,6 +16,7 @@ use squall_raft_kv::workload::Load;
 
 use crate::members::{Cluster, assert_held, free_port, rounds, until};
 use crate::shell::Shell;
+use crate::skip::skip;
 use crate::wire::Wire;
 
 /// Client timeout. Members respond to every request within ten seconds, if only to report an
@@ -97,7 +98,7 @@ impl Stage {
     fn new() -> Option<Self> {
         let cluster = Cluster::new(COUNT);
         let Some(shim) = build_shim(&cluster.shell) else {
-            println!("skipped: there is no C compiler");
+            skip("there is no C compiler");
             return None;
         };
         let pairs = (0..COUNT).flat_map(|from| (0..COUNT).map(move |to| (from, to)));
@@ -164,13 +165,15 @@ impl Stage {
     }
 }
 
+/// Compiles the shim. Returns `None` if there is no C compiler.
 fn build_shim(shell: &Shell) -> Option<PathBuf> {
     let (source, shim) = (shell.path("shim.c"), shell.path("shim.so"));
     fs::write(&source, SHIM).unwrap();
     let mut command = Command::new("cc");
     command.args(["-shared", "-fPIC", "-o"]).args([&shim, &source]).arg("-ldl");
     let built = command.stderr(Stdio::inherit()).status().ok()?;
-    built.success().then_some(shim)
+    assert!(built.success(), "the shim does not compile");
+    Some(shim)
 }
 
 /// Waits for the duration of a fault.

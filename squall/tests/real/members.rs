@@ -19,6 +19,7 @@ use squall_raft_kv::client::{Answer, Client};
 use squall_raft_kv::workload::{Load, Working};
 
 use crate::shell::Shell;
+use crate::skip::skip;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -258,7 +259,7 @@ fn calls(text: &str) -> Vec<Call> {
 #[test]
 fn a_write_is_acknowledged_after_a_majority_has_synced_it() {
     if Command::new("strace").arg("-V").output().is_err() {
-        println!("skipped: strace is not installed");
+        skip("strace is not installed");
         return;
     }
     let mut cluster = Cluster::new(3);

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::running::{each, run_words};
+use crate::running::{each, python, run_words};
 use crate::shell::{SQUALL, Shell, repository};
 
 /// The minimum terminal width.
@@ -22,12 +22,12 @@ fn every_mistake_gets_actionable_advice() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testscripts/report/mistakes");
     let scripts: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
+    if python("nodes/python").is_none() {
+        return;
+    }
     each(&scripts, |script| {
         let text = fs::read_to_string(script).unwrap();
-        let Some(said) = play(&text) else {
-            println!("skipped: {} needs what is not installed", script.display());
-            return;
-        };
+        let said = play(&text);
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(script, &said).unwrap();
         }
@@ -36,8 +36,8 @@ fn every_mistake_gets_actionable_advice() {
     });
 }
 
-/// Runs a script and returns it with the actual output. Returns `None` if a setup command fails.
-fn play(script: &str) -> Option<String> {
+/// Runs a script and returns it with the actual output.
+fn play(script: &str) -> String {
     let shell = Shell::new();
     let mut said = String::new();
     for line in script.lines() {
@@ -45,9 +45,7 @@ fn play(script: &str) -> Option<String> {
             said.push_str(&format!("{line}\n"));
         } else if let Some(command) = line.strip_prefix("$ ") {
             said.push_str(&format!("{line}\n"));
-            if !set_up(&shell, command) {
-                return None;
-            }
+            set_up(&shell, command);
         } else if let Some(command) = line.strip_prefix("> squall ") {
             let ended = run_words(&shell, &words(command));
             said.push_str(&format!("{line}\n{}", shown(&ended.err, false)));
@@ -55,16 +53,16 @@ fn play(script: &str) -> Option<String> {
             said.push_str(&format!("exit {}\n", ended.code.unwrap_or(-1)));
         }
     }
-    Some(said)
+    said
 }
 
-fn set_up(shell: &Shell, command: &str) -> bool {
+fn set_up(shell: &Shell, command: &str) {
     let folder = Path::new(SQUALL).parent().unwrap().display();
     let command = format!("PATH='{folder}':$PATH; {command}");
     let mut sh = Command::new("sh");
     sh.args(["-c", &command]).current_dir(shell.path("")).env("REPOSITORY", repository("."));
-    let output = sh.output();
-    output.unwrap().status.success()
+    let output = sh.output().unwrap();
+    assert!(output.status.success(), "set-up failed: {command}: {output:?}");
 }
 
 /// Splits a command into arguments. Double quotes group an argument that contains spaces.

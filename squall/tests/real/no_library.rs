@@ -4,6 +4,7 @@ use squall_workbench::workloads::WORKLOADS;
 
 use crate::running::run;
 use crate::shell::{HELD, Shell, repository};
+use crate::skip::skip;
 use crate::starters::succeeds;
 
 /// Builds a program with `build` and runs a workload on it. Skips the test if the toolchain is
@@ -11,7 +12,7 @@ use crate::starters::succeeds;
 fn holds(tool: &str, build: &str, load: &str) {
     let shell = Shell::new();
     if !succeeds(tool, &shell.path("")) {
-        println!("skipped: {tool} fails");
+        skip(&format!("{tool} fails"));
         return;
     }
     let nodes = repository("testscripts/nodes").canonicalize().unwrap();

@@ -13,9 +13,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_queue::client::{Client, Reply};
 
-use crate::members::{free_port, until};
 use crate::doc_examples::piece;
+use crate::members::{free_port, until};
 use crate::shell::Shell;
+use crate::skip::skip;
 use crate::starters::succeeds;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -115,7 +116,7 @@ impl Drop for Program {
 pub(crate) fn is_there(version: &str) -> bool {
     let is_there = succeeds(version, Path::new("."));
     if !is_there {
-        println!("skipped: {version} does not work");
+        skip(&format!("{version} does not work"));
     }
     is_there
 }

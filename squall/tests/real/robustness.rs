@@ -13,6 +13,7 @@ use squall_raft_kv::client::{Answer, Client};
 
 use crate::members::{Cluster, until};
 use crate::shell::Ended;
+use crate::skip::skip;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 /// A timeout that is shorter than a member's wait for a leader.
@@ -89,13 +90,13 @@ fn unmodified_redis_clients_work() {
         let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0], &ports[1]]).output();
         Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
     } else {
-        println!("skipped: redis-py is not installed");
+        skip("redis-py is not installed");
     }
     let cli = |port: &str, line: &str| {
         Command::new("redis-cli").args(["-p", port]).args(line.split(' ')).output()
     };
     match cli(&ports[2], "SET greeting hello") {
-        Err(_) => println!("skipped: redis-cli is not installed"),
+        Err(_) => skip("redis-cli is not installed"),
         Ok(output) => {
             Ended::of("SET", output).assert_code(0).assert_says("OK");
             let output = cli(&ports[0], "GET greeting").unwrap();

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::shell::{Ended, Shell, repository};
+use crate::skip::skip;
 
 /// Maximum number of concurrent clusters. More would only compete for the CPU.
 const RUNNING_MAX: usize = 4;
@@ -162,7 +163,7 @@ pub(crate) fn results(shell: &Shell) -> Value {
 /// missing.
 pub(crate) fn python(program: &str) -> Option<String> {
     if Command::new("python3").arg("--version").output().is_err() {
-        println!("skipped: python3 not found");
+        skip("python3 not found");
         return None;
     }
     Some(format!("--bin {}", repository(program).canonicalize().unwrap().display()))

@@ -9,6 +9,7 @@ use squall_workbench::workloads::WORKLOADS;
 
 use crate::running::{each, run};
 use crate::shell::{HELD, SQUALL, Shell};
+use crate::skip::skip;
 
 /// A shortened version of the load that the starters are designed for.
 const LOAD: &str = "--node-count 1 --rate 200 --time-limit 0.6 --recovery 0.1";
@@ -50,7 +51,7 @@ pub(crate) fn installed() -> Vec<&'static Language> {
     let is_there = |it: &&Language| {
         let is_there = succeeds(it.tool, Path::new("."));
         if !is_there {
-            println!("skipped: {} is not installed", it.name);
+            skip(&format!("{} is not installed", it.name));
         }
         is_there
     };
@@ -100,7 +101,7 @@ fn missing_field_is_reported_with_its_source_line() {
 #[test]
 fn in_memory_starters_fail_under_kills() {
     if !succeeds("python3 --version", Path::new(".")) {
-        println!("skipped: python is not installed");
+        skip("python is not installed");
         return;
     }
     let cases = [
@@ -137,8 +138,7 @@ fn every_typescript_starter_compiles_and_runs() {
     fs::write(shell.path("kafka/node.ts"), node).unwrap();
     let install = "npm install --silent --fetch-retries=0 --fetch-timeout=10000";
     if !succeeds(install, &shell.path("kafka")) {
-        println!("skipped: the TypeScript compiler cannot be installed");
-        return;
+        return skip("npm cannot install the TypeScript compiler");
     }
     assert!(succeeds("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
@@ -155,7 +155,7 @@ fn every_typescript_starter_compiles_and_runs() {
 fn typescript_runs_directly_or_suggests_compiling() {
     let shell = Shell::new();
     if !succeeds("node --version", &shell.path("")) {
-        println!("skipped: node is not installed");
+        skip("node is not installed");
         return;
     }
     shell.run("new typescript echo").assert_code(0);
@@ -173,25 +173,17 @@ fn typescript_runs_directly_or_suggests_compiling() {
     }
 }
 
-/// The Rust starters are examples of this package, so the test does not have to build them.
+/// The Rust starters are compiled into an example of this package, so the test need not build them.
 #[test]
 fn every_rust_starter_passes_unmodified() {
-    let examples = Path::new(SQUALL).with_file_name("examples");
-    if !examples.join("starter-echo").exists() {
-        println!("skipped: the starters in Rust are not built; cargo test -p squall builds them");
-        return;
+    let program = Path::new(SQUALL).with_file_name("examples/starter");
+    if !program.exists() {
+        return skip("the Rust starters are not built; cargo test --workspace builds them");
     }
     each(WORKLOADS, |workload| {
-        let name = match workload.name {
-            "g-counter" | "pn-counter" => "counter",
-            "txn-list-append" | "txn-rw-register" => "txn",
-            name => name,
-        };
-        let shell = Shell::new();
-        let program = examples.join(format!("starter-{name}"));
-        let load = load(workload.name);
-        let line = format!("test -w {} --bin {} {load}", workload.name, program.display());
-        run(&shell, &line).assert_code(0).assert_closing(HELD);
+        let (name, program) = (workload.name, program.display());
+        let line = format!("test -w {name} --bin {program} {} -- {name}", load(name));
+        run(&Shell::new(), &line).assert_code(0).assert_closing(HELD);
     });
 }
 

@@ -10,6 +10,7 @@ use squall_raft_kv::workload::Load;
 
 use crate::members::{Cluster, assert_held, until};
 use crate::shell::Ended;
+use crate::skip::skip;
 
 /// Timeout for a request to a member.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -152,13 +153,13 @@ fn cluster_clients_find_their_keys() {
         let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0]]).output();
         Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
     } else {
-        println!("skipped: redis-py is not installed");
+        skip("redis-py is not installed");
     }
     if knows("node", &["-e", "require('ioredis'), require('redis')"]) {
         let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
         Ended::of("ioredis and node-redis", output.unwrap()).assert_code(0).assert_says("done");
     } else {
-        println!("skipped: ioredis and node-redis are not installed");
+        skip("ioredis and node-redis are not installed");
     }
     // Each key has three replicas, so losing one member loses no data.
     for key in 0..30_u8 {

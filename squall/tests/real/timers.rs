@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::running::{python, results, run};
 use crate::shell::{HELD, SQUALL, Shell, repository};
+use crate::skip::skip;
 use crate::starters::succeeds;
 
 const NODE: &str = "testscripts/nodes/sleeper.py";
@@ -142,7 +143,7 @@ fn with_each_library(test: impl Fn(&Shell, &str)) {
     ] {
         let shell = Shell::new();
         if !succeeds(tool, &shell.path("")) {
-            println!("skipped: {tool} fails");
+            skip(&format!("{tool} fails"));
             continue;
         }
         shell.run("new go echo --dir go").assert_code(0);

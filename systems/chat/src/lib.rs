@@ -30,6 +30,8 @@ mod cluster;
 #[cfg(feature = "doors")]
 pub mod server;
 
+#[cfg(feature = "doors")]
+pub use cluster::DESCRIPTOR;
 pub use door::launcher;
 pub use names::GUEST_MS;
 pub use rules::{Known, RULES, Rule};
@@ -39,5 +41,3 @@ pub use state::{
     room_topic,
 };
 pub use words::{Answer, Command, Message, Part, Query, Say};
-#[cfg(feature = "doors")]
-pub use cluster::DESCRIPTOR;

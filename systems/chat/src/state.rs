@@ -9,7 +9,7 @@ use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{Applied, Source, State, Table, not_yet};
 
 use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, Names, PRIVATE};
-use crate::room::{RoomSnapshot, Behavior, Room, seats, weight};
+use crate::room::{Behavior, Room, RoomSnapshot, seats, weight};
 use crate::rules::Rule;
 use crate::space::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, share};
 use crate::words::{Answer, Command, Part, Query, Say};
@@ -95,7 +95,8 @@ fn refused(code: u64, text: &str) -> Refusal {
 
 impl Chat {
     /// Creates an empty chat at the latest edition.
-    pub(crate) fn newest() -> Self {
+    #[must_use]
+    pub fn newest() -> Self {
         let manner = Behavior { edition: EDITION, without: None };
         Self { manner, ..Self::default() }
     }

@@ -42,6 +42,8 @@ pub mod server;
 #[cfg(feature = "doors")]
 pub use squall_web::client;
 
+#[cfg(feature = "doors")]
+pub use cluster::DESCRIPTOR;
 pub use command::{Answer, By, Command, Counts, Job, Put, Query, Reserve, Retry, Status, Tube};
 pub use node::{launcher, node};
 pub use reason::Reason;
@@ -50,5 +52,3 @@ pub use state::{
     LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, SOON_MS, TICKED_MAX, job_topic, kind_topic,
     tube_topic,
 };
-#[cfg(feature = "doors")]
-pub use cluster::DESCRIPTOR;

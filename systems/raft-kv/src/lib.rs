@@ -26,9 +26,9 @@ mod redis;
 pub mod script;
 
 #[cfg(feature = "doors")]
-pub mod http;
-#[cfg(feature = "doors")]
 pub mod cluster;
+#[cfg(feature = "doors")]
+pub mod http;
 #[cfg(feature = "doors")]
 pub mod server;
 

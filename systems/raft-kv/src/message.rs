@@ -7,9 +7,9 @@ use squall_node::{Form, Wire, WireError};
 
 use crate::words::{Change, Question, Reply, Results, Transaction, put_results, results};
 
+pub use crate::command_table::keys_of;
 #[cfg(feature = "doors")]
 pub use crate::redis::{Dialect, Guarded, Knows, Looks, Redis};
-pub use crate::command_table::keys_of;
 
 /// A client request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -55,7 +55,6 @@ fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     Some(Peer { name, address, is_reachable, host, port, slots: slots.collect() })
 }
 
-
 /// Writes a member's entry in the reply to `CLUSTER SHARDS`.
 fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
     say(Reply::Map(2));

@@ -11,17 +11,17 @@ use crate::server::{Cluster, Levels, serve as serve_member};
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: ClientProfile {
-    functions: &[
-        ("set", &["key", "value"]),
-        ("get", &["key"]),
-        ("poke", &["key", "value"]),
-        ("peek", &["key"]),
-    ],
-    parse: SingleReplicaRequest::parse,
-    
-hint: "kill a member and see who takes over its groups.",
-..CLIENTS
-},
+        functions: &[
+            ("set", &["key", "value"]),
+            ("get", &["key"]),
+            ("poke", &["key", "value"]),
+            ("peek", &["key"]),
+        ],
+        parse: SingleReplicaRequest::parse,
+
+        hint: "kill a member and see who takes over its groups.",
+        ..CLIENTS
+    },
     check_levels: Some(|choices| levels(choices).map(drop)),
     announces: true,
     grows: true,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::{Case, Sandbox};
 use crate::Error;
-use crate::measure::{Program, Finished};
+use crate::measure::{Finished, Program};
 
 /// How long to wait for a member to start accepting connections.
 const START_MAX: Duration = Duration::from_secs(20);

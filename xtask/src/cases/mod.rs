@@ -10,7 +10,7 @@ mod programs;
 
 use std::path::{Path, PathBuf};
 
-use crate::measure::{Program, Finished, Scratch, squall, squall_for_debugging};
+use crate::measure::{Finished, Program, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say};
 
 /// A command and its expected result.

@@ -18,7 +18,7 @@ use std::thread;
 
 use toml::Table;
 
-use crate::measure::{Program, Finished, Scratch, squall, squall_for_debugging};
+use crate::measure::{Finished, Program, Scratch, squall, squall_for_debugging};
 use crate::{Error, root, say, tell};
 
 /// A part of a lesson to test.
@@ -201,8 +201,9 @@ impl Sandbox {
     }
 }
 
-/// Reports a skipped check, once per distinct message.
+/// Reports a skipped check, once per distinct message. With `CI` set, it panics instead.
 fn skipped(what: &str) {
+    assert!(std::env::var_os("CI").is_none(), "CI is set, so nothing may be skipped: {what}");
     static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let mut said = SAID.lock().unwrap_or_else(PoisonError::into_inner);
     if !said.iter().any(|it| it == what) {

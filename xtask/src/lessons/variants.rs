@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-use super::programs::{REFUSED, Candidate, solution, text};
+use super::programs::{Candidate, REFUSED, solution, text};
 use super::{Check, Complaint, Lesson, Sandbox, read, table};
 use crate::{Error, root};
 

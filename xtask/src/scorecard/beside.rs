@@ -19,10 +19,7 @@ pub(super) struct Benchmark {
 }
 
 impl Benchmark {
-    pub(super) const fn new(
-        example: &'static str,
-        arguments: [&'static str; 2],
-    ) -> Self {
+    pub(super) const fn new(example: &'static str, arguments: [&'static str; 2]) -> Self {
         Self { example, arguments, said: Mutex::new(None) }
     }
 

@@ -230,8 +230,9 @@ pub(super) fn patience<const CHECKER: usize>(effort: Effort) -> Result<Figure, E
 
 /// Returns a checker's cost at each history size, and a note for the report.
 fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
-    let mut said =
-        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+    let mut said = CACHED_OUTPUT
+        .lock()
+        .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let sizes = match effort {
         Effort::Quick => "10000 40000",
         Effort::Full => "10000 100000 1000000",

@@ -39,8 +39,9 @@ pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
 }
 
 fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
-    let mut said =
-        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+    let mut said = CACHED_OUTPUT
+        .lock()
+        .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
     if said.is_none() {
         let ran = Program::new(benchmark("engine")?).args(quick).run_checked()?;

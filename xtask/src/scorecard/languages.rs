@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::trial::number;
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, Finished, Scratch, load, squall};
+use crate::measure::{Finished, Program, Scratch, load, squall};
 
 /// A language's starter, and the patch that makes it forward values.
 struct Language {

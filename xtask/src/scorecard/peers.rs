@@ -45,7 +45,8 @@ fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     fs::write(path("go.mod"), module).map_err(io(path("go.mod")))?;
     let go = Program::new("go").in_folder(scratch.path()).args(["build", "-o", "judge", "."]);
     go.env("GOFLAGS", "-mod=mod").run_checked()?;
-    let operations = Program::new(versus).args(["operations"]).args([&histories()]).run_checked()?;
+    let operations =
+        Program::new(versus).args(["operations"]).args([&histories()]).run_checked()?;
     fs::write(path("operations"), operations.stdout).map_err(io(path("operations")))?;
     let ran = Program::new(path("judge")).args([path("operations")]).run_checked()?;
     let time = |line: &Value| {

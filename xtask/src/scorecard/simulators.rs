@@ -30,8 +30,9 @@ pub(super) fn idle(_: Effort) -> Result<Figure, Error> {
 }
 
 fn figure(name: &str, unit: &str) -> Result<Figure, Error> {
-    let mut said =
-        CACHED_OUTPUT.lock().map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
+    let mut said = CACHED_OUTPUT
+        .lock()
+        .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     if said.is_none() {
         let ran = Program::new(versus()?).args(["simulators"]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();

@@ -15,8 +15,9 @@ use crate::tree::{Finding, Tree};
 fn the_repository_keeps_its_rules() {
     let tree = Tree::of_this_repository();
     let of_rule = |rule: &Rule| {
- let name = rule.name;
-(rule.check)(&tree).into_iter().map(move |finding| format!("{finding}  [{name}]")) };
+        let name = rule.name;
+        (rule.check)(&tree).into_iter().map(move |finding| format!("{finding}  [{name}]"))
+    };
     let complaints: Vec<_> = RULES.iter().flat_map(of_rule).collect();
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
@@ -43,7 +44,6 @@ fn every_rule_can_hold() {
         }
     }
 }
-
 
 #[test]
 fn rules_have_names_of_their_own() {

@@ -114,11 +114,6 @@ impl Source {
             .map(|(_, name)| TestModule { prefix: format!("{inside}/{}", name.trim()) })
             .collect()
     }
-
-    /// What stands in the brackets that open at `place`, as far as they are closed.
-    pub(crate) fn inside(&self, place: usize) -> &str {
-        &self.code[place..closing(&self.code, place).unwrap_or(self.code.len())]
-    }
 }
 
 /// Where `word` stands in `text`, not as a part of a longer word.

@@ -32,24 +32,17 @@ pub(crate) struct Finding {
     pub(crate) line: Option<usize>,
     /// A sentence of what is wrong and what to do.
     pub(crate) text: String,
-    /// How much it weighs against an exception: 1, or the size that is too large.
-    pub(crate) amount: usize,
 }
 
 impl Finding {
     /// About a file as a whole.
     pub(crate) fn about(path: &str, text: impl Into<String>) -> Self {
-        Self { path: path.into(), line: None, text: text.into(), amount: 1 }
+        Self { path: path.into(), line: None, text: text.into() }
     }
 
     /// About a line, from 1.
     pub(crate) fn at(path: &str, line: usize, text: impl Into<String>) -> Self {
         Self { line: Some(line), ..Self::about(path, text) }
-    }
-
-    /// With another weight.
-    pub(crate) fn with_amount(self, amount: usize) -> Self {
-        Self { amount, ..self }
     }
 }
 

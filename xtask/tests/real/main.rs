@@ -68,7 +68,8 @@ fn memory_is_that_of_the_program() {
 
 #[test]
 fn json_lines_are_read() {
-    let ran = shell("echo '{\"a\":1}'; echo; echo '[2]'").run_checked().expect("the script succeeds");
+    let ran =
+        shell("echo '{\"a\":1}'; echo; echo '[2]'").run_checked().expect("the script succeeds");
     let lines = ran.json_lines().expect("the output is JSON");
     assert_eq!(lines, [serde_json::json!({"a": 1}), serde_json::json!([2])]);
     let ran = shell("echo no").run_checked().expect("the script succeeds");

@@ -6,7 +6,6 @@ use squall_history::{Event, History, Kind, Operation, Value, shorten};
 
 use crate::base::sort;
 
-
 /// Maximum number of anomalies per class in an outcome. Further ones are only counted.
 const SHOWN_MAX: usize = 8;
 /// Maximum length of a title, in characters.
@@ -667,10 +666,10 @@ impl Core {
     /// Extracts the core's events from `history`.
     #[must_use]
     pub fn of(&self, history: &History) -> History {
-        let wanted: std::collections::BTreeSet<u64> = self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
+        let wanted: std::collections::BTreeSet<u64> =
+            self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
         let is_in = |event: &&Event| event.process.is_client() && wanted.contains(&event.index);
         let events = history.events.iter().filter(is_in).cloned().collect();
         History { header: history.header.clone(), events }
     }
 }
-

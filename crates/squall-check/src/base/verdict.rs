@@ -2,8 +2,8 @@
 
 use squall_history::{Problem, ProblemCode, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{Anomalies, Anomaly, CERTAIN, Class};
+use crate::base::sort;
 
 /// A checker's conclusion about a guarantee. Variants are ordered by severity; when verdicts are
 /// combined, the most severe wins.
@@ -163,7 +163,9 @@ impl Outcome {
             self.set_verdict(Verdict::Broken);
             self.reason = None;
             self.anomalies.extend(anomalies.into_vec());
-            sort::by_key(&mut self.anomalies[..], |found| (u8::MAX - found.class.severity, found.class.name));
+            sort::by_key(&mut self.anomalies[..], |found| {
+                (u8::MAX - found.class.severity, found.class.name)
+            });
         }
         self
     }

@@ -164,12 +164,9 @@ impl Checker {
     /// names.
     #[must_use]
     pub fn has_keys(&self, history: &History, reading: &Reading) -> bool {
-        let are_names =
-            self.traits.is_lock && independent::has_plain_names(history);
+        let are_names = self.traits.is_lock && independent::has_plain_names(history);
         !self.is_whole() && (are_names || reading.has_keys(history))
     }
-
-
 }
 
 /// Returns the first `ok` completion that also carries an error. [`Checker::respell`] marks such

@@ -12,12 +12,12 @@ use squall_history::{
 use super::checker::Checker;
 use super::reading::Reading;
 use super::registry;
-use crate::foreign::independent::{drop_names, has_unclear_names};
 use crate::base::intern::FixedMap;
+use crate::base::verdict::{Outcome, Verdict};
+use crate::foreign::independent::{drop_names, has_unclear_names};
 use crate::foreign::key_types::{self, Keys};
 use crate::foreign::sight::{has_unclear_keys, known_keys};
 use crate::foreign::spellings::{of_register, with_lists_as_answers};
-use crate::base::verdict::{Outcome, Verdict};
 
 /// The settings that were inferred from the events rather than specified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,10 +44,6 @@ pub enum Doubt {
     /// The type of object is ambiguous: the history would pass the named checker.
     Model(&'static str),
 }
-
-
-
-
 
 impl Checker {
     /// Returns an ambiguity that the user must resolve before `verdict` can be trusted. The verdict

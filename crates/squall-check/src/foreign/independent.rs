@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{Event, History, Kind, PROBLEMS_MAX, Process, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly};
-use crate::foreign::sight::known_keys;
 use crate::base::verdict::{Outcome, Verdict};
+use crate::foreign::sight::known_keys;
 
 /// Checks the history of each key separately. Result: `:results` (a map from key to result) and
 /// `:failures` (the keys with violations).

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, History, Kind, Value};
 
-use crate::foreign::reading::Reading;
-use crate::engines::linear::NilRead;
 use crate::base::verdict::{Outcome, Verdict};
+use crate::engines::linear::NilRead;
+use crate::foreign::reading::Reading;
 
 /// Divisor of the step budget for the second check, which can only add a note.
 const SHARE: u64 = 100;

@@ -51,7 +51,8 @@ impl Reading {
 
     /// Refines the settings from `history`: infers whether values have keys, and disables real-time
     /// order if there are no invocations, whatever the format. Numbers in the register facts are
-    /// normalized as [`Checker::respell`](crate::checkers::Checker::respell) normalizes those in the history.
+    /// normalized as [`Checker::respell`](crate::checkers::Checker::respell) normalizes those in
+    /// the history.
     #[must_use]
     pub fn of(mut self, history: &History) -> Self {
         let has_real_time = self.has_real_time && isolation::has_invocations(history);

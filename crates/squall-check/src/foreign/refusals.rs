@@ -13,9 +13,9 @@
 
 use squall_history::{Event, History, Kind, Value};
 
-use crate::foreign::reading::Reading;
-use crate::engines::linear::{self, FailedCas, Options, says_precondition};
 use crate::base::verdict::{Outcome, Verdict};
+use crate::engines::linear::{self, FailedCas, Options, says_precondition};
+use crate::foreign::reading::Reading;
 
 /// Divisor of the step budget for the search that can only add a note.
 const SHARE: u64 = 100;

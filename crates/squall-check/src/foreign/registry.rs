@@ -15,7 +15,10 @@ use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 use crate::engines::ties::{self, locks};
 use crate::engines::{isolation, linear};
 use crate::models::store::{self, Promise};
-use crate::models::{bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence, queue, set_full, unique_ids};
+use crate::models::{
+    bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence, queue, set_full,
+    unique_ids,
+};
 
 /// All checkers that need no input other than a history.
 pub static CHECKERS: &[Checker] = &[
@@ -27,7 +30,14 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: false,
         fits: |sight| sight.has_only(&["read", "write", "cas"]) && sight.has_one(&["write", "cas"]),
-        traits: Traits { is_register: true, has_initial: true, has_unique_sources: true, pair: traits::values, overrides: traits::register, ..Traits::PLAIN },
+        traits: Traits {
+            is_register: true,
+            has_initial: true,
+            has_unique_sources: true,
+            pair: traits::values,
+            overrides: traits::register,
+            ..Traits::PLAIN
+        },
         traffic: ties::register,
         check: |history, reading| {
             if !reading.has_real_time {
@@ -51,7 +61,12 @@ pub static CHECKERS: &[Checker] = &[
                 && sight.has_one(&["get", "append"])
                 && !sight.puts_others
         },
-        traits: Traits { is_map: true, pair: traits::map, overrides: |_, details| details.has_revisions.then_some(false), ..Traits::PLAIN },
+        traits: Traits {
+            is_map: true,
+            pair: traits::map,
+            overrides: |_, details| details.has_revisions.then_some(false),
+            ..Traits::PLAIN
+        },
         traffic: ties::texts,
         check: |history, reading| object("kv", history, reading),
     },
@@ -67,10 +82,17 @@ pub static CHECKERS: &[Checker] = &[
             let calls = ["get", "put", "delete", "put-if-absent", "get-and-set"];
             sight.has_only(&calls) && sight.has_one(&calls[1..])
         },
-        traits: Traits { is_map: true, has_missing_keys: true, repair: spellings::answer_for_missing_keys, pair: traits::map_with_deletes, overrides: |sight, details| {
-let finds_nothing = details.finds_nothing && sight.has_only(&["get"]);
-details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
-}, ..Traits::PLAIN },
+        traits: Traits {
+            is_map: true,
+            has_missing_keys: true,
+            repair: spellings::answer_for_missing_keys,
+            pair: traits::map_with_deletes,
+            overrides: |sight, details| {
+                let finds_nothing = details.finds_nothing && sight.has_only(&["get"]);
+                details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
+            },
+            ..Traits::PLAIN
+        },
         traffic: ties::state,
         check: |history, reading| object("kv-delete", history, reading),
     },
@@ -129,7 +151,11 @@ details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
             let consumers = sight.has_one(&["commit_offsets", "list_committed_offsets"]);
             sight.has_only(LOG) && (moves || consumers)
         },
-        traits: Traits { is_whole: true, pair: |history, _| spellings::number_keys(history), ..Traits::PLAIN },
+        traits: Traits {
+            is_whole: true,
+            pair: |history, _| spellings::number_keys(history),
+            ..Traits::PLAIN
+        },
         traffic: kafka::traffic,
         check: |history, _| kafka::check(history, &kafka::Options::default()),
     },
@@ -181,7 +207,12 @@ details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
         has_models: false,
         has_owners: false,
         fits: |sight| sight.has_only(&["alive", "online"]) && sight.has_one(&["alive"]),
-        traits: Traits { is_whole: true, shown: presence::SHOWN, needs_times: true, ..Traits::PLAIN },
+        traits: Traits {
+            is_whole: true,
+            shown: presence::SHOWN,
+            needs_times: true,
+            ..Traits::PLAIN
+        },
         traffic: presence::traffic,
         check: |history, reading| {
             let faults = faults::recorded(history);
@@ -235,7 +266,11 @@ details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
             let calls = ["enqueue", "dequeue", "peek"];
             sight.has_only(&calls) && sight.has_one(&calls[..2])
         },
-        traits: Traits { repair: spellings::answer_for_empty_queues, pair: traits::values, ..Traits::PLAIN },
+        traits: Traits {
+            repair: spellings::answer_for_empty_queues,
+            pair: traits::values,
+            ..Traits::PLAIN
+        },
         traffic: ties::queue,
         check: |history, reading| object("fifo", history, reading),
     },
@@ -309,7 +344,15 @@ details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
             let is_set = sight.reads_lists || sight.has_one(&["broadcast"]);
             sight.has_only(&["add", "broadcast", "read"]) && sight.has_one(&adds) && is_set
         },
-        traits: Traits { has_unique_sources: true, stricter: Some("set"), pair: traits::collections, overrides: |sight, details| details.adds_texts.then(|| sight.has_only(&["add", "broadcast", "read"])), ..Traits::PLAIN },
+        traits: Traits {
+            has_unique_sources: true,
+            stricter: Some("set"),
+            pair: traits::collections,
+            overrides: |sight, details| {
+                details.adds_texts.then(|| sight.has_only(&["add", "broadcast", "read"]))
+            },
+            ..Traits::PLAIN
+        },
         traffic: ties::set,
         check: |history, reading| {
             let calls = |f: &&&str| history.events.iter().any(|event| event.f == **f);
@@ -328,9 +371,12 @@ details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
         has_models: false,
         has_owners: false,
         fits: |sight| sight.has_only(&["add", "read"]) && sight.has_one(&["add"]),
-        traits: Traits { stricter: Some("pn-counter"),
-// Strings cannot be added to a counter.
-overrides: |_, details| details.adds_texts.then_some(false), ..Traits::SUM },
+        traits: Traits {
+            stricter: Some("pn-counter"),
+            // Strings cannot be added to a counter.
+            overrides: |_, details| details.adds_texts.then_some(false),
+            ..Traits::SUM
+        },
         traffic: ties::state,
         check: |history, reading| {
             reading.by_key(history, |part| counter::check(part, &counter::Options::default()))
@@ -360,9 +406,12 @@ overrides: |_, details| details.adds_texts.then_some(false), ..Traits::SUM },
         has_models: false,
         has_owners: false,
         fits: |sight| sight.has_only(&["transfer", "read"]) && sight.has_one(&["transfer"]),
-        traits: Traits { 
-// An unknown operation might deposit money or open an account.
-certain: &[], pair: traits::collections, ..Traits::PLAIN },
+        traits: Traits {
+            // An unknown operation might deposit money or open an account.
+            certain: &[],
+            pair: traits::collections,
+            ..Traits::PLAIN
+        },
         traffic: ties::nothing,
         check: |history, reading| {
             reading.by_key(history, |part| bank::check(part, &bank::Options::default()))
@@ -379,7 +428,12 @@ certain: &[], pair: traits::collections, ..Traits::PLAIN },
             sight.has_only(&["add", "remove", "contains", "read"])
                 && sight.has_one(&["remove", "contains"])
         },
-        traits: Traits { with_results: Some("set"), repair: spellings::pair_with_arguments, pair: traits::collections, ..Traits::PLAIN },
+        traits: Traits {
+            with_results: Some("set"),
+            repair: spellings::pair_with_arguments,
+            pair: traits::collections,
+            ..Traits::PLAIN
+        },
         traffic: ties::state,
         check: |history, reading| object("set", history, reading),
     },
@@ -430,7 +484,13 @@ certain: &[], pair: traits::collections, ..Traits::PLAIN },
         has_owners: false,
         // Only `Details` can distinguish it from a register whose values are lists.
         fits: |_| false,
-        traits: Traits { is_whole: true, overrides: |sight, details| Some(details.reads_names && sight.has_only(&["read", "write"])), ..Traits::PLAIN },
+        traits: Traits {
+            is_whole: true,
+            overrides: |sight, details| {
+                Some(details.reads_names && sight.has_only(&["read", "write"]))
+            },
+            ..Traits::PLAIN
+        },
         traffic: ties::whole,
         check: |history, reading| {
             let judge = |reading: &Reading| whole("multi-register", history, reading);
@@ -591,9 +651,6 @@ fn options(reading: &Reading, is_keyed: bool) -> linear::Options {
     let usual = linear::Options::register();
     linear::Options { is_keyed, nil_read, failed_cas, steps_max, memo_bytes_max, ..usual }
 }
-
-
-
 
 /// Returns the checker with this name. `cas-register` is an alias of `register`.
 #[must_use]

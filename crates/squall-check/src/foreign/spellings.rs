@@ -16,9 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, History, Kind, Process, Value, letters, returns_beside_argument};
 
-use crate::foreign::key_types::is_spelled_otherwise;
-use crate::engines::linear::says_no_key;
 use crate::base::parallel;
+use crate::engines::linear::says_no_key;
+use crate::foreign::key_types::is_spelled_otherwise;
 
 /// Functions whose only argument is the key.
 const ASKING: [&str; 8] =

@@ -56,16 +56,32 @@ pub(crate) struct Traits {
 
 impl Traits {
     pub(super) const PLAIN: Self = Self {
-        is_register: false, is_map: false, is_lock: false, is_sum: false, is_whole: false,
-        has_steps: false, has_initial: false, has_missing_keys: false, has_unique_sources: false,
-        needs_times: false, certain: CERTAIN, rivals: &[], stricter: None, without_tokens: None,
-        with_results: None, shown: &[], overrides: |_, _| None, repair: |_| {}, pair: |_, _| {},
+        is_register: false,
+        is_map: false,
+        is_lock: false,
+        is_sum: false,
+        is_whole: false,
+        has_steps: false,
+        has_initial: false,
+        has_missing_keys: false,
+        has_unique_sources: false,
+        needs_times: false,
+        certain: CERTAIN,
+        rivals: &[],
+        stricter: None,
+        without_tokens: None,
+        with_results: None,
+        shown: &[],
+        overrides: |_, _| None,
+        repair: |_| {},
+        pair: |_, _| {},
         restore: |_| false,
     };
 
     pub(super) const LOCK: Self = Self { is_lock: true, pair: lock, ..Self::PLAIN };
 
-    pub(super) const SUM: Self = Self { is_sum: true, with_results: Some("pn-counter"), pair: values, ..Self::PLAIN };
+    pub(super) const SUM: Self =
+        Self { is_sum: true, with_results: Some("pn-counter"), pair: values, ..Self::PLAIN };
 }
 
 /// Decides whether a history is a register's where its functions alone would mislead.
@@ -75,7 +91,8 @@ pub(super) fn register(sight: &Sight<'_>, details: Details) -> Option<bool> {
     }
     // A `get` that finds nothing indicates a missing key, whether or not keys are named.
     let is_single = details.names_no_key && !details.finds_nothing && !details.finds_empty;
-    let is_known = |f: &str| ["read", "write", "cas"].contains(&f) || spellings::of_register(f).is_some();
+    let is_known =
+        |f: &str| ["read", "write", "cas"].contains(&f) || spellings::of_register(f).is_some();
     is_single.then(|| sight.functions.iter().all(|f| is_known(f)))
 }
 

@@ -17,8 +17,8 @@ use squall_history::{History, Kind, Name, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, OpRef};
 use crate::base::faults::{FaultSpan, in_force};
-use crate::models::statistics::EXEMPT;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::models::statistics::EXEMPT;
 
 /// Names of the Maelstrom errors that mean the operation definitely did not take effect.
 const DEFINITE_ERRORS: &[&str] = &[

@@ -30,9 +30,9 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, Class, DUPLICATE, INCONSISTENT_OFFSETS, ORDER, PHANTOM, REPEATED_MESSAGE,
     SKIPPED_MESSAGE, UNSEEN, WRONG_SENDER, client,
 };
-use crate::engines::ties::{Rules, Traffic};
 use crate::base::phrases;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::ties::{Rules, Traffic};
 
 /// The hint for a malformed value.
 const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
@@ -73,7 +73,8 @@ pub fn check(history: &History) -> Outcome {
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("say", &["text", "room", "sequence"]), ("history", &["room", "messages"])];
+pub(crate) const SHOWN: phrases::Shown =
+    &[("say", &["text", "room", "sequence"]), ("history", &["room", "messages"])];
 
 fn judge(history: &History) -> Outcome {
     let operations = history.operations();

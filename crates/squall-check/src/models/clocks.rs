@@ -30,11 +30,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use crate::base::sort;
-use crate::base::anomaly::{Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST, OpRef, PHANTOM};
-use crate::engines::ties::{Rules, Traffic};
+use crate::base::anomaly::{
+    Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST, OpRef, PHANTOM,
+};
 use crate::base::phrases;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::ties::{Rules, Traffic};
 
 const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
      [[\"sent\",7,3],[\"got\",9,5]] for diary, where each timestamp is a number or a map such as \

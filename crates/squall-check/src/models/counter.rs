@@ -27,13 +27,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{History, Kind, Operation, Operations, Problem, Value};
 
-use crate::base::sort;
+use crate::base::anomaly;
 use crate::base::anomaly::{
     Anomalies, Anomaly, COUNTER_OUT_OF_BOUNDS, NON_MONOTONIC_READ, NOT_CONVERGED, OpRef,
 };
-use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
-use crate::base::anomaly;
 use crate::base::requests;
+use crate::base::sort;
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
 /// Maximum range of sums that is enumerated exactly.
 const SUMS_MAX: u128 = 1 << 28;

@@ -7,9 +7,9 @@
 use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NOT_ANSWERED, OpRef, REQUEST_MISMATCH, client};
-use crate::models::answers::is_answered;
 use crate::base::faults::{FaultSpan, in_force_during};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::models::answers::is_answered;
 
 /// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug, Default)]

@@ -19,11 +19,11 @@ use std::collections::BTreeMap;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{Anomalies, Anomaly, NO_LEADER, OpRef, TERM_WENT_BACK, TWO_LEADERS};
-use crate::models::clocks::{client, name, node};
 use crate::base::phrases;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::models::clocks::{client, name, node};
 
 const EXPECTED: &str =
     "expected {\"term\":3,\"leader\":\"n2\"}, with nil as the leader if it is unknown";

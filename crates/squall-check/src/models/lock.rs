@@ -31,13 +31,13 @@ use squall_history::{
     Value,
 };
 
-use crate::base::sort;
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, FOREIGN_RELEASE, MUTUAL_EXCLUSION, OpRef, STALE_WRITE_ACCEPTED,
     TOKEN_NOT_INCREASING, TOKEN_REUSED,
 };
-use crate::engines::linear;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Verdict};
+use crate::engines::linear;
 
 /// Maximum number of nested acquisitions of a reentrant lock, as defined by its specification.
 const REENTRANT_LIMIT: usize = linear::specs::REENTRANT_LIMIT as usize;

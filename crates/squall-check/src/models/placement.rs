@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, TOO_MANY_MOVED, TWO_PLACES, UNBALANCED};
-use crate::models::clocks::name;
-use crate::engines::ties::{Rules, Traffic};
 use crate::base::phrases;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::ties::{Rules, Traffic};
+use crate::models::clocks::name;
 
 const EXPECTED: &str =
     "expected {\"key\":K,\"servers\":[…],\"server\":S}, where S is one of the servers";

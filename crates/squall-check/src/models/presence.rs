@@ -21,11 +21,11 @@ use std::collections::BTreeMap;
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, Class, GHOST, NOT_SHOWN, client};
-use crate::models::clocks::name;
 use crate::base::faults::{FaultSpan, in_force};
-use crate::engines::ties::{Rules, Traffic};
 use crate::base::phrases;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::ties::{Rules, Traffic};
+use crate::models::clocks::name;
 
 /// Time after a heartbeat during which the user must be listed as online.
 pub const ONLINE_NS: u64 = 4_000_000_000;

@@ -14,10 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, MOSTLY_REFUSED, OpRef, UNAVAILABLE};
-use crate::models::answers::is_answered;
 use crate::base::faults::FaultSpan;
-use crate::models::statistics::EXEMPT;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
+use crate::models::answers::is_answered;
+use crate::models::statistics::EXEMPT;
 
 /// With fewer requests than this, a low success rate may be due to chance.
 const SAMPLES_MIN: usize = 10;

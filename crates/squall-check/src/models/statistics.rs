@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use squall_history::{Event, History, Kind, Name, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{Anomaly, OpRef, UNAVAILABLE};
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Functions that are not required to succeed.

@@ -23,13 +23,13 @@ use std::collections::BTreeMap;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, Class, DIVERGED, FORGOTTEN_WRITE, FUTURE_READ, STALE_READ,
     THIN_AIR_READ, client,
 };
-use crate::engines::linear::{self, NilRead};
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::linear::{self, NilRead};
 
 const EXPECTED: &str = "expected a [KEY VALUE] pair";
 

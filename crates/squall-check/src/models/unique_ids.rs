@@ -16,9 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{Anomalies, Anomaly, DUPLICATE_ID, ID_GAP, NON_MONOTONIC_ID, OpRef};
 use crate::base::intern::FixedMap;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Maximum number of ids listed in `:duplicated`.

@@ -5,8 +5,8 @@ use squall_check::isolation::{Options, Registers, rw_register};
 use squall_check::{Outcome, Verdict};
 use squall_history::History;
 
-use crate::generate::cases;
 use crate::external_histories;
+use crate::generate::cases;
 use crate::transactions::{Family, history, is_strictly_serializable, snapshots, steps};
 
 fn judge(history: &History) -> Outcome {

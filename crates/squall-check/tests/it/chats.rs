@@ -189,8 +189,12 @@ fn message_lost_after_being_read_is_detected() {
     let judge = |last: &[String]| {
         let lines = [&begun, last].concat();
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        crate::external_histories::judged(Some("chat"), crate::external_histories::history(&lines), Reading::usual())
-            .0
+        crate::external_histories::judged(
+            Some("chat"),
+            crate::external_histories::history(&lines),
+            Reading::usual(),
+        )
+        .0
     };
     let lost = [read("history!", 0, one), read("history!", 1, "")].concat();
     assert_eq!(judge(&lost), "chat broken unseen");

@@ -7,11 +7,11 @@ use squall_check::{Anomaly, Verdict};
 use squall_history::formats::edn;
 use squall_history::{History, Kind, Value};
 
+use crate::diagnostics::one_by_one;
 use crate::generate::{Shape, register};
 use crate::logs;
 use crate::metamorphic::{choices, families, reading, serial};
 use crate::simulated::{Chance, owner_mutex};
-use crate::diagnostics::one_by_one;
 
 /// Number of histories per family.
 const HISTORIES: u64 = 1_000;

@@ -3,8 +3,8 @@
 use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::simulated::Chance;
 use crate::external_histories;
+use crate::simulated::Chance;
 
 /// Generates a history in which two nodes follow a series of leaders. With an odd seed, some
 /// responses may be wrong.
@@ -53,8 +53,11 @@ fn each_election_guarantee_is_checked() {
             lines.push(format!("{client} ok {f} {{:term {term} :leader {leader}}}"));
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        let judged =
-            external_histories::judged(Some("election"), external_histories::history(&lines), Reading::usual());
+        let judged = external_histories::judged(
+            Some("election"),
+            external_histories::history(&lines),
+            Reading::usual(),
+        );
         assert_eq!(judged.0, format!("election {verdict}"), "{told}");
     }
 }

@@ -27,6 +27,10 @@ mod internals;
 #[allow(dead_code, reason = "the tests need less than the checkers")]
 #[path = "../../src/base/intern.rs"]
 mod intern;
+/// The path by which the included source files refer to `intern`.
+mod base {
+    pub(crate) use crate::intern;
+}
 
 mod isolation;
 
@@ -55,15 +59,16 @@ mod objects;
 
 mod ambiguous_orders;
 
+mod user_fields;
 mod user_histories;
 mod user_responses;
-mod user_fields;
 
 mod chats;
 mod placements;
 mod presences;
 mod queues;
 
+#[cfg(feature = "histories")]
 mod real_histories;
 
 mod register_mutations;
@@ -74,8 +79,8 @@ mod rules;
 
 mod sessions;
 
-mod sets;
 mod malformed;
+mod sets;
 
 mod simulated;
 
@@ -83,8 +88,8 @@ mod simple_checkers;
 
 mod special;
 
-mod stores;
 mod external_histories;
+mod stores;
 
 mod diagnostics;
 

@@ -3,8 +3,8 @@
 use squall_check::checkers::Reading;
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::simulated::Chance;
 use crate::external_histories;
+use crate::simulated::Chance;
 
 /// Places `keys` keys on three servers, then four, then three again. `place` maps a key and a
 /// server count to a server.

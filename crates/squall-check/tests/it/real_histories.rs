@@ -5,17 +5,10 @@ use std::path::{Path, PathBuf};
 use squall_check::{Verdict, consistency, isolation, linear};
 use squall_history::formats::{edn, etcd_log};
 
-/// Returns `$HISTORIES_DIR`, or `../shared/data/histories` relative to the workspace. Prints a
-/// message and returns `None` if the directory does not exist.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn histories() -> Option<PathBuf> {
+/// Returns `$HISTORIES_DIR`, or `../shared/data/histories` relative to the workspace.
+fn histories() -> PathBuf {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data/histories");
-    let folder = std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from);
-    if folder.is_dir() {
-        return Some(folder);
-    }
-    println!("skipped: real histories not found (set HISTORIES_DIR)");
-    None
+    std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from)
 }
 
 fn read(path: &Path) -> Vec<u8> {
@@ -24,7 +17,7 @@ fn read(path: &Path) -> Vec<u8> {
 
 #[test]
 fn etcd_registers() {
-    let Some(folder) = histories().map(|folder| folder.join("etcd-register")) else { return };
+    let folder = histories().join("etcd-register");
     let verdicts = read(&folder.join("VERDICTS.tsv"));
     let verdicts = String::from_utf8(verdicts).expect("text");
     let mut judged_count = 0;
@@ -52,7 +45,7 @@ fn etcd_registers() {
 
 #[test]
 fn cas_registers() {
-    let Some(folder) = histories().map(|folder| folder.join("cas-register")) else { return };
+    let folder = histories().join("cas-register");
     for (kind, expected, files_count) in [("good", Verdict::Held, 13), ("bad", Verdict::Broken, 4)]
     {
         let mut paths: Vec<PathBuf> = std::fs::read_dir(folder.join(kind))
@@ -75,7 +68,7 @@ fn cas_registers() {
 
 #[test]
 fn kv_stores() {
-    let Some(folder) = histories().map(|folder| folder.join("kv")) else { return };
+    let folder = histories().join("kv");
     for (file, expected) in [
         ("c01-ok.txt", Verdict::Held),
         ("c01-bad.txt", Verdict::Broken),
@@ -91,7 +84,7 @@ fn kv_stores() {
 
 #[test]
 fn small_histories_report_the_expected_class() {
-    let Some(folder) = histories().map(|folder| folder.join("cas-register/bad")) else { return };
+    let folder = histories().join("cas-register/bad");
     for (file, class) in
         [("immediate-failure.edn", "aborted-read"), ("rethink-fail-minimal.edn", "thin-air-read")]
     {
@@ -107,7 +100,7 @@ fn small_histories_report_the_expected_class() {
 /// The example from the Elle paper.
 #[test]
 fn elle_paper_example() {
-    let Some(folder) = histories().map(|folder| folder.join("elle")) else { return };
+    let folder = histories().join("elle");
     let history = edn::read(&read(&folder.join("paper-example.edn"))).expect("a history");
     let outcome =
         isolation::list_append(&history.history, &isolation::Options::strict_serializable());

@@ -7,8 +7,8 @@ use squall_check::store::{self, Promise};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
-use crate::simulated::Chance;
 use crate::external_histories;
+use crate::simulated::Chance;
 
 /// Generates a history of three clients on two keys, with two final reads per key. With an odd
 /// seed, a read may be stale and a key may revert to an older value.
@@ -117,8 +117,11 @@ fn each_store_guarantee_allows_exactly_what_it_specifies() {
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         for (name, verdict) in Promise::ALL.map(Promise::checker).into_iter().zip(verdicts) {
-            let judged =
-                external_histories::judged(Some(name), external_histories::history(&lines), Reading::usual());
+            let judged = external_histories::judged(
+                Some(name),
+                external_histories::history(&lines),
+                Reading::usual(),
+            );
             assert_eq!(judged.0, format!("{name} {verdict}"), "{told}");
         }
     }

@@ -9,8 +9,8 @@ use squall_check::isolation::{Options, Registers, list_append, rw_register};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Value, jsonl};
 
-use crate::generate::cases;
 use crate::external_histories::{history, judged};
+use crate::generate::cases;
 use crate::transactions::{self, Family, is_strictly_serializable, steps};
 
 /// Checks a history in each file format, asserts that the results agree, and returns the result.

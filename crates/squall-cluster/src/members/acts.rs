@@ -16,10 +16,10 @@ use super::ask::{Invocation, Request};
 use super::cluster::Cluster;
 use super::cuts::{both, links_of};
 use super::load::Load;
-use squall_terminal::out::grouped;
 use squall_page::words::Action;
-use squall_terminal::stop;
 use squall_terminal::now;
+use squall_terminal::out::grouped;
+use squall_terminal::stop;
 
 /// Timeout for a member's response.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -168,7 +168,7 @@ impl Members {
 
     fn load(&self) -> Result<&Load, String> {
         let begin = self
-            .talk
+            .clients
             .load
             .ok_or("there is no load generator for this system; send requests with curl")?;
         Ok(self.load.get_or_init(|| Load::new(Arc::clone(&self.cluster), begin)))
@@ -297,7 +297,9 @@ impl Cluster {
         });
         let why = match deed {
             Action::Heal(_) => "no matching link is cut",
-            Action::Isolate(names) if names.len() >= self.names.len() => "there are no other members",
+            Action::Isolate(names) if names.len() >= self.names.len() => {
+                "there are no other members"
+            }
             _ => "those links are already cut",
         };
         (count > 0, why.to_owned())

@@ -67,6 +67,7 @@ pub struct Invocation<'r> {
     pub process: i64,
     /// The index of the target member.
     pub at: usize,
+    /// The request to send.
     pub request: &'r dyn Request,
 }
 
@@ -77,7 +78,12 @@ impl Cluster {
     }
 
     /// Records the completion of a request, and returns a sentence that describes it.
-    pub fn note_known(&mut self, asking: Invocation<'_>, known: &RequestOutcome, index: u64) -> String {
+    pub fn note_known(
+        &mut self,
+        asking: Invocation<'_>,
+        known: &RequestOutcome,
+        index: u64,
+    ) -> String {
         let (done, found, error) = match known {
             RequestOutcome::Done(found) => ("ok", found.as_deref(), None),
             RequestOutcome::Refused(why) => ("fail", None, Some(why)),

@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value, json};
 use squall_view::{Tone, Wording};
 
-use super::worker::Worker;
 use super::cuts::{Change, Cuts};
 use super::process::{Event, Launch, Life, Process};
 use super::story::EventLog;
+use super::worker::Worker;
+use crate::channel::{self, Told};
+use squall_page::{Ask, Look};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::remark;
-use squall_page::{Ask, Look};
-use crate::channel::{self, Told};
 use squall_terminal::stop;
 
 /// A page that has not polled for this long is considered closed.
@@ -148,7 +148,11 @@ impl Cluster {
     }
 
     /// Starts all members.
-    pub(super) fn start(launches: Vec<Launch>, wording: Wording, events: Sender<Event>) -> Result<Self, Failure> {
+    pub(super) fn start(
+        launches: Vec<Launch>,
+        wording: Wording,
+        events: Sender<Event>,
+    ) -> Result<Self, Failure> {
         let names: Vec<_> = launches.iter().map(|launch| launch.name.clone()).collect();
         let mut cluster = Self {
             members: launches.into_iter().map(Member::new).collect(),
@@ -477,8 +481,8 @@ mod tests {
 
     #[test]
     fn a_story_that_is_too_long_begins_again_while_no_page_is_open() {
-        let mut cluster =
-            Cluster::start(Vec::new(), |_, _| None, mpsc::channel().0).expect("an empty cluster always starts");
+        let mut cluster = Cluster::start(Vec::new(), |_, _| None, mpsc::channel().0)
+            .expect("an empty cluster always starts");
         while !cluster.story.is_long() {
             cluster.story.count("n1", "n2", 1);
         }

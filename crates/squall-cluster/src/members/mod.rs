@@ -34,14 +34,14 @@ use squall_view::Tone;
 use self::acts::Done;
 use self::cluster::Cluster;
 use self::load::Load;
-use squall_page::{Ask, Look, Source};
 use crate::{ClientProfile, Descriptor};
+use squall_page::{Ask, Look, Source};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{plain, say};
 
-pub(crate) use self::worker::Worker;
 pub(crate) use self::process::Launch;
 pub(crate) use self::watch::Watch;
+pub(crate) use self::worker::Worker;
 
 /// How long a page waits for the response to a request. Later responses appear in the event list.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(300);

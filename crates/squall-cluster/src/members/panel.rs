@@ -28,4 +28,3 @@ pub(super) fn follow(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
         }
     });
 }
-

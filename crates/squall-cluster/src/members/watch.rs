@@ -110,8 +110,8 @@ mod tests {
     use std::net::{Ipv4Addr, SocketAddr};
 
     use super::super::Launch;
-    use crate::Descriptor;
     use super::*;
+    use crate::Descriptor;
 
     static SHELL: Descriptor = Descriptor::new("shell", "a shell script", &[], |_, _| Ok(()));
 
@@ -127,8 +127,7 @@ mod tests {
                 .into(),
             is_later: false,
         };
-        let (members, watch) =
-            Members::start(&SHELL, vec![launch]).expect("the shell starts");
+        let (members, watch) = Members::start(&SHELL, vec![launch]).expect("the shell starts");
         assert_eq!(watch.until_open(Duration::ZERO), None);
         while members.cluster().runs(0) {
             watch.turn();

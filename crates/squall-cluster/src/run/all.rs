@@ -7,16 +7,15 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-
 use super::System;
 use super::addresses::{Ports, ports};
 use super::workers;
 use crate::args::RunArgs;
-use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, say, shell_word};
 use crate::members::{Launch, Members};
 use squall_page::words::is_exit;
 use squall_page::{self as page, Handle, Port};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{remark, say, shell_word};
 use squall_terminal::stop;
 
 /// How long to wait for the members to start listening.
@@ -36,8 +35,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
         return Err(Failure::cannot_create(text));
     }
     let ports = ports(system, args)?;
-    let (members, watch) =
-        Members::start(system, launches(system, args, &ports)?)?;
+    let (members, watch) = Members::start(system, launches(system, args, &ports)?)?;
     if let Some(code) = watch.until_open(READY_MAX) {
         // The member has already printed its error.
         return Ok(code);
@@ -140,7 +138,7 @@ fn listed(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
 /// Executes typed commands on a new thread until end of file.
 fn read_commands(members: Members) {
     thread::spawn(move || {
-stop::fail_background_reads();
+        stop::fail_background_reads();
         let (mut line, is_script) = (Vec::new(), !io::stdin().is_terminal());
         loop {
             line.clear();

@@ -36,7 +36,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     check(args, &entry, &open, own)?;
     let mut figures = match metrics {
         Some(address) => {
-            let (listener, members) = (listen(address)?, names.clone());
+            let (listener, members) = (listen(address).map_err(serve_failure)?, names.clone());
             Some(MetricsServer { listener, entry: entry.clone(), members })
         }
         None => None,
@@ -118,14 +118,13 @@ fn log(text: &str) {
 /// Converts a member's error into its exit code and message.
 #[must_use]
 pub fn serve_failure(error: ServeError) -> Failure {
-        let text = error.to_string();
-        match error {
-            ServeError::Address(..) | ServeError::Taken(..) => Failure::environment(text),
-            ServeError::Foreign(_) => Failure::configuration(text),
-            ServeError::Disk(DiskError::Corrupt(_)) | ServeError::Damaged(..) => Failure::data(text),
-            ServeError::Disk(_)
-            | ServeError::Full(_)
-            | ServeError::Halted(..)
-            | ServeError::Io(_) => Failure::input_output(text),
+    let text = error.to_string();
+    match error {
+        ServeError::Address(..) | ServeError::Taken(..) => Failure::environment(text),
+        ServeError::Foreign(_) => Failure::configuration(text),
+        ServeError::Disk(DiskError::Corrupt(_)) | ServeError::Damaged(..) => Failure::data(text),
+        ServeError::Disk(_) | ServeError::Full(_) | ServeError::Halted(..) | ServeError::Io(_) => {
+            Failure::input_output(text)
         }
     }
+}

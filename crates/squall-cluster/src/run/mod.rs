@@ -8,7 +8,7 @@ pub(crate) mod member;
 mod metrics;
 mod workers;
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -85,7 +85,10 @@ pub fn run(systems: &[&'static System], args: &RunArgs) -> Result<u8, Failure> {
         None => {
             let others = systems.iter().filter(|other| other.check_levels.is_some());
             let others = others.map(|other| other.name).collect::<Vec<_>>().join(", ");
-            return Err(Failure::usage(format!("--level: {} has no consistency levels; only {others} does", system.name)));
+            return Err(Failure::usage(format!(
+                "--level: {} has no consistency levels; only {others} does",
+                system.name
+            )));
         }
     }
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {

@@ -6,11 +6,10 @@ use std::io::{self, Read};
 use std::process;
 use std::thread;
 
-
 use super::System;
 use super::addresses::Ports;
-use squall_terminal::exit::Failure;
 use crate::members::Worker;
+use squall_terminal::exit::Failure;
 
 /// The number of workers.
 pub(super) const COUNT: usize = 3;
@@ -42,8 +41,14 @@ pub(super) fn listed(workers: &[Worker]) -> String {
 }
 
 /// Processes tasks as worker `name`. With a parent process, exits when standard input closes.
-pub(super) fn work(system: &System, name: &str, members: &[String], has_parent: bool) -> Result<u8, Failure> {
-    let worker = system.worker.ok_or_else(|| Failure::usage(format!("{} has no workers", system.name)))?;
+pub(super) fn work(
+    system: &System,
+    name: &str,
+    members: &[String],
+    has_parent: bool,
+) -> Result<u8, Failure> {
+    let worker =
+        system.worker.ok_or_else(|| Failure::usage(format!("{} has no workers", system.name)))?;
     if has_parent {
         thread::spawn(|| {
             io::stdin().read_to_end(&mut Vec::new()).ok();
@@ -58,5 +63,3 @@ pub(super) fn work(system: &System, name: &str, members: &[String], has_parent: 
     });
     worker(name, members)
 }
-
-

@@ -16,10 +16,10 @@ use squall_workbench::{Store, Word, figures, plan};
 use squall_world::{ClockKind, Plan};
 
 use crate::cli::{BenchArgs, Varied, with_values};
+use crate::test::{Request, millionths, perform, random_seed, stamp};
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Status, plain, remark, say, shell_word};
 use squall_terminal::stop;
-use crate::test::{Request, random_seed, millionths, perform, stamp};
 
 /// Maximum number of runs. A larger count is almost certainly a mistake.
 const COMBINATIONS_MAX: usize = 1_000;

@@ -8,7 +8,7 @@ use squall_check::isolation::{Registers, ThinAir};
 use squall_check::linear::{FailedCas, NilRead};
 use squall_history::Value;
 
-use crate::cli::{self, CheckArgs};
+use crate::cli::CheckArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::shell_word;
 
@@ -65,7 +65,8 @@ pub(crate) fn models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
     let names: Vec<_> = Model::all().map(Model::friendly).collect();
     let words = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
     let model = |word: &str| {
-        let wrong = || Failure::usage(squall_terminal::names::unknown("consistency model", word, &names));
+        let wrong =
+            || Failure::usage(squall_terminal::names::unknown("consistency model", word, &names));
         Model::named(word).ok_or_else(wrong)
     };
     words.map(model).collect()

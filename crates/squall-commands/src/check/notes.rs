@@ -386,7 +386,6 @@ pub(super) fn initial_flag(value: &Value) -> String {
     format!(" --initial {}", shell_word(&value.to_edn()))
 }
 
-
 /// Returns the checker for the history's workload, if it supports all the functions in the history.
 pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
     let workload = history.header.workload.as_deref()?;

@@ -4,10 +4,10 @@ use std::ffi::OsString;
 
 use clap::{Arg, Args, CommandFactory, Parser};
 
-use super::mistakes::parse_error_line;
+use super::parse_error_line;
 use super::{Cli, TestArgs, Verb};
-use squall_terminal::names::unknown;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -99,6 +99,6 @@ pub(crate) fn with_values(
     match Cli::try_parse_from(words) {
         Ok(Cli { verb: Some(Verb::Bench(args)) }) => Ok(args.test),
         Ok(_) => unreachable!("the subcommand has not changed"),
-        Err(error) => Err(Failure::usage(parse_error_line(&error))),
+        Err(error) => Err(Failure::usage(parse_error_line(&error, &Cli::command()))),
     }
 }

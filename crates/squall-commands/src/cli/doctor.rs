@@ -2,8 +2,7 @@
 
 use clap::Args;
 
-pub const AFTER: &str =
-    "Exit codes: 0 if squall can run here, 69 if a requirement is missing.";
+pub const AFTER: &str = "Exit codes: 0 if squall can run here, 69 if a requirement is missing.";
 
 #[derive(Debug, Args)]
 pub struct DoctorArgs {

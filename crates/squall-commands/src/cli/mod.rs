@@ -8,6 +8,7 @@ pub mod check;
 pub mod demo;
 pub mod doc;
 pub mod doctor;
+mod errors;
 mod play;
 pub mod replay;
 pub mod serve;
@@ -18,16 +19,17 @@ use clap::{Parser, Subcommand};
 
 pub use self::analyze::AnalyzeArgs;
 pub use self::bench::BenchArgs;
+pub(crate) use self::bench::{Varied, with_values};
 pub use self::check::CheckArgs;
 pub use self::demo::DemoArgs;
 pub use self::doc::DocArgs;
 pub use self::doctor::DoctorArgs;
+pub use self::errors::parse_error_line;
 pub use self::play::PlayArgs;
 pub use self::replay::ReplayArgs;
 pub use self::serve::ServeArgs;
 pub use self::test::TestArgs;
 pub use self::view::ViewArgs;
-pub(crate) use self::bench::{Varied, with_values};
 
 /// Default port of `squall serve`.
 pub(crate) const SERVE_PORT: u16 = 8080;

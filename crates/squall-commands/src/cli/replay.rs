@@ -2,7 +2,8 @@
 
 use clap::Args;
 
-pub(super) const EXAMPLES: &str = "\
+/// The examples at the top of `--help`.
+pub const EXAMPLES: &str = "\
 Examples:
   squall replay latest                    the most recent run
   squall replay -2                        the run before it

@@ -216,7 +216,7 @@ pub struct TestArgs {
 /// unchanged.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Maelstrom flags that are accepted and ignored")]
-pub struct UpstreamArgs {
+pub(crate) struct UpstreamArgs {
     /// Runs are always saved as JSON lines, in trace.jsonl.
     #[arg(long, hide_short_help = true)]
     pub(crate) logging_json: bool,

@@ -13,10 +13,10 @@ use squall_workbench::services::SERVICES;
 use squall_workbench::workloads::{WORKLOADS, Workload};
 use squall_world::faults::FAULTS;
 
+use crate::cli::DocArgs;
+use squall_terminal::exit::Failure;
 use squall_terminal::names::is_typo;
 use squall_terminal::names::unknown;
-use crate::cli::{DocArgs};
-use squall_terminal::exit::Failure;
 use squall_terminal::out::say;
 
 /// A topic's name, and the function that renders it.

@@ -142,16 +142,20 @@ fn open_files() -> CheckResult {
     use nix::sys::resource::{Resource, getrlimit};
     let name = "open files";
     match getrlimit(Resource::RLIMIT_NOFILE) {
-        Ok((soft, _)) if soft >= OPEN_FILES_MIN => {
-            CheckResult::ok(name, format!("at most {} at a time", squall_terminal::out::grouped(soft)))
-        }
+        Ok((soft, _)) if soft >= OPEN_FILES_MIN => CheckResult::ok(
+            name,
+            format!("at most {} at a time", squall_terminal::out::grouped(soft)),
+        ),
         Ok((soft, _)) => {
             let text = format!("at most {soft} at a time, which is too few for large clusters");
             CheckResult::not(State::Without, name, text, "ulimit -n 4096")
         }
-        Err(error) => {
-            CheckResult::not(State::Without, name, format!("cannot read the limit: {error}"), "ulimit -n")
-        }
+        Err(error) => CheckResult::not(
+            State::Without,
+            name,
+            format!("cannot read the limit: {error}"),
+            "ulimit -n",
+        ),
     }
 }
 
@@ -165,7 +169,12 @@ fn proc() -> CheckResult {
         return CheckResult::ok("/proc", "all processes started by nodes can be tracked");
     }
     let text = "processes that leave their node's process group will not be stopped";
-    CheckResult::not(State::Without, "/proc", text, "use Linux, or avoid starting daemons from nodes")
+    CheckResult::not(
+        State::Without,
+        "/proc",
+        text,
+        "use Linux, or avoid starting daemons from nodes",
+    )
 }
 
 fn port() -> CheckResult {

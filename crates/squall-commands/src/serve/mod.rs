@@ -37,10 +37,10 @@ use tokio_util::io::ReaderStream;
 
 use self::place::Place;
 use crate::cli::ServeArgs;
+use crate::saved::Kept;
+use squall_page::assets;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{remark, say};
-use squall_page::assets;
-use crate::saved::Kept;
 
 /// The state shared by all handlers.
 #[derive(Debug)]

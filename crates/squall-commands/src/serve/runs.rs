@@ -9,9 +9,9 @@ use squall_world::Plan;
 
 use super::page::page;
 use super::place::{encoded, url};
-use squall_terminal::out::plain;
 use crate::runs::{Run, all};
 use crate::test::report::cluster;
+use squall_terminal::out::plain;
 
 /// The number of runs per page.
 const PAGE_RUNS: usize = 128;

@@ -8,10 +8,10 @@ use serde_json::Value;
 use squall_workbench::{Effort, Judged, Kept, Store, StoreError, Word, judge};
 use squall_world::{Plan, Report};
 
-use squall_terminal::exit::Failure;
 use crate::needed::MinimalPlan;
-use squall_page::of_results;
 use crate::test::{Shown, now, report, stamp};
+use squall_page::of_results;
+use squall_terminal::exit::Failure;
 
 /// A finished run.
 #[derive(Debug)]

@@ -18,12 +18,12 @@ use squall_world::{Doorbell, Plan, World};
 use super::ended::{Ended, written};
 use super::verdict::RunningVerdict;
 use super::watch::{Inbox, Watch};
-use super::{functions, actions, names, status, unseen};
-use squall_terminal::exit::Failure;
+use super::{actions, functions, names, status, unseen};
+use crate::test::{DataDirs, now, report, stamp, with_processes};
 use squall_page::words::Action;
 use squall_page::{Ask, Look, Source};
+use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use crate::test::{DataDirs, now, report, stamp, with_processes};
 
 /// How long an action waits for its result before returning. Pages receive no rows during this
 /// time.
@@ -237,7 +237,11 @@ impl Source for Live {
                 );
             }
             Action::Wait(time) => return Ok(self.wait(*time, from, None)),
-            Action::Message(..) | Action::Split | Action::Step | Action::Back(_) | Action::Return => {
+            Action::Message(..)
+            | Action::Split
+            | Action::Step
+            | Action::Back(_)
+            | Action::Return => {
                 return Err(
                     "external programs run on the wall clock, which cannot be paused or rewound; \
                      use built-in nodes (--impl) for this command"
@@ -256,7 +260,9 @@ impl Source for Live {
         let is_ask = matches!(deed, Action::Ask { .. });
         // A node that exited on its own has no kill fault to end, so restart it instead.
         let again = match &deed {
-            Action::Start(node) if self.watch.has_ended(node) => Some(Action::Restart(node.clone())),
+            Action::Start(node) if self.watch.has_ended(node) => {
+                Some(Action::Restart(node.clone()))
+            }
             _ => None,
         };
         let apply = move |running: &mut Running| {
@@ -323,7 +329,7 @@ fn run(
         let trace = TeeWriter(kept.trace()?, inbox);
         world.record(Box::new(trace), &squall_workbench::header(&plan));
         let doorbell = world.doorbell();
-stop::watch(move || doorbell.stop());
+        stop::watch(move || doorbell.stop());
         world.boot();
         let mut running = Running { world, plan: Arc::clone(&plan), last_us: 0 };
         while running.world.end().is_none() {

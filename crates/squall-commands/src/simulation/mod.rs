@@ -4,9 +4,9 @@
 //! After an action in the present, the World simply continues. For an action in the past, the run
 //! is replayed up to that time.
 
+mod actions;
 mod branches;
 mod ended;
-mod actions;
 mod live;
 mod needed;
 mod split;
@@ -32,11 +32,11 @@ use self::needed::{PlanChange, Search};
 use self::stage::Stage;
 use self::verdict::RunningVerdict;
 use self::watch::Watch;
+use crate::test::report;
 use squall_page::words::{Action, Function};
 use squall_page::{Ask, Look, Source};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{plain, shell_word};
-use crate::test::report;
 
 pub(crate) use self::live::Live;
 
@@ -346,7 +346,8 @@ impl Source for Play {
             Some(us) => us.saturating_mul(1_000).min(known_ns + AHEAD_NS),
             None => self.now_ns(),
         };
-        let is_of_time = matches!(deed, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
+        let is_of_time =
+            matches!(deed, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
         if is_of_time && at_us.is_none() && self.shown_ns().is_some() {
             return Err(
                 "the open page controls time: enter this command there, or close the page".into()
@@ -411,7 +412,9 @@ impl Source for Play {
 fn unseen(deed: &Action) -> Option<String> {
     match deed {
         Action::Load(0) => Some("The background load has stopped.".to_owned()),
-        Action::Load(rate) => Some(format!("The background load is now {rate} requests per second.")),
+        Action::Load(rate) => {
+            Some(format!("The background load is now {rate} requests per second."))
+        }
         _ => None,
     }
 }

@@ -172,7 +172,10 @@ impl Votes {
             let second = self.asked.iter().find(is_second)?;
             let act = |fate| Action::Message(fate, first.message.clone());
             let after = second.due.max(first.due) + 1_000_000;
-            Some(vec![(first.sent + 1_000, act(MessageAction::Hold)), (after, act(MessageAction::Deliver))])
+            Some(vec![
+                (first.sent + 1_000, act(MessageAction::Hold)),
+                (after, act(MessageAction::Deliver)),
+            ])
         };
         self.asked.iter().filter(is_first).filter_map(held).collect()
     }

@@ -7,8 +7,8 @@ use squall_workbench::{Word, judge};
 use squall_world::{Plan, Report};
 
 use super::needed::Search;
-use squall_terminal::out::plain;
 use squall_page::of_results;
+use squall_terminal::out::plain;
 
 /// Checking may use at most 1/`SHARE` of the elapsed time.
 const SHARE: u32 = 20;

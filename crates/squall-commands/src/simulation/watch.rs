@@ -106,7 +106,12 @@ impl Watch {
         let process = line.process.filter(|_| line.k == Kind::Op);
         let said = self.scene.sentences_from(before).into_iter();
         let comes_too_early = line.error.is_some_and(|error| error.get().contains(NOT_NOW));
-        self.said.extend(said.map(|(at_us, text)| Sentence { at_us, text, process, comes_too_early }));
+        self.said.extend(said.map(|(at_us, text)| Sentence {
+            at_us,
+            text,
+            process,
+            comes_too_early,
+        }));
     }
 
     fn send(&mut self, line: &Line<'_>) {

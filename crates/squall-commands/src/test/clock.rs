@@ -10,8 +10,8 @@ use squall_workbench::{
 use squall_world::{End, Finding, OWN_TIME, ProcessSpec};
 
 use super::running::create_temp_dir;
-use squall_terminal::names::unknown;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 
 /// A run's clock, and the reason for using real time if that was not requested.
 #[derive(Clone, Debug, PartialEq, Eq)]

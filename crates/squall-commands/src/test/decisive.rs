@@ -9,7 +9,7 @@ use squall_workbench::{Judged, Store, Word, judge};
 use squall_world::{ClockKind, Plan};
 
 use super::clock::Timing;
-use super::{Request, Shown, random_seed, in_virtual_time, perform, stamp};
+use super::{Request, Shown, in_virtual_time, perform, random_seed, stamp};
 use crate::cli::TestArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
@@ -18,7 +18,9 @@ use squall_terminal::stop;
 /// seed.
 #[derive(Debug)]
 pub struct Decisive {
+    /// The plan of the run.
     pub plan: Arc<Plan>,
+    /// Its verdict and evidence.
     pub judged: Judged,
     wall: Duration,
     /// Directory in which the run is saved.

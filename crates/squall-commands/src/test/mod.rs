@@ -3,11 +3,11 @@
 mod clock;
 mod decisive;
 mod junit;
+mod message_log;
 mod nearby;
 mod next;
-mod message_log;
 mod program;
-pub(crate) mod report;
+pub mod report;
 mod running;
 mod series;
 mod settings;
@@ -28,9 +28,9 @@ pub(crate) use squall_terminal::now;
 pub(crate) use self::clock::Timing;
 pub use self::decisive::Decisive;
 use self::junit::{Case, Junit};
-use self::next::Next;
 pub(crate) use self::message_log::LogOptions;
 use self::message_log::MessageLogger;
+use self::next::Next;
 pub(crate) use self::program::find_program;
 pub use self::program::node_without_typescript;
 pub(crate) use self::report::Shown;
@@ -41,8 +41,8 @@ pub(crate) use self::settings::{Request, check_memory};
 use self::typed::CommandLine;
 pub(crate) use self::values::millionths;
 use crate::cli::TestArgs;
-use squall_terminal::exit::{Failure, INTERRUPTED};
 use crate::needed::MinimalPlan;
+use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{self, Paint, remark, say, shell_word};
 use squall_terminal::stop;
 
@@ -52,7 +52,15 @@ pub(crate) const COMMAND_FILE: &str = "command.txt";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
-    let mut request = Request::of(args)?;
+    run_request(args, Request::of(args)?)
+}
+
+/// Runs a test whose report omits Maelstrom's closing line, which only scripts need.
+pub(crate) fn run_as_demo(args: &TestArgs) -> Result<u8, Failure> {
+    run_request(args, Request { has_closing: false, ..Request::of(args)? })
+}
+
+fn run_request(args: &TestArgs, mut request: Request) -> Result<u8, Failure> {
     for remark in args.upstream.remarks() {
         out::remark(&format!("squall: {remark}"));
     }
@@ -155,6 +163,8 @@ fn once(
     } else if request.seeds.is_some() && judged.word == Word::Held {
         // In a series, only runs that did not pass get a full report.
         say(&report::head(&shown, Paint::stdout()))?;
+    } else if !request.has_closing {
+        say(report::without_closing(&shown, &smallest.text()).trim_end())?;
     } else {
         say(&report::text_with(&shown, &smallest.text()))?;
     }
@@ -201,7 +211,6 @@ pub(crate) fn perform(
     }
     Ok((judged, wall))
 }
-
 
 /// Returns a random seed, for when none was given. The seed is always printed.
 pub(crate) fn random_seed() -> u64 {

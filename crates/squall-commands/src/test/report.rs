@@ -14,16 +14,16 @@ use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::clock::Timing;
 use super::next::{Aim, Next};
-use squall_terminal::exit::INTERRUPTED;
 use crate::story::found;
 use crate::story::told;
 use crate::story::told_alone;
+use squall_terminal::exit::INTERRUPTED;
 use squall_terminal::out::{COLUMNS, Paint, grouped, paragraph, plain, shell_word};
 use squall_terminal::stop;
 
 /// The data needed to report a run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shown<'a> {
+pub struct Shown<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) judged: &'a Judged,
     pub(crate) wall: Duration,
@@ -48,8 +48,26 @@ const LINE_SHOWN: usize = 160;
 /// Number of characters to show before the marked position in a long line.
 const BEFORE_SHOWN: usize = 60;
 
-/// Returns the human-readable report, with `last` inserted before the closing line.
+/// Returns the human-readable report, with `last` inserted before Maelstrom's closing line.
 pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
+    let mut text = without_closing(shown, last);
+    let word = shown.judged.word;
+    match word {
+        Word::Held if is_flawed(shown.judged) => {
+            text.push_str("Apart from the error marked with ! above: ");
+        }
+        // Maelstrom's closing line for these verdicts confuses first-time readers, so introduce it.
+        Word::NotExercised | Word::Unknown => {
+            text.push_str("There is no verdict yet, or in Maelstrom's words:\n");
+        }
+        _ => {}
+    }
+    text.push_str(word.closing());
+    text
+}
+
+/// Returns the human-readable report, ending with `last`.
+pub(crate) fn without_closing(shown: &Shown<'_>, last: &str) -> String {
     let paint = Paint::stdout();
     let word = shown.judged.word;
     let mut text = String::new();
@@ -86,17 +104,6 @@ pub(crate) fn text_with(shown: &Shown<'_>, last: &str) -> String {
         text.push_str(last);
         text.push('\n');
     }
-    match word {
-        Word::Held if is_flawed(shown.judged) => {
-            text.push_str("Apart from the error marked with ! above: ");
-        }
-        // Maelstrom's closing line for these verdicts confuses first-time readers, so introduce it.
-        Word::NotExercised | Word::Unknown => {
-            text.push_str("There is no verdict yet, or in Maelstrom's words:\n");
-        }
-        _ => {}
-    }
-    text.push_str(word.closing());
     text
 }
 
@@ -107,7 +114,7 @@ pub(super) fn is_flawed(judged: &Judged) -> bool {
 }
 
 /// Explains why a run did not pass, without advice, for callers that add their own.
-pub(crate) fn reasons(shown: &Shown<'_>) -> String {
+pub fn reasons(shown: &Shown<'_>) -> String {
     let paint = Paint::stdout();
     let mut text = String::new();
     if shown.judged.findings.iter().any(explains) {

@@ -54,16 +54,13 @@ fn cannot_create(path: &Path, error: &io::Error) -> Failure {
 }
 
 /// Runs a plan in virtual time, discarding its programs' log output.
-pub fn in_virtual_time(
-    plan: &Arc<Plan>,
-    trace: Option<Box<dyn Write>>,
-) -> Result<Report, Failure> {
+pub fn in_virtual_time(plan: &Arc<Plan>, trace: Option<Box<dyn Write>>) -> Result<Report, Failure> {
     let mut world = squall_workbench::build(plan)?;
     if let Some(trace) = trace {
         world.record(trace, &squall_workbench::header(plan));
     }
     let doorbell = world.doorbell();
-stop::watch(move || doorbell.stop());
+    stop::watch(move || doorbell.stop());
     Ok(world.run())
 }
 
@@ -96,7 +93,7 @@ pub(super) fn with_programs(
         world.record(trace, &squall_workbench::header(plan));
     }
     let doorbell = world.doorbell();
-stop::watch(move || doorbell.stop());
+    stop::watch(move || doorbell.stop());
     let ticker = (plan.clock == ClockKind::Wall).then(|| Ticker::start(plan));
     let report = world.run();
     drop(ticker);

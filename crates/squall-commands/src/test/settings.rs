@@ -18,15 +18,15 @@ use squall_world::faults::{FAULTS, Fault};
 use squall_world::{Plan, Shape, check_node_name};
 
 use super::clock::Timing;
-use super::nearby::Nearby;
 use super::message_log::LogOptions;
+use super::nearby::Nearby;
 use super::program::{find_program, find_script};
 use super::typed::CommandLine;
 use super::values::{MANY, millionths, milliseconds, seconds, seed, seeds, whole};
 use crate::check;
-use squall_terminal::names::unknown;
-use crate::cli::{TestArgs};
+use crate::cli::TestArgs;
 use squall_terminal::exit::Failure;
+use squall_terminal::names::unknown;
 use squall_terminal::out::{remark, shell_word};
 
 /// A parsed and validated test command.
@@ -45,6 +45,8 @@ pub(crate) struct Request {
     pub(crate) is_double: bool,
     pub(crate) store: PathBuf,
     pub(crate) is_json: bool,
+    /// Whether the report ends with Maelstrom's closing line.
+    pub(crate) has_closing: bool,
     pub(crate) junit: Option<PathBuf>,
     pub(crate) loud: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
@@ -80,6 +82,7 @@ impl Request {
             is_double: args.double,
             store: PathBuf::from(&args.store),
             is_json: args.json,
+            has_closing: true,
             junit: args.junit.clone(),
             loud: LogOptions {
                 stderr: args.log_stderr,
@@ -162,11 +165,15 @@ fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failu
 fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Value)>, Failure> {
     let models = args.consistency_models.as_deref();
     match models {
-        Some(name) if consistency(workload) == Consistency::Keys && Promise::named(name).is_none() => {
+        Some(name)
+            if consistency(workload) == Consistency::Keys && Promise::named(name).is_none() =>
+        {
             let known = Promise::ALL.map(Promise::name);
             return Err(Failure::usage(unknown("store consistency level", name, &known)));
         }
-        Some(list) if consistency(workload) == Consistency::Transactions => drop(check::models(Some(list))?),
+        Some(list) if consistency(workload) == Consistency::Transactions => {
+            drop(check::models(Some(list))?);
+        }
         _ => {}
     }
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {

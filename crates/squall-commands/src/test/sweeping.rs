@@ -17,8 +17,8 @@ use super::report::meaning;
 use super::series::{self, more_seeds};
 use super::typed::CommandLine;
 use super::{Request, Timing, perform, real_time_of, stamp};
-use squall_terminal::exit::{Failure, INTERRUPTED};
 use crate::needed::MinimalPlan;
+use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{COLUMNS, Paint, Status, grouped, paragraph, plain, say, shell_word};
 use squall_terminal::stop;
 
@@ -310,7 +310,8 @@ impl Sweep<'_> {
             };
             text.push_str(&format!("  again            squall replay {}\n", shell_word(folder)));
             text.push_str(&smallest.map_or_else(String::new, MinimalPlan::text_of_sweep));
-            let alone = CommandLine::now().map(|it| it.with("--seed", &format!("0x{seed:x}")).line());
+            let alone =
+                CommandLine::now().map(|it| it.with("--seed", &format!("0x{seed:x}")).line());
             let alone = alone.unwrap_or_default();
             text.push_str(&format!("  seed 0x{seed:x} alone   {alone}\n{others}"));
         } else if let Some(seeds) = self.request.seeds.as_ref().filter(|_| !is_cut)

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use squall_node::DiskError;
 
-pub use self::harm::Harm;
 use self::harm::Faults;
+pub use self::harm::Harm;
 use self::loss::Kept;
 use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 

@@ -6,7 +6,10 @@ use squall_disk::{Device, FileDevice, Store};
 use squall_node::{Bounds, Disk};
 
 /// An empty temporary directory that is removed on drop.
-pub(crate) struct Directory(pub(crate) PathBuf, #[expect(dead_code, reason = "removed on drop")] tempfile::TempDir);
+pub(crate) struct Directory(
+    pub(crate) PathBuf,
+    #[expect(dead_code, reason = "removed on drop")] tempfile::TempDir,
+);
 
 impl Directory {
     pub(crate) fn new(name: &str) -> Self {
@@ -18,7 +21,6 @@ impl Directory {
         Store::new(FileDevice::open(&self.0).unwrap())
     }
 }
-
 
 pub(crate) fn sync(store: &mut Store<FileDevice>) {
     let mark = store.begin_sync();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::literals;
 use super::write::is_keyword_name;
-use crate::lookalikes::{typographic_quote, non_ascii_space};
+use crate::lookalikes::{non_ascii_space, typographic_quote};
 use crate::problem::ParseError;
 use crate::value::Value;
 

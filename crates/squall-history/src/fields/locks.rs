@@ -63,12 +63,15 @@ pub(super) fn take(history: &mut History) {
         return;
     }
     let all = history.events.iter().filter(|event| is_lock(event) && has_object(event));
-    let Some(all) = all.map(|event| LockFields::of(&event.value)).collect::<Option<Vec<_>>>() else {
+    let Some(all) = all.map(|event| LockFields::of(&event.value)).collect::<Option<Vec<_>>>()
+    else {
         return;
     };
     let has_names = all.iter().any(|given| given.lock.is_some());
     for event in history.events.iter_mut().filter(|event| is_lock(event)) {
-        let Some(LockFields { lock, client, token }) = LockFields::of(&event.value) else { continue };
+        let Some(LockFields { lock, client, token }) = LockFields::of(&event.value) else {
+            continue;
+        };
         if event.process == Process::Missing
             && let Some(client) = client.as_ref().and_then(record::process)
         {

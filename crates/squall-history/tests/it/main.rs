@@ -3,11 +3,11 @@
 mod clojure;
 mod damaged;
 mod detect;
+mod encodings;
 mod formats;
+mod jepsen_logs;
 mod large_inputs;
+mod lenient_parsing;
 mod merged;
 mod operations;
-mod jepsen_logs;
-mod encodings;
-mod lenient_parsing;
 mod values;

@@ -5,5 +5,7 @@
 pub mod learn;
 pub mod new;
 
-pub(crate) use self::learn::{LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs};
+pub(crate) use self::learn::{
+    LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs,
+};
 pub(crate) use self::new::NewArgs;

@@ -33,7 +33,9 @@ fn read(home: &Path) -> Option<Files> {
 }
 
 fn lesson(name: &'static str, files: Files) -> Option<Lesson> {
-    let own = |(path, text): &(&'static str, &'static str)| Some((path.strip_prefix(name)?.strip_prefix('/')?, *text));
+    let own = |(path, text): &(&'static str, &'static str)| {
+        Some((path.strip_prefix(name)?.strip_prefix('/')?, *text))
+    };
     let own: Vec<_> = files.iter().filter_map(own).collect();
     let text = |wanted: &str| own.iter().find(|(path, _)| *path == wanted).map(|(_, text)| *text);
     let program = |(language, file): &(&'static str, &str)| {

@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use super::{LANGUAGES, Language, check_free, not_known, write};
-use squall_terminal::exit::Failure;
 use squall_commands::test::node_without_typescript;
+use squall_terminal::exit::Failure;
 
 fn language(name: &str) -> Result<&'static Language, Failure> {
     let found = LANGUAGES.iter().find(|it| [it.name, it.short].contains(&name));
@@ -125,7 +125,6 @@ fn compile(name: &str, address: &str, folder: &Path, command: &[&str]) -> Result
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
 
     use super::*;
 

@@ -30,10 +30,10 @@ use self::markup::Command;
 use crate::course::Lesson;
 use crate::progress::Progress;
 use squall_commands::cli::{Cli, Verb};
+use squall_commands::play;
+use squall_page::{Port, key, listen, open};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::say;
-use squall_page::{Port, key, listen, open};
-use squall_commands::play;
 
 /// The content security policy: pages may load resources from this server and submit forms to run
 /// commands.

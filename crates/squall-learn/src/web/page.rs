@@ -4,7 +4,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::markup;
-use crate::course::{LessonMetadata, Lesson, lessons};
+use crate::course::{Lesson, LessonMetadata, lessons};
 use crate::map::sections;
 use crate::map::stars_of;
 use crate::progress::Progress;

@@ -14,9 +14,9 @@ use super::{Arrival, Identity, Moment, Rules, Token};
 use crate::ctx::name_of;
 use crate::effect::SPARE_BYTES_MAX;
 use crate::{
-    ActorId, Bytes, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing, QuorumResult,
-    Position, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key, error_body, hash_text, mix,
-    splice_ids, word,
+    ActorId, Bytes, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing, Position,
+    QuorumResult, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key, error_body,
+    hash_text, mix, splice_ids, word,
 };
 
 /// The release condition of a message that does not wait for all writes up to the end of its step.
@@ -431,7 +431,12 @@ impl Base {
 
     /// Asks the runtime for a timer, and returns its token.
     #[inline]
-    pub(super) fn request_timer(&mut self, after: Duration, mut name: Option<String>, fx: &mut Effects) -> Token {
+    pub(super) fn request_timer(
+        &mut self,
+        after: Duration,
+        mut name: Option<String>,
+        fx: &mut Effects,
+    ) -> Token {
         let (token, lineage) = self.next_token();
         fx.add(|| Effect::Arm { token, after, lineage, name: name.take() });
         token
@@ -455,4 +460,3 @@ pub(super) fn with_ids(
         Form::Json | Form::Binary => out.extend_from_slice(body),
     }
 }
-

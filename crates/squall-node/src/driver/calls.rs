@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::base::{Base, Draft, Gate, with_ids};
 use super::Token;
+use super::base::{Base, Draft, Gate, with_ids};
 use crate::{ActorId, Duration, Effects, Need, Policy, Position, Quorum, QuorumResult};
 
 /// The id of a call, unique within one incarnation.
@@ -58,12 +58,24 @@ pub(super) enum CallTimer {
 
 impl Base {
     /// Starts a call to one recipient.
-    pub(super) fn open_call(&mut self, to: ActorId, draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+    pub(super) fn open_call(
+        &mut self,
+        to: ActorId,
+        draft: Draft,
+        policy: Policy,
+        fx: &mut Effects,
+    ) -> CallId {
         self.open(Recipients::One(to), draft, policy, fx)
     }
 
     /// Starts a quorum call.
-    pub(super) fn open_quorum(&mut self, (peers, need): (&[ActorId], Need), draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+    pub(super) fn open_quorum(
+        &mut self,
+        (peers, need): (&[ActorId], Need),
+        draft: Draft,
+        policy: Policy,
+        fx: &mut Effects,
+    ) -> CallId {
         let awaits_self = peers.contains(&self.me) || need.has_member(self.me);
         let mut peers: Vec<_> = peers.iter().copied().filter(|&p| p != self.me).collect();
         peers.sort_unstable();
@@ -74,13 +86,17 @@ impl Base {
 
     /// Whether a quorum call is still waiting for a response from this peer.
     pub(super) fn awaits(&mut self, id: CallId, peer: ActorId) -> bool {
-        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else { return false };
+        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
+            return false;
+        };
         round.peers.contains(&peer) && !round.quorum.has_heard(peer)
     }
 
     /// Counts a peer's response to a quorum call.
     pub(super) fn count(&mut self, id: CallId, peer: ActorId, is_yes: bool) {
-        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else { return };
+        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
+            return;
+        };
         if is_yes {
             round.quorum.yes(peer);
         } else {
@@ -117,17 +133,19 @@ impl Base {
         self.finished.push((id, result));
     }
 
-    fn arm_due(&mut self, after: Duration, due: CallTimer, name: Option<String>, fx: &mut Effects) -> Token {
+    fn arm_due(
+        &mut self,
+        after: Duration,
+        due: CallTimer,
+        name: Option<String>,
+        fx: &mut Effects,
+    ) -> Token {
         let token = self.request_timer(after, name, fx);
         self.call_timers.push(token, due);
         token
     }
 
-
-    fn open(
-        &mut self,
-        whom: Recipients,
-        draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+    fn open(&mut self, whom: Recipients, draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
         self.call_ids += 1;
         let id = CallId(self.call_ids);
         let call = Call {
@@ -158,8 +176,8 @@ impl Base {
         let label = fx.observing.then(|| format!("timeout of {}", call.draft.name));
         self.copy(id, fx);
         let timer = self.arm_due(timeout, CallTimer::Attempt(id), label, fx);
-        let hedge =
-            hedge_after.map(|after| self.arm_due(after, CallTimer::Hedge(id), Some("hedge".into()), fx));
+        let hedge = hedge_after
+            .map(|after| self.arm_due(after, CallTimer::Hedge(id), Some("hedge".into()), fx));
         if let Some(call) = self.calls.get_mut(&id) {
             call.timer = Some(timer);
             call.hedge = hedge.or(call.hedge);
@@ -220,8 +238,6 @@ impl Base {
         }
     }
 
-
-
     /// Records which write position the calls made by the last handler wait for.
     pub(super) fn settle_fresh(&mut self) {
         let written = self.written;
@@ -263,6 +279,4 @@ impl Base {
             self.finish(id, QuorumResult::Impossible);
         }
     }
-
 }
-

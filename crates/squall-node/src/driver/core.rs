@@ -16,6 +16,9 @@ use crate::{
     Refusal, Wire, WireError, code, scan_error,
 };
 
+/// The node's context for a call, and the responses so far if the call has several targets.
+type OpenCall<N> = (<N as Node>::Pending, Option<Responses<<N as Node>::Message>>);
+
 /// Number of expired timers that may remain in the table before it is pruned.
 const EXPIRED_MAX: usize = 16;
 
@@ -26,7 +29,7 @@ pub(crate) struct Core<N: Node> {
     pub(crate) base: Base,
     timers: BTreeMap<N::Timer, Token>,
     pub(super) due: Rows<Token, N::Timer>,
-    pending: Rows<CallId, (N::Pending, Option<Responses<N::Message>>)>,
+    pending: Rows<CallId, OpenCall<N>>,
     pub(super) ready: VecDeque<Input<N>>,
 }
 
@@ -61,12 +64,25 @@ impl<N: Node> Core<N> {
         }
     }
 
-    pub(crate) fn call(&mut self, to: ActorId, message: &N::Message, policy: Policy, pending: N::Pending, fx: &mut Effects) {
+    pub(crate) fn call(
+        &mut self,
+        to: ActorId,
+        message: &N::Message,
+        policy: Policy,
+        pending: N::Pending,
+        fx: &mut Effects,
+    ) {
         let id = self.base.open_call(to, draft(message), policy, fx);
         self.pending.push(id, (pending, None));
     }
 
-    pub(crate) fn call_quorum(&mut self, ask: Ask<'_, N>, message: &N::Message, pending: N::Pending, fx: &mut Effects) {
+    pub(crate) fn call_quorum(
+        &mut self,
+        ask: Ask<'_, N>,
+        message: &N::Message,
+        pending: N::Pending,
+        fx: &mut Effects,
+    ) {
         let id = self.base.open_quorum((ask.peers, ask.need), draft(message), ask.policy, fx);
         let responses = Responses { counts: ask.counts, answers: Vec::new(), refusals: Vec::new() };
         self.pending.push(id, (pending, Some(responses)));
@@ -82,7 +98,8 @@ impl<N: Node> Core<N> {
         let response = if arrival.name == "error" {
             Err(CallError::Refused(scan_error(arrival.body)))
         } else {
-            N::Message::decode(arrival.name, arrival.form, arrival.body).map_err(|error| malformed(arrival, error, fx))
+            N::Message::decode(arrival.name, arrival.form, arrival.body)
+                .map_err(|error| malformed(arrival, error, fx))
         };
         match responses {
             Some(_) if !self.base.awaits(id, from) => fx.list.push(late),

@@ -10,7 +10,13 @@ use crate::{ActorId, Disk, Effects, Node, View};
 /// The interface between a runtime and a [`Driver`] of any node type.
 pub trait Drive {
     /// See [`Driver::step`].
-    fn step(&mut self, at: Moment, input: DriverInput<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped;
+    fn step(
+        &mut self,
+        at: Moment,
+        input: DriverInput<'_>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped;
 
     /// See [`Driver::flush`].
     fn flush(&mut self, fx: &mut Effects);
@@ -74,7 +80,7 @@ impl<N: Node> Drive for Driver<N> {
     }
 }
 
-impl Drive for Box<dyn Drive> {
+impl Drive for Box<dyn Drive + '_> {
     forward!(self => dyn Drive, **self);
 
     fn limit_memory(&mut self, bytes: usize) {
@@ -118,16 +124,22 @@ pub struct Launcher {
 impl Launcher {
     /// Creates a launcher for a node that cannot be cloned, such as an async one.
     pub fn new<N: Node + 'static>(make: impl Fn() -> N + Send + Sync + 'static) -> Self {
-        let start = move |identity, rules| -> Box<dyn Drive> { Box::new(Driver::new(make(), identity, rules)) };
+        let start = move |identity, rules| -> Box<dyn Drive> {
+            Box::new(Driver::new(make(), identity, rules))
+        };
         Self { start: Arc::new(start), is_cloneable: false }
     }
 
     /// Creates a launcher whose drivers support [`Drive::fork`].
-    pub fn cloneable<N: Node + Clone + 'static>(make: impl Fn() -> N + Send + Sync + 'static) -> Self
+    pub fn cloneable<N: Node + Clone + 'static>(
+        make: impl Fn() -> N + Send + Sync + 'static,
+    ) -> Self
     where
         N::Message: Clone,
     {
-        let start = move |identity, rules| -> Box<dyn Drive> { Box::new(Cloneable(Driver::new(make(), identity, rules))) };
+        let start = move |identity, rules| -> Box<dyn Drive> {
+            Box::new(Cloneable(Driver::new(make(), identity, rules)))
+        };
         Self { start: Arc::new(start), is_cloneable: true }
     }
 
@@ -135,7 +147,8 @@ impl Launcher {
     #[must_use]
     pub fn wrapped(self, wrap: fn(Box<dyn Drive>, &Identity) -> Box<dyn Drive>) -> Self {
         let Self { start, is_cloneable } = self;
-        let start = move |identity: Identity, rules| wrap(start(identity.clone(), rules), &identity);
+        let start =
+            move |identity: Identity, rules| wrap(start(identity.clone(), rules), &identity);
         Self { start: Arc::new(start), is_cloneable }
     }
 

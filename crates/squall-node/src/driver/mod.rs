@@ -279,7 +279,6 @@ impl<N: Node> Driver<N> {
         Stepped::Taken
     }
 
-
     /// Handles an incoming message: either a reply to a call, or a message for the node's handler.
     #[inline(always)]
     fn message(&mut self, arrival: &Arrival<'_>, disk: &mut dyn Disk, fx: &mut Effects) {
@@ -295,14 +294,12 @@ impl<N: Node> Driver<N> {
         }
     }
 
-
     /// Returns the node's current named values.
     pub fn view(&self) -> View {
         let mut view = View::default();
         self.node.view(&mut view);
         view
     }
-
 }
 
 /// Emits the fields of `view` that have changed or disappeared since it was last `shown`.

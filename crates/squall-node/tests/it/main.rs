@@ -9,11 +9,11 @@ mod binary;
 mod calls;
 mod quorum;
 mod release;
-mod views;
 mod tasks;
 mod timers;
+mod views;
 
-mod randomness;
 mod clocks;
 mod json;
 mod lineage;
+mod randomness;

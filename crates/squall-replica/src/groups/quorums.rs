@@ -285,7 +285,8 @@ impl<S: Spread> Groups<S> {
         };
         let due: Vec<u64> = self.quorums.open.iter().filter(is_due).map(|(n, _)| *n).collect();
         for number in due {
-            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= REQUEST_TIMEOUT) {
+            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= REQUEST_TIMEOUT)
+            {
                 Some(operation) => self.end_operation(ctx, number, Some(self.missed(operation))),
                 None => self.ask_copies(ctx, number),
             }

@@ -143,7 +143,11 @@ impl<S: Service> Group<S> {
     }
 
     /// Proposes a departure. If that fails, the reporting member sends it again.
-    pub(super) fn propose_departure(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, departure: Departure) {
+    pub(super) fn propose_departure(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        departure: Departure,
+    ) {
         let (time_ms, event) = (self.time_ms(ctx.now()), Event::Departure(departure));
         let record: Record<<S::State as State>::Command> = Record { time_ms, event };
         self.raft.propose(ctx, &record.encode()).ok();

@@ -8,7 +8,7 @@ mod clients;
 mod stage;
 
 mod disconnects;
-mod placement;
 mod faults;
+mod placement;
 mod table;
 mod waits;

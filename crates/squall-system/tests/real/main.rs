@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_system::axum::routing::{get, post};
 use squall_system::axum::{Json, Router};
-use squall_system::{Applied, Error, Group, Refusal, System, refuse, serve};
+use squall_system::{Applied, Client, Error, Group, Refusal, System, refuse, serve};
 use squall_tcp::{Options, Peer};
 use squall_web::Entry;
 
@@ -70,20 +70,11 @@ fn with_member(data: &Path, client: impl FnOnce(&str)) {
 
 /// Sends a request, retrying until the member has started and become the leader.
 fn ask(address: &str, change: Option<i64>) -> (u16, String) {
-    let config = ureq::Agent::config_builder().http_status_as_error(false);
-    let agent: ureq::Agent = config.timeout_global(Some(Duration::from_secs(5))).build().into();
+    let mut client = Client::new(vec![address.to_owned()]);
+    let path = if change.is_some() { "/change" } else { "/cents" };
     loop {
-        let answer = match change {
-            Some(cents) => agent
-                .post(format!("{address}/change"))
-                .content_type("application/json")
-                .send(cents.to_string()),
-            None => agent.get(format!("{address}/cents")).call(),
-        };
-        match answer {
-            Ok(mut answer) if answer.status() != 503 => {
-                return (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap());
-            }
+        match client.ask(path, change.map(Into::into).as_ref(), Duration::from_secs(5)) {
+            Ok(reply) if reply.status != 503 => return (reply.status, reply.body.to_string()),
             _ => thread::yield_now(),
         }
     }

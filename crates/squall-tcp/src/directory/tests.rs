@@ -94,7 +94,10 @@ fn a_member_without_its_files_is_told_and_comes_back_by_recovery() {
 fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
     let [mut a, mut b, mut c] = group();
     let mut later = restarted(&a, 1);
-    assert_eq!((greet(&later, &mut b), greet(&b, &mut later)), (Admission::Heard, Admission::Heard));
+    assert_eq!(
+        (greet(&later, &mut b), greet(&b, &mut later)),
+        (Admission::Heard, Admission::Heard)
+    );
     for copy in [restarted(&a, 2), restarted(&restarted(&a, 2), 3)] {
         assert_refused(&greet(&copy, &mut b), "a has an old copy");
         assert_mistaken(&greet(&b, &mut copy.clone()), "a has an old copy of its data: b has");

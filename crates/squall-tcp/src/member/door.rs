@@ -89,7 +89,9 @@ impl<D: Door> AnyDoor for Sessions<D> {
 
     fn announcer(&self, news: &Outgoing) -> Option<Announcer<'_>> {
         let news = read_answer(news).ok()?;
-        Some(Box::new(move |client, out| self.door.announce(&self.clients[client.index()], &news, out)))
+        Some(Box::new(move |client, out| {
+            self.door.announce(&self.clients[client.index()], &news, out);
+        }))
     }
 
     fn full(&self) -> Vec<u8> {

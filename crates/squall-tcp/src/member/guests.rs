@@ -5,7 +5,7 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DiskError, DriverInput, Outgoing, PeerHint, Wire};
+use squall_node::{ActorId, Arrival, DiskError, DriverInput, Outgoing, PeerHint};
 
 use super::door::Encoded;
 use super::{CLIENTS, MEMBERS, Runtime};
@@ -58,7 +58,9 @@ impl Runtime<'_> {
                 Ok(found) => found,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 // No new event will report the pending connection, so retry in the next turn.
-                Err(_) => return self.inbound.knocking.push(if is_client { CLIENTS } else { MEMBERS }),
+                Err(_) => {
+                    return self.inbound.knocking.push(if is_client { CLIENTS } else { MEMBERS });
+                }
             };
             let clients = self.inbound.by_actor.len();
             let (count, most) = match is_client {
@@ -75,7 +77,7 @@ impl Runtime<'_> {
             }
             if count >= most {
                 // Real members send a hello immediately, so evict the oldest silent connection.
-                let is_silent = |guest: &Inbound<_>| matches!(guest.role, Role::Stranger);
+                let is_silent = |guest: &Inbound| matches!(guest.role, Role::Stranger);
                 let silent = self.inbound.guests.iter().find(|(_, guest)| is_silent(guest));
                 let Some((&silent, _)) = silent else { continue };
                 self.inbound.guests.remove(&silent);
@@ -149,7 +151,8 @@ impl Runtime<'_> {
                 self.watch_stall(token);
             }
             let has_more = client.is_held && self.door.takes(client.actor) == Takes::Next;
-            if has_more && client.may_ask(&guest.connection) && !self.inbound.held.contains(&token) {
+            if has_more && client.may_ask(&guest.connection) && !self.inbound.held.contains(&token)
+            {
                 self.inbound.unread.insert(token);
             }
             match client.stage {
@@ -255,11 +258,7 @@ impl Runtime<'_> {
     }
 
     /// Handles a hello. If the peer is rejected, sends it the reason and logs it.
-    fn meet(
-        &mut self,
-        hello: &Hello,
-        connection: &mut Connection,
-    ) -> Result<Role, String> {
+    fn meet(&mut self, hello: &Hello, connection: &mut Connection) -> Result<Role, String> {
         let greeted = self.greet(hello);
         let is_of_cluster = hello.cluster == self.peers.cluster;
         match &greeted {
@@ -325,7 +324,9 @@ impl Runtime<'_> {
             self.remember_lives().map_err(|error| error.to_string())?;
         }
         let actor = ActorId(hello.from);
-        self.inbound.guests.retain(|_, guest| !matches!(guest.role, Role::Member(it) if it == actor));
+        self.inbound
+            .guests
+            .retain(|_, guest| !matches!(guest.role, Role::Member(it) if it == actor));
         Ok(Role::Member(actor))
     }
 
@@ -446,11 +447,7 @@ impl Runtime<'_> {
     }
 
     /// Reads input from a client. Returns whether more may be available.
-    fn read(
-        &mut self,
-        client: &mut Client,
-        connection: &mut Connection,
-    ) -> Result<bool, String> {
+    fn read(&mut self, client: &mut Client, connection: &mut Connection) -> Result<bool, String> {
         match connection.fill(&mut self.inbound.buffer) {
             Ok(Filled::More) => Ok(true),
             Ok(Filled::Drained) => Ok(client.ends),
@@ -475,7 +472,9 @@ impl Runtime<'_> {
             from,
             msg_id: Some(id),
             in_reply_to: None,
-            name: &request.name, form: request.form, body: &request.body,
+            name: &request.name,
+            form: request.form,
+            body: &request.body,
         };
         self.step(DriverInput::Message(arrival));
     }

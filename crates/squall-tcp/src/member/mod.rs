@@ -144,14 +144,6 @@ struct Peers {
 }
 
 impl Runtime<'_> {
-
-
-
-
-
-
-
-
     /// Serves until `stop` is set or the node must stop.
     fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
@@ -202,7 +194,9 @@ impl Runtime<'_> {
             }
             self.report(now);
             self.end_turn()?;
-            if self.disk.syncing.is_none() && self.disk.written.is_some_and(|at| now.since(at) > IDLE) {
+            if self.disk.syncing.is_none()
+                && self.disk.written.is_some_and(|at| now.since(at) > IDLE)
+            {
                 self.remember()?;
                 self.begin_sync(Position(0));
                 self.disk.written = None;
@@ -233,7 +227,11 @@ impl Runtime<'_> {
                 Request::Follow => self.handles.is_followed = true,
                 Request::LimitMemory(bytes) => self.driver.limit_memory(bytes),
                 Request::Secure(security) => {
-                    self.peers.links.iter_mut().flatten().for_each(|link| link.secure(security.clone()));
+                    self.peers
+                        .links
+                        .iter_mut()
+                        .flatten()
+                        .for_each(|link| link.secure(security.clone()));
                     self.handles.security = Some(security);
                 }
                 Request::Deafen(to) => {
@@ -259,7 +257,11 @@ impl Runtime<'_> {
     fn hear_in_turn(&mut self) {
         let begun = self.now();
         while self.now().since(begun) < CLIENTS_TURN {
-            let next = self.inbound.unread.range((Bound::Excluded(self.inbound.served), Bound::Unbounded)).next();
+            let next = self
+                .inbound
+                .unread
+                .range((Bound::Excluded(self.inbound.served), Bound::Unbounded))
+                .next();
             let Some(&token) = next.or_else(|| self.inbound.unread.first()) else { return };
             self.inbound.unread.remove(&token);
             self.event(token);
@@ -277,7 +279,9 @@ impl Runtime<'_> {
     /// Returns the poll timeout: the time until there is work other than I/O.
     fn patience(&self) -> Option<StdDuration> {
         // Effects requested after the end of the last turn are pending work too.
-        let is_over = self.inbound.unread.is_empty() && self.inbound.unheard.is_empty() && self.callers.is_heard();
+        let is_over = self.inbound.unread.is_empty()
+            && self.inbound.unheard.is_empty()
+            && self.callers.is_heard();
         if !is_over || !self.fx.list.is_empty() {
             return Some(StdDuration::ZERO);
         }
@@ -436,18 +440,4 @@ impl Runtime<'_> {
             self.answer(message);
         }
     }
-
-
-
-
-
-
 }
-
-#[allow(
-    clippy::disallowed_methods,
-    reason = "this blocks only the client that is waiting for the sync"
-)]
-
-
-

@@ -103,7 +103,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         Self::open_system(options, Some(system), founders, node, door)
     }
 
-    fn open_system(options: Options, system: Option<&str>, founders: usize, node: impl FnOnce(bool) -> N, door: D) -> Result<Self, ServeError> {
+    fn open_system(
+        options: Options,
+        system: Option<&str>,
+        founders: usize,
+        node: impl FnOnce(bool) -> N,
+        door: D,
+    ) -> Result<Self, ServeError> {
         let resources = Resources::open(options, system, founders, door.is_open())?;
         let node = node(resources.directory.recovers);
         let driver = Driver::new(node, resources.identity(), Rules::default());
@@ -141,7 +147,12 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
 }
 
 impl Resources {
-    fn open(options: Options, system: Option<&str>, founders: usize, has_door: bool) -> Result<Self, ServeError> {
+    fn open(
+        options: Options,
+        system: Option<&str>,
+        founders: usize,
+        has_door: bool,
+    ) -> Result<Self, ServeError> {
         let data = options.data.clone();
         Self::acquire(options, system, founders, has_door).map_err(|error| match error {
             ServeError::Disk(DiskError::Full) => ServeError::Full(data),
@@ -152,7 +163,12 @@ impl Resources {
         })
     }
 
-    fn acquire(options: Options, system: Option<&str>, founders: usize, has_door: bool) -> Result<Self, ServeError> {
+    fn acquire(
+        options: Options,
+        system: Option<&str>,
+        founders: usize,
+        has_door: bool,
+    ) -> Result<Self, ServeError> {
         let lock = take(&options)?;
         let poll = Poll::new()?;
         let names = names(&options);
@@ -167,18 +183,31 @@ impl Resources {
             clients: has_door.then(clients).transpose()?,
             handles: Handles::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
             callers: Callers::new(mailbox),
-            options, founders, lock, store, directory, recorder, poll, waker,
+            options,
+            founders,
+            lock,
+            store,
+            directory,
+            recorder,
+            poll,
+            waker,
         })
     }
 
     fn identity(&self) -> Identity {
         let mut roster = Roster::new();
-        let members: Arc<[ActorId]> = names(&self.options).iter().map(|name| roster.add(name)).collect();
+        let members: Arc<[ActorId]> =
+            names(&self.options).iter().map(|name| roster.add(name)).collect();
         let (me, incarnation) = (members[self.options.me], self.directory.incarnation);
         Identity { me, roster: Arc::new(roster), members, incarnation }
     }
 
-    fn run(self, driver: &mut dyn Drive, door: &mut dyn AnyDoor, stop: &AtomicBool) -> Result<(), ServeError> {
+    fn run(
+        self,
+        driver: &mut dyn Drive,
+        door: &mut dyn AnyDoor,
+        stop: &AtomicBool,
+    ) -> Result<(), ServeError> {
         let (peers, time) = (self.peers(), self.time());
         let disk = DiskState {
             store: self.store,
@@ -191,7 +220,11 @@ impl Resources {
             remembered: Instant(0),
         };
         let runtime = Runtime {
-            driver, door, disk, time, peers,
+            driver,
+            door,
+            disk,
+            time,
+            peers,
             inbound: Connections::new(self.options.members.len()),
             fx: Effects { observing: self.recorder.is_some(), ..Effects::default() },
             options: self.options,

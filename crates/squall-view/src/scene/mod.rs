@@ -112,7 +112,10 @@ impl Scene {
     ///
     /// # Errors
     /// Fails if the trace is unreadable or invalid.
-    pub fn read_with(trace: &mut dyn BufRead, wording: fn(&Header) -> crate::Wording) -> Result<(Header, Self), ReadError> {
+    pub fn read_with(
+        trace: &mut dyn BufRead,
+        wording: fn(&Header) -> crate::Wording,
+    ) -> Result<(Header, Self), ReadError> {
         let (mut text, mut number) = (Vec::new(), 1);
         let mut next = |text: &mut Vec<u8>| {
             text.clear();

@@ -5,12 +5,11 @@ use std::borrow::Cow;
 use squall_history::trace::Line;
 use squall_history::{Value, plain};
 
-use crate::wording::{key_name, short};
 use super::cuts::links;
-use crate::wording::{key_name, short};
 use super::{LINE_CHARS_MAX, Scene};
 use crate::run::whom;
 use crate::text::cut;
+use crate::wording::{key_name, short};
 
 /// The error for a request that timed out.
 const NET_TIMEOUT: &str = "net-timeout";
@@ -388,7 +387,6 @@ fn request(f: &str, value: &Value) -> String {
     }
 }
 
-
 /// Returns an error's name, which is either the whole value or its first element.
 fn name(error: &Value) -> &str {
     let name = error.as_list().map_or(Some(error), <[_]>::first);
@@ -402,4 +400,3 @@ fn reason(error: &Value) -> String {
     };
     text.map(|text| format!(": {}", plain(&cut(text, 120)))).unwrap_or_default()
 }
-

@@ -5,10 +5,10 @@ use squall_world::{Envelope, Finding, Op, Output, Outputs, Stage};
 
 use super::pipeline::Ending;
 use super::{Call, Clients, DOMAIN_SLOT, Due, Past, Phase, Purpose, Worker};
-use squall_workload::Body;
 use crate::errors::{self, MALFORMED_REPLY, NET_TIMEOUT};
 use crate::nodes::recognise_repetitions;
 use crate::requests::REQUEST;
+use squall_workload::Body;
 use squall_workload::{CRASH, Request, Turn, shown};
 
 impl Clients {
@@ -26,7 +26,14 @@ impl Clients {
     }
 
     /// Sends a request and starts its timeout.
-    pub(super) fn send(&mut self, at: Moment, client: ActorId, call: &Call, (lineage, timeout): (Lineage, Duration), out: &mut Outputs) {
+    pub(super) fn send(
+        &mut self,
+        at: Moment,
+        client: ActorId,
+        call: &Call,
+        (lineage, timeout): (Lineage, Duration),
+        out: &mut Outputs,
+    ) {
         let body = call.request.body(call.msg_id);
         let message = Outgoing {
             to: call.node,

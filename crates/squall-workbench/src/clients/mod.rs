@@ -21,10 +21,10 @@ use squall_world::{Finding, Host, HostInput, Life, Notice, Output, Outputs, Plan
 
 use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
-pub(crate) use self::pipeline::check as check_pipeline;
 pub(crate) use self::by_hand::LOADS;
-pub(crate) use squall_workload::manual::ASKS;
 pub use self::by_hand::{Asked, ByHand, Load, check_by_hand, functions_by_hand};
+pub(crate) use self::pipeline::check as check_pipeline;
+pub(crate) use squall_workload::manual::ASKS;
 
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
 const PURPOSE_GAP: u64 = 1;
@@ -204,7 +204,6 @@ impl Worker {
         }
     }
 }
-
 
 /// Returns the time between the previous slot and `slot`.
 #[must_use]

@@ -54,7 +54,13 @@ impl Clients {
     }
 
     /// Sends a request from a worker that still has one open.
-    pub(super) fn send_behind(&mut self, at: Moment, turn: Turn, request: Request, out: &mut Outputs) {
+    pub(super) fn send_behind(
+        &mut self,
+        at: Moment,
+        turn: Turn,
+        request: Request,
+        out: &mut Outputs,
+    ) {
         let node = self.node_of(turn.worker);
         let row = &mut self.workers[turn.worker];
         let Some(client) = row.client else { return };
@@ -74,13 +80,20 @@ impl Clients {
     }
 
     /// Makes a worker's next queued request its open one, and completes it if it has ended.
-    pub(super) fn advance(&mut self, at: Moment, (client, worker): (ActorId, usize), out: &mut Outputs) {
+    pub(super) fn advance(
+        &mut self,
+        at: Moment,
+        (client, worker): (ActorId, usize),
+        out: &mut Outputs,
+    ) {
         let Some(Queued { call, end }) = self.workers[worker].queued.pop_front() else { return };
         let msg_id = call.msg_id;
         self.tell(client, &call, (Stage::Invoke, None, None), out);
         self.calls.insert(client, call);
         match end {
-            Some(Ending::Response(envelope, name)) => self.message(at, client, &envelope, &name, out),
+            Some(Ending::Response(envelope, name)) => {
+                self.message(at, client, &envelope, &name, out);
+            }
             Some(Ending::Timeout) => self.timeout(at, client, msg_id, out),
             None => self.freed(at, out),
         }

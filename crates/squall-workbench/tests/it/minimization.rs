@@ -9,7 +9,7 @@ use squall_world::{EventPlan, Plan};
 
 use crate::bench::{judged, plan_of, settings, under};
 
-#[path = "../../examples/bugs/mistakes.rs"]
+#[path = "../../../../versus/benchmarks/src/bin/bugs/mistakes.rs"]
 mod mistakes;
 
 /// Returns `settings` with `rule` disabled.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use squall_disk::{Harm, MemoryDevice, Store, SyncMark};
 use squall_node::{
-    ActorId, Arrival, Bytes, DiskError, Drive, Driver, DriverInput, Effect, Form, Identity, Instant,
-    Launcher, Moment, Node, Outgoing, PeerHint, Roster, Rules, Stepped, View,
+    ActorId, Arrival, Bytes, DiskError, Drive, Driver, DriverInput, Effect, Form, Identity,
+    Instant, Launcher, Moment, Node, Outgoing, PeerHint, Roster, Rules, Stepped, View,
 };
 
 use super::clock::LocalClock;
@@ -89,7 +89,13 @@ impl<N: Node + 'static> InProcess<N> {
 impl Hosted<Box<dyn Drive>> {
     /// Creates the host of any node. Its World can be cloned if the launcher is cloneable.
     #[must_use]
-    pub fn launching(me: ActorId, roster: Arc<Roster>, members: Arc<[ActorId]>, launcher: Launcher, rules: Rules) -> Box<dyn Host> {
+    pub fn launching(
+        me: ActorId,
+        roster: Arc<Roster>,
+        members: Arc<[ActorId]>,
+        launcher: Launcher,
+        rules: Rules,
+    ) -> Box<dyn Host> {
         let fork = launcher.is_cloneable().then_some(Drive::fork as Fork<Box<dyn Drive>>);
         let start = move |identity| launcher.start(identity, rules);
         Box::new(Self { fork, ..Self::starting(me, roster, members, Arc::new(start)) })
@@ -97,12 +103,16 @@ impl Hosted<Box<dyn Drive>> {
 }
 
 impl<D: Drive> Hosted<D> {
-    fn starting(me: ActorId, roster: Arc<Roster>, members: Arc<[ActorId]>, start: Arc<dyn Fn(Identity) -> D + Send + Sync>) -> Self {
+    fn starting(
+        me: ActorId,
+        roster: Arc<Roster>,
+        members: Arc<[ActorId]>,
+        start: Arc<dyn Fn(Identity) -> D + Send + Sync>,
+    ) -> Self {
         let (disk, clock) = (Store::new(MemoryDevice::new()), LocalClock::default());
         let (driver, syncing, ended, fork) = (None, None, None, None);
         Self { me, roster, members, start, driver, disk, syncing, ended, clock, fork }
     }
-
 
     /// Steps the node with an infrequent kind of input.
     #[inline(never)]

@@ -37,7 +37,12 @@ impl World {
     }
 
     /// Starts a disk failure on a node.
-    pub(super) fn start_disk_failure(&mut self, id: ActorId, ill: (usize, DiskTrouble), cause: u64) {
+    pub(super) fn start_disk_failure(
+        &mut self,
+        id: ActorId,
+        ill: (usize, DiskTrouble),
+        cause: u64,
+    ) {
         if !self.has_disk(id) {
             return;
         }

@@ -190,7 +190,9 @@ impl World {
             }
             Act::Pause(nodes) => nodes.into_iter().for_each(|node| self.pause(node, fault, e)),
             Act::Disk { nodes, trouble } => {
-                nodes.into_iter().for_each(|node| self.start_disk_failure(node, (fault, trouble), e));
+                nodes
+                    .into_iter()
+                    .for_each(|node| self.start_disk_failure(node, (fault, trouble), e));
             }
             Act::Skew { nodes, skew } => self.skew(&nodes, skew),
             Act::Disturb(disturbance) => {

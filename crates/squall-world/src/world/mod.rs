@@ -29,7 +29,7 @@ use squall_node::{
     ActorId, Effect, EventNo, Instant, Lineage, Moment, Position, Roster, Token, draw_key,
 };
 
-use self::network::{LinkPlace, Network, Transit, Route};
+use self::network::{LinkPlace, Network, Route, Transit};
 use self::touched::{Held, Touch};
 use self::triggers::Triggers;
 use crate::Envelope;

@@ -15,7 +15,7 @@ use crate::host::{Finding, HostInput, Output, Progress};
 use crate::journal::{ActorText, Sent};
 use crate::link::Latency;
 use crate::queue::Slot;
-use crate::trigger::{TriggerEvent, Trigger};
+use crate::trigger::{Trigger, TriggerEvent};
 
 /// The key in [`Report::marks`](crate::Report::marks) that counts the messages dropped by
 /// partitions. It is absent if no partition began.

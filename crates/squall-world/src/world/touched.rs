@@ -6,7 +6,7 @@
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Outgoing};
 
-use super::network::{Departure, Transit, Route};
+use super::network::{Departure, Route, Transit};
 use super::{Event, Recorded, RecordedWhat, World};
 use crate::Envelope;
 use crate::edit::{Edit, Leaving};

@@ -2,7 +2,7 @@
 
 use super::{Event, World};
 use crate::edit::Edit;
-use crate::trigger::{TriggerEvent, Trigger};
+use crate::trigger::{Trigger, TriggerEvent};
 
 /// The plan's triggers that are still armed, and those that have just fired.
 #[derive(Clone, Debug, Default)]

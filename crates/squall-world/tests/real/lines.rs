@@ -145,9 +145,8 @@ fn hostile_lines_are_handled_like_any_other() {
 fn a_flood_of_bad_lines_is_counted() {
     let flood = format!("yes debug | head -n 20000; {ECHO}");
     let outcome = Stage::of(&sh("", INIT, &flood)).run();
-    assert_eq!(outcome.heard.len(), 1);
     let findings = outcome.findings();
-    assert_eq!(findings.len(), 101);
+    assert_eq!((outcome.heard.len(), findings.len()), (1, 101), "{:#?}", findings.last());
     assert!(findings[100].what.contains("19900 more lines"), "{}", findings[100].what);
 }
 

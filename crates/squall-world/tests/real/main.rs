@@ -9,7 +9,7 @@ mod stage;
 
 mod exits;
 mod leftovers;
-mod lines;
 mod lifecycle;
+mod lines;
 mod memory;
 mod pipes;

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -32,12 +31,15 @@ impl Folder {
     /// Writes an executable file and returns its path.
     pub(crate) fn program(&self, name: &str, text: &str) -> PathBuf {
         let path = self.0.path().join(name);
-        fs::write(&path, text).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        // Another process writes the file. If this one did, a child that another test forks at the
+        // same moment would inherit the descriptor, and executing the file would fail with ETXTBSY.
+        let source = path.with_extension("source");
+        fs::write(&source, text).unwrap();
+        let mut install = std::process::Command::new("install");
+        assert!(install.args(["-m", "755"]).args([&source, &path]).status().unwrap().success());
         path
     }
 }
-
 
 /// Returns a node written in `sh` that serves client `c0`. It runs the given commands at startup,
 /// on `init`, and on any other message.

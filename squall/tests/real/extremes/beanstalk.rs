@@ -1,9 +1,9 @@
 //! Extreme arguments for the queue's beanstalkd protocol.
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::robustness::talk;
 use crate::http_requests::ready;
 use crate::members::{Cluster, free_port};
+use crate::robustness::talk;
 
 /// Command templates. `ID` is replaced by the id of a job that the connection has reserved.
 const COMMANDS: &[&str] = &[

@@ -4,8 +4,8 @@
 use squall_raft_kv::client::Answer;
 
 use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::robustness::talk;
 use crate::members::Cluster;
+use crate::robustness::talk;
 
 /// Commands that create one key of each type, all in the same hash slot.
 const FIXTURES: &str = "DEL {k}v {k}n {k}l {k}h {k}s {k}z {k}x\r\nSET {k}v text\r\nSET {k}n 1\r\n\

@@ -10,12 +10,14 @@ use std::time::Instant;
 use squall_cluster::Client;
 
 use self::judge::{Judge, Page};
-use squall_cluster::RequestOutcome;
-use squall_cluster::Cluster;
 use crate::cluster::requests::{LOAD_ROOM, RoomRequest};
+use squall_cluster::Cluster;
+use squall_cluster::RequestOutcome;
 use squall_cluster::load::Slot;
+use squall_cluster::load::{
+    Clients, FINISH_MAX, JUDGED_EVERY, Pacer, RETRY_DELAY, TIMEOUT, now_ms,
+};
 use squall_cluster::load::{Tally, User};
-use squall_cluster::load::{Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY, now_ms};
 use squall_cluster::lock;
 
 /// The guarantee that the load checks.

@@ -7,23 +7,23 @@ use squall_tcp::Handle;
 
 use self::requests::RoomRequest;
 
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
 use squall_cluster::Failure;
 use squall_cluster::stop;
+use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: ClientProfile {
-    functions: &[("say", &["room", "text"]), ("history", &["room"])],
-    parse: RoomRequest::parse,
-    load: Some(load::rooms),
-    // No default load, since its room would be visible to users.
-    page_rate: 0,
-    things: "messages",
-    example: "say lobby hello at n1, load 12",
-table: "rooms",
-..ClientProfile::EXTERNAL
-},
+        functions: &[("say", &["room", "text"]), ("history", &["room"])],
+        parse: RoomRequest::parse,
+        load: Some(load::rooms),
+        // No default load, since its room would be visible to users.
+        page_rate: 0,
+        things: "messages",
+        example: "say lobby hello at n1, load 12",
+        table: "rooms",
+        ..ClientProfile::EXTERNAL
+    },
     announces: true,
     ..Descriptor::new("chat", "chat rooms over WebSockets", &[Door::http(8_081)], serve)
 };
@@ -33,5 +33,6 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let address = start.doors[0];
     let announced = start.announced.unwrap_or_else(|| address.to_string());
     let place = crate::server::Place { address, announced };
-    crate::server::serve_at(start.options, place, start.entry, stop::flag(), ready).map_err(serve_failure)
+    crate::server::serve_at(start.options, place, start.entry, stop::flag(), ready)
+        .map_err(serve_failure)
 }

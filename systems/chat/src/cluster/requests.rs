@@ -7,7 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use squall_cluster::Client;
 
-use squall_cluster::{RequestOutcome, Request, WebRequest};
+use squall_cluster::{Request, RequestOutcome, WebRequest};
 
 /// The room and the sender name that the background load uses.
 pub(super) const LOAD_ROOM: &str = "squall-load";

@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use self::due::Deferred;
-use super::frames::{self, ANONYMOUS, GUEST, LOBBY, PRIVATE, People, Dialect, Request};
+use super::frames::{self, ANONYMOUS, Dialect, GUEST, LOBBY, PRIVATE, People, Request};
 use super::hub::{Feed, Hub, News, PEOPLE_FEW, now_ms};
 use super::tokens;
 use crate::door::Word;
@@ -453,7 +453,9 @@ impl Client {
         let part = match self.hub.part(room, Some(last), 1).await {
             Ok(part) => part,
             Err(refusal) => {
-                return self.postpone(Request::Resume { room: room.to_owned(), last }, &refusal).await;
+                return self
+                    .postpone(Request::Resume { room: room.to_owned(), last }, &refusal)
+                    .await;
             }
         };
         let mut cursor = last.min(part.last);

@@ -148,7 +148,10 @@ pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'stat
         "clear_history" => vec![Request::Clear { room: room()? }],
         "presence" => vec![Request::People { room: room()? }],
         "typing" => {
-            vec![Request::Type { room: room()?, begins: data["isTyping"].as_bool().unwrap_or(true) }]
+            vec![Request::Type {
+                room: room()?,
+                begins: data["isTyping"].as_bool().unwrap_or(true),
+            }]
         }
         "ping" => vec![Request::Ping],
         "ack" | "heartbeat" | "pong" => vec![Request::Nothing],
@@ -309,7 +312,9 @@ pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Dialect) -> Va
     });
     let messages: Vec<_> = messages.collect();
     match way {
-        Dialect::Third => json!({ "type": "history", "data": { "room": room, "messages": messages } }),
+        Dialect::Third => {
+            json!({ "type": "history", "data": { "room": room, "messages": messages } })
+        }
         _ => json!({ "type": "history", "room": room, "messages": messages }),
     }
 }
@@ -382,7 +387,13 @@ impl People {
     }
 
     /// Returns the frames that bring a client up to date from the presence list `before`.
-    pub(super) fn news(&self, room: &str, before: &Self, now_ms: u64, way: Dialect) -> Vec<Utf8Bytes> {
+    pub(super) fn news(
+        &self,
+        room: &str,
+        before: &Self,
+        now_ms: u64,
+        way: Dialect,
+    ) -> Vec<Utf8Bytes> {
         if way == Dialect::Third {
             let is_same =
                 before.changes > 0 && (&self.names, self.count) == (&before.names, before.count);

@@ -123,7 +123,9 @@ impl Hub {
     /// Returns all current and former member addresses, for a page's content security policy, which
     /// cannot be extended later. A member that has just started waits briefly for the others.
     pub(super) async fn known(&self) -> Vec<String> {
-        while lock(&self.known).len() < self.members_count && self.begun.elapsed() < DISCOVERY_TIMEOUT {
+        while lock(&self.known).len() < self.members_count
+            && self.begun.elapsed() < DISCOVERY_TIMEOUT
+        {
             tokio::time::sleep(RETRY_DELAY).await;
         }
         lock(&self.known).iter().cloned().collect()

@@ -20,7 +20,7 @@ use squall_node::{Refusal, View, code};
 use squall_replica::{Message, summary};
 use squall_tcp::{Door, Step, Takes};
 
-use self::request::{LINE_MAX, Request, ParseError, read};
+use self::request::{LINE_MAX, ParseError, Request, read};
 use self::server::Shared;
 pub use self::session::Session;
 use self::session::{Expected, Skipping};

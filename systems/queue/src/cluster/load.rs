@@ -8,13 +8,13 @@ use std::thread;
 use std::time::Instant;
 
 use self::batch::Batch;
-use squall_cluster::{RequestOutcome, WebRequest};
-use squall_cluster::Cluster;
 use crate::cluster::requests::TaskRequest;
+use squall_cluster::Cluster;
 use squall_cluster::load::Slot;
+use squall_cluster::load::{Clients, FINISH_MAX, Pacer, RETRY_DELAY, TIMEOUT};
 use squall_cluster::load::{Tally, User};
-use squall_cluster::load::{Clients, FINISH_MAX, TIMEOUT, Pacer, RETRY_DELAY};
 use squall_cluster::lock;
+use squall_cluster::{RequestOutcome, WebRequest};
 
 /// The type of the load's tasks.
 const KIND: &str = "squall-load";

@@ -15,24 +15,24 @@ use squall_view::wording::short;
 
 use self::requests::TaskRequest;
 
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
 use squall_cluster::Failure;
 use squall_cluster::stop;
+use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: ClientProfile {
-    functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
-    parse: TaskRequest::parse,
-    load: Some(load::tasks),
-    // No default load, since it would distort the user's task counts.
-    page_rate: 0,
-    things: "tasks",
-    example: "put 100, kill worker-2, load 12",
-hint: "add 100 tasks, then kill a worker.",
-wording,
-..ClientProfile::EXTERNAL
-},
+        functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
+        parse: TaskRequest::parse,
+        load: Some(load::tasks),
+        // No default load, since it would distort the user's task counts.
+        page_rate: 0,
+        things: "tasks",
+        example: "put 100, kill worker-2, load 12",
+        hint: "add 100 tasks, then kill a worker.",
+        wording,
+        ..ClientProfile::EXTERNAL
+    },
     panel: Some(panel::PANEL),
     worker: Some(worker::work),
     ..Descriptor::new("queue", "a work queue over HTTP and the beanstalk protocol", DOORS, serve)
@@ -40,13 +40,23 @@ wording,
 
 const DOORS: &[Door] = &[
     Door::http(3_000),
-    Door { protocol: "beanstalk", port: 11_300, client: "beanstalk ", has_passwords: false, is_extra: false },
+    Door {
+        protocol: "beanstalk",
+        port: 11_300,
+        client: "beanstalk ",
+        has_passwords: false,
+        is_extra: false,
+    },
 ];
 
 fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
     let (id, detail) = value.as_pair()?;
     let (id, detail) = (short(id), short(detail));
-    Some(if f == "enqueue" { format!("added {id} ({detail})") } else { format!("saw that {id} is {detail}") })
+    Some(if f == "enqueue" {
+        format!("added {id} ({detail})")
+    } else {
+        format!("saw that {id} is {detail}")
+    })
 }
 
 /// Runs a member.

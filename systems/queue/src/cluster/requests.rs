@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use crate::client::Client;
+use serde_json::{Value, json};
 
-use squall_cluster::{RequestOutcome, Request, WebRequest};
+use squall_cluster::{Request, RequestOutcome, WebRequest};
 
 /// A request to a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use squall_web::{Error, Json, Warnings};
 
 use super::fields::{Names, Whole};
 use super::task::{self, Task};
-use super::{Settings, AppState, TUBE, job, now_ms, number, refused, wrong};
+use super::{AppState, Settings, TUBE, job, now_ms, number, refused, wrong};
 use crate::door::Word;
 use crate::{Answer, By, Command, Query, Reserve, Retry, Status};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use squall_node::Refusal;
 use squall_replica::{Applied, Owner};
 
-use super::job::{StoredJob, More, Place};
+use super::job::{More, Place, StoredJob};
 use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::{Answer, Command, Put};

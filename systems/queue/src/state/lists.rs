@@ -2,7 +2,7 @@
 
 use squall_node::hash_text;
 
-use super::job::{StoredJob, Place};
+use super::job::{Place, StoredJob};
 use super::{Queue, Rule, job_topic, kind_topic};
 
 /// Maximum number of completed jobs retained for lookup. Beyond it, the oldest are evicted.

@@ -23,7 +23,7 @@ use squall_replica::{Applied, Owner, Source, State};
 
 pub use self::apply::KICKED_MAX;
 pub use self::ends::TICKED_MAX;
-use self::job::{Connection, StoredJob, Keyed, Lease, StoredTube};
+use self::job::{Connection, Keyed, Lease, StoredJob, StoredTube};
 pub use self::keys::{KEYS_MAX, KEYS_MS};
 pub use self::leases::{SEARCHED_MAX, SOON_MS};
 pub use self::lists::{COMPLETED_BYTES_MAX, COMPLETED_MAX};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Queue;
-use super::job::{StoredJob, StoredTube, Place};
+use super::job::{Place, StoredJob, StoredTube};
 use crate::Reason;
 use crate::command::{Answer, Job, Query, Status, Tube};
 

@@ -10,7 +10,7 @@ use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_replica::Source;
 
-use super::job::{StoredJob, Keyed, Lease, StoredTube, Place};
+use super::job::{Keyed, Lease, Place, StoredJob, StoredTube};
 use super::{Queue, RULES, Rule};
 use crate::code::{Code, record, whole};
 use crate::command::Tube;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::job::{StoredTube, Place};
+use super::job::{Place, StoredTube};
 use super::{Queue, tube_topic};
 use crate::command::Tube;
 

@@ -1,5 +1,6 @@
 //! Runs the real beanstalkd as a reference, if it is installed (`apt-get install beanstalkd`).
 
+use crate::skip::skip;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -19,7 +20,7 @@ impl Beanstalkd {
         command.args(["-l", "127.0.0.1", "-p", &address.port().to_string()]);
         let child = command.stderr(Stdio::null()).spawn();
         let Ok(child) = child else {
-            println!("skipped: beanstalkd is not installed");
+            skip("beanstalkd is not installed");
             return None;
         };
         let mut peer = Self { child, address };

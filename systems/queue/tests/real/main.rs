@@ -2,6 +2,9 @@
 
 #![allow(clippy::print_stdout, reason = "what is skipped is said")]
 
+#[path = "../../../../testscripts/skip.rs"]
+mod skip;
+
 mod beanstalkd;
 mod connection;
 mod differential;

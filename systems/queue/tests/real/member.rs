@@ -1,11 +1,11 @@
 //! Runs a single member in the test process.
 
+use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
-use std::{env, fs, process};
 
 use squall_queue::beanstalk::{Beanstalk, Limits};
 use squall_queue::door::Doors;
@@ -19,7 +19,6 @@ pub(crate) struct Running {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
-
 
 impl Running {
     pub(crate) fn start(limits: Limits) -> Self {

@@ -17,11 +17,11 @@ use self::requests::KeyRequest;
 pub use self::requests::SingleReplicaRequest;
 use squall_web::{Limits, start_api, start_tunnel};
 
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
-use squall_cluster::listen;
 use squall_cluster::Failure;
+use squall_cluster::listen;
 use squall_cluster::out::remark;
 use squall_cluster::stop;
+use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
 
 /// An HTTP request body holds one value, so it has the same size limit.
 const LIMITS: Limits = Limits { body_bytes: VALUE_BYTES_MAX };
@@ -42,13 +42,15 @@ pub const CLIENTS: ClientProfile = ClientProfile {
     page_rate: 12,
     things: "writes",
     example: "set x 7 at n3, load 12",
-table: "keys",
-..ClientProfile::EXTERNAL
+    table: "keys",
+    ..ClientProfile::EXTERNAL
 };
 
 /// Runs a member.
 fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    serve_redis(start, ready, &|options, knows, stop, ready| serve_guarded(options, knows, stop, ready))
+    serve_redis(start, ready, &|options, knows, stop, ready| {
+        serve_guarded(options, knows, stop, ready)
+    })
 }
 
 /// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With
@@ -64,7 +66,8 @@ pub fn serve_redis(
         listener = Some(listen(doors[0]).map_err(serve_failure)?);
         options.clients = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     }
-    let mut web = doors.get(1).map(|address| listen(*address)).transpose().map_err(serve_failure)?;
+    let mut web =
+        doors.get(1).map(|address| listen(*address)).transpose().map_err(serve_failure)?;
     let (mut tunnel, mut api, mut tls) = (None, None, entry.tls.clone());
     member(options, entry.knows.clone(), stop::flag(), &mut |handle, inside| {
         if let (Some(listener), Some(tls)) = (listener.take(), tls.take()) {
@@ -81,11 +84,17 @@ pub fn serve_redis(
             }
         }
         ready(handle);
-    }).map_err(serve_failure)?;
+    })
+    .map_err(serve_failure)?;
     drop((tunnel, api));
     Ok(())
 }
 
 /// Runs a member with a Redis listener, given its options, password check and stop flag. The
 /// callback receives the member's handle and the listener's address.
-pub type ServeMember<'a> = &'a dyn Fn(Options, Option<Arc<Knows>>, &AtomicBool, &mut dyn FnMut(Handle, SocketAddr)) -> Result<(), ServeError>;
+pub type ServeMember<'a> = &'a dyn Fn(
+    Options,
+    Option<Arc<Knows>>,
+    &AtomicBool,
+    &mut dyn FnMut(Handle, SocketAddr),
+) -> Result<(), ServeError>;

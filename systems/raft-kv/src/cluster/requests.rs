@@ -4,10 +4,10 @@ use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use crate::client::{Answer, Client};
+use serde_json::{Value, json};
 
-use squall_cluster::{RequestOutcome, Request};
+use squall_cluster::{Request, RequestOutcome};
 
 /// The prefix of the keys that the background load writes. The load deletes these keys when it
 /// starts, so the prefix is one that applications are unlikely to use.
@@ -119,11 +119,13 @@ impl KeyRequest {
             Self::Set { key, value } => client.ask(&[b"SET", key.as_bytes(), value.as_bytes()]),
         };
         let known = match answer {
-            Ok(Answer::Value(value)) => {
-                RequestOutcome::Done(value.map(|value| String::from_utf8_lossy(&value).into_owned()))
-            }
+            Ok(Answer::Value(value)) => RequestOutcome::Done(
+                value.map(|value| String::from_utf8_lossy(&value).into_owned()),
+            ),
             Ok(Answer::Text(_)) => RequestOutcome::Done(None),
-            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => RequestOutcome::Refused(text),
+            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => {
+                RequestOutcome::Refused(text)
+            }
             Ok(Answer::Error(text)) => RequestOutcome::Unknown(text),
             Ok(_) => return RequestOutcome::Unknown("unexpected response".to_owned()),
             Err(error) => {

@@ -16,6 +16,7 @@ use squall_replica::groups::Level;
 use squall_tcp::{Door, Step, Takes};
 use squall_wire::resp::{Partial, Reply, read_request, write_reply};
 
+use crate::command_table as table;
 use crate::message::Word;
 use crate::script;
 use crate::slots::slot;
@@ -23,7 +24,6 @@ use crate::words::Reply as Told;
 use commands::{NO_SCRIPTS, wrong_arity};
 use pipeline::{Followup, Pipeline};
 use subscriptions::Subscriptions;
-use crate::command_table as table;
 use transaction::{Handled, Session};
 
 /// The protocol adapter for Redis clients.

@@ -139,7 +139,9 @@ impl Session {
             }
             word => {
                 *open = Open { is_refused: true, ..Open::default() };
-                Handled::Error(word.err().unwrap_or_else(|| "ERR the transaction is too long".into()))
+                Handled::Error(
+                    word.err().unwrap_or_else(|| "ERR the transaction is too long".into()),
+                )
             }
         }
     }

@@ -1,6 +1,5 @@
 //! A group of in-process members with its own temporary directory.
 
-use std::env;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

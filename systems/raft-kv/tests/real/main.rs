@@ -4,6 +4,9 @@
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
 #![allow(clippy::print_stdout, reason = "what is skipped is said")]
 
+#[path = "../../../../testscripts/skip.rs"]
+mod skip;
+
 mod collections;
 mod connection;
 mod group;
@@ -11,7 +14,7 @@ mod ports;
 mod redis_server;
 
 mod backup;
-mod outdated_files;
-mod old_formats;
-mod differential;
 mod blocking;
+mod differential;
+mod old_formats;
+mod outdated_files;

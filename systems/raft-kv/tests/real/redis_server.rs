@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 
 use crate::ports::free_address;
+use crate::skip::skip;
 
 pub(crate) struct RedisServer {
     child: Child,
@@ -20,7 +21,7 @@ impl RedisServer {
         // Disable persistence.
         command.args(["--save", "", "--appendonly", "no"]);
         let Ok(child) = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
-            println!("skipped: redis-server is not installed");
+            skip("redis-server is not installed");
             return None;
         };
         let mut peer = Self { child, address };

@@ -10,7 +10,6 @@
 #[path = "../servers.rs"]
 mod servers;
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -117,7 +116,6 @@ fn main() -> Result<(), String> {
          \"fail_over_ms\":{fail_over:.0},\"benchmark\":[{:.0},{:.0}]}}",
         plain.0, plain.1
     );
-    let data = members.data.clone();
     drop(members);
     Ok(())
 }

@@ -7,7 +7,6 @@
 #![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 #![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};

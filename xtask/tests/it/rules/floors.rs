@@ -151,8 +151,8 @@ fn homes(tree: &Tree) -> Vec<Finding> {
     for Member { name, folder, .. } in &members(tree) {
         let home = match floor(name) {
             Some(_) if name == "squall" => String::from("squall"),
- Some(_) if name == "squall-workloads" => String::from("workloads"),
- Some(_) if name == "squall-benchmarks" => String::from("versus/benchmarks"),
+            Some(_) if name == "squall-workloads" => String::from("workloads"),
+            Some(_) if name == "squall-benchmarks" => String::from("versus/benchmarks"),
             Some(_) => format!("crates/{name}"),
             None if name == "xtask" => String::from("xtask"),
             None if is_system(folder) => continue,
@@ -223,7 +223,8 @@ struct Few {
 /// Who serves others by sockets: two crates for all systems, these, and the binary.
 fn serves(member: &Member) -> bool {
     let name = member.name.strip_prefix("squall-").unwrap_or(&member.name);
-    ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"].contains(&name)
+    ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"]
+        .contains(&name)
         || is_system(&member.folder)
 }
 

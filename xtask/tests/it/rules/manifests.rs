@@ -141,10 +141,6 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-
-
-
-
 const METHODS: &[&str] =
     &["std::time::Instant::now", "std::time::SystemTime::now", "std::thread::spawn"];
 const TYPES: &[&str] = &["std::collections::HashMap", "std::collections::HashSet"];

@@ -66,8 +66,7 @@ impl Tree {
     /// The tree.
     pub(crate) fn tidy_sample() -> Self {
         let mut tree = Self::default();
-        let clippy = super::manifests::LINTS.iter().map(|lint| format!("{lint} = \"warn\"\n"));
-        tree.write("Cargo.toml", &format!("{ROOT}{}", clippy.collect::<String>()));
+        tree.write("Cargo.toml", ROOT);
         member(&mut tree, "crates/squall-node", "");
         member(&mut tree, "crates/squall-disk", "[dependencies]\nsquall-node.workspace = true\n");
         member(&mut tree, "crates/squall-world", "[dependencies]\nsquall-node.workspace = true\n");

@@ -159,13 +159,6 @@ fn prose(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-
-
-
-
-
-
-
 /// Only files and sockets need it.
 pub(crate) const UNSAFE: Rule = Rule {
     name: "unsafe",
@@ -214,7 +207,12 @@ fn no_std(tree: &Tree) -> Vec<Finding> {
             findings.push(Finding::about(&source.path, "a core says `#![no_std]`"));
         }
     }
-    findings.extend(production(tree, is_core, &["std::", "extern crate std"], "a core has `core` and `alloc` only"));
+    findings.extend(production(
+        tree,
+        is_core,
+        &["std::", "extern crate std"],
+        "a core has `core` and `alloc` only",
+    ));
     let text = "a core computes with integers: floats differ between machines";
     findings.extend(production(tree, is_core, &["f32", "f64"], text));
     findings

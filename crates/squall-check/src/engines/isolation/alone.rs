@@ -3,13 +3,13 @@
 
 use squall_history::Value;
 
-use crate::base::sort;
 use super::evidence::Vocabulary;
 use super::transactions::{Access, Element, INITIAL, NONE, Transactions, number};
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, FUTURE_READ, G1A, G1B, INTERNAL, LOST_UPDATE, OpRef,
     REQUEST_MISMATCH, THIN_AIR_READ,
 };
+use crate::base::sort;
 
 /// Maximum number of operations listed for one lost update.
 const LOST_UPDATE_OPS_MAX: usize = 64;

@@ -22,7 +22,6 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::base::sort;
 use super::components::components;
 use super::graph::{Arc, CLEAN, Graph, PROCESS, REALTIME, RW, TAINT, WR, WW};
 use super::transactions::{NONE, number};
@@ -31,6 +30,7 @@ use crate::base::anomaly::{
     G_SINGLE_ITEM, G_SINGLE_ITEM_PROCESS, G_SINGLE_ITEM_REALTIME, G0, G0_PROCESS, G0_REALTIME, G1C,
     G1C_PROCESS, G1C_REALTIME, G2_ITEM, G2_ITEM_PROCESS, G2_ITEM_REALTIME,
 };
+use crate::base::sort;
 use crate::engines::consistency;
 
 /// The search parameters for one class of cycle.
@@ -364,7 +364,13 @@ impl Part {
                     true => (2 * arc.to + 1, 2 * from),
                     false => (arc.to, from),
                 };
-                let way = PathConstraints { allowed, rank, circles, is_layered: search.is_layered, bound };
+                let way = PathConstraints {
+                    allowed,
+                    rank,
+                    circles,
+                    is_layered: search.is_layered,
+                    bound,
+                };
                 let Some(back) = paths.back(begin, end, &way) else { continue };
                 is_sure = false;
                 let mut cycle = vec![(from, kind_of(search.anchor))];
@@ -444,7 +450,12 @@ impl<'p> Paths<'p> {
 
     /// Returns the transactions on the shortest path, excluding `end`, each with the kind of its
     /// outgoing edge.
-    fn back(&mut self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Option<Vec<(u32, EdgeKind)>> {
+    fn back(
+        &mut self,
+        begin: u32,
+        end: u32,
+        way: &PathConstraints<'_>,
+    ) -> Option<Vec<(u32, EdgeKind)>> {
         for state in self.touched.drain(..) {
             self.distance[state as usize] = NONE;
         }

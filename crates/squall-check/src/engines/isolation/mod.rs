@@ -55,7 +55,6 @@
 //! contains `:version-sources`, the sources of the version order, and `:assumed`, the sources that
 //! rely on a guarantee that the models do not provide.
 
-
 mod transactions;
 
 mod alone;
@@ -83,8 +82,8 @@ use std::collections::BTreeSet;
 use squall_history::{History, Kind, Operation, Operations, Value};
 
 use crate::base::anomaly::{Anomalies, OpRef};
-use crate::engines::consistency::{self, Model};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::consistency::{self, Model};
 use evidence::Evidence;
 use graph::Clock;
 use list_append::ListAppend;

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::Value;
 
-use crate::base::sort;
 use super::Options;
 use super::cycles::{self, Cycle};
 use super::evidence::Evidence;
 use super::graph::{self, Clock, Graph};
 use super::report::{Coverage, Reporter};
 use crate::base::anomaly::{Anomalies, Anomaly};
-use crate::engines::consistency::{self, Model};
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::consistency::{self, Model};
 
 /// Anomalies that violate every model, because no execution can explain the response.
 const ALWAYS_REPORTED: &[&str] = &["thin-air-read", "request-mismatch"];

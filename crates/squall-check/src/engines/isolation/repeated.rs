@@ -13,14 +13,14 @@
 
 use squall_history::{History, Value};
 
-use crate::base::micro_operation::{Function, MicroOperation};
 use super::outcome::{self, Judgement};
 use super::transactions::Transactions;
 use super::{Options, Registers, ThinAir};
+use crate::base::micro_operation::{Function, MicroOperation};
+use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 use crate::engines::consistency::Model;
 use crate::engines::linear::specs::TxnMap;
 use crate::engines::linear::{self, Call, Misfit, Spec, check_spec};
-use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
 /// Maximum number of configurations that the search visits. Each holds the values of all keys.
 const STEPS_MAX: u64 = 400_000;

@@ -8,9 +8,9 @@ use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use super::Registers;
 use super::list_append::lists::Lists;
-use crate::base::micro_operation::{Function, MicroOperation};
 use crate::base::intern::{FixedMap, Interner, SmallInts};
 pub(crate) use crate::base::intern::{NONE, number};
+use crate::base::micro_operation::{Function, MicroOperation};
 
 /// The initial version of a register, which has no writer.
 pub(super) const INITIAL: u32 = u32::MAX - 1;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use squall_history::{Operation, PackedOperations, Value, shorten};
 
-use crate::base::sort;
 use super::Options;
 use super::model::Model;
 use super::op::Op;
@@ -15,6 +14,7 @@ use super::sources::Impossible;
 use crate::base::anomaly::{
     Anomaly, DOUBLE_CAS, NOT_LINEARIZABLE, OPS_MAX, OpRef, REQUEST_MISMATCH, client,
 };
+use crate::base::sort;
 use crate::base::verdict::{Reason, ReasonCode, Verdict};
 
 /// Number of final steps of each path shown in the result map.

@@ -70,8 +70,8 @@ use std::thread;
 
 use squall_history::{History, Kind, Operation, Problem, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{Anomalies, Anomaly, REQUEST_MISMATCH};
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 pub(crate) use begun::Begun;
 use explain::Subject;

@@ -7,7 +7,6 @@ use squall_history::{
     History, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, ProblemCode, Value, shorten,
 };
 
-use crate::base::sort;
 use super::explain::{self, STATE_TEXT_MAX, Subject};
 use super::model::{Numbered, Table};
 use super::op::Op;
@@ -17,6 +16,7 @@ use super::texts::Texts;
 use super::{Judged, Layout, Options, together};
 use crate::base::anomaly::{Anomaly, OpRef, client};
 use crate::base::intern::Interner;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Checks a history against a specification. [`Options::nil_read`] and [`Options::failed_cas`]

@@ -269,7 +269,8 @@ impl<'p, M: Model> Search<'p, M> {
         let closed = &self.prepared.closed;
         let end = |op: &Op<M::Action>| op.end().expect("closed operations have an end");
         // Operations in progress, ordered by end.
-        let mut ends: BinaryHeap<Reverse<(usize, u32)>> = BinaryHeap::with_capacity(PENDING_CAPACITY);
+        let mut ends: BinaryHeap<Reverse<(usize, u32)>> =
+            BinaryHeap::with_capacity(PENDING_CAPACITY);
         let mut free = FreeSlots::default();
         let last = u32::try_from(2 * closed.len()).expect("fewer than 2^32 entries");
         self.entries.push(Entry { op: 0, is_completion: false, next: HEAD + 1, prev: last });

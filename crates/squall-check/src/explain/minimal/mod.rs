@@ -11,20 +11,21 @@ mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_history::{Event, History, Kind, Operation, Value};
+use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{
-    ABORTED_READ, Anomaly, Class, Core, DUPLICATED, FUTURE_READ, OPS_MAX, OpRef, PHANTOM, THIN_AIR_READ,
+    ABORTED_READ, Anomaly, Class, Core, DUPLICATED, FUTURE_READ, OPS_MAX, OpRef, PHANTOM,
+    THIN_AIR_READ,
 };
+use crate::base::phrases;
+use crate::base::verdict::{Outcome, Verdict};
+use crate::engines::isolation;
+use crate::engines::linear::FailedCas;
+use crate::engines::ties::{Rules, Ties, Traffics};
 use crate::foreign::checker::Checker;
 use crate::foreign::reading::Reading;
-use crate::engines::linear::FailedCas;
-use crate::engines::isolation;
-use crate::base::phrases;
 use crate::foreign::refusals;
-use crate::base::verdict::{Outcome, Verdict};
 use sources::Writers;
-use crate::engines::ties::{Rules, Ties, Traffics};
 
 /// Budget for minimization, as the total number of events checked across all trials.
 const EVENTS_MAX: usize = 1_000_000;
@@ -34,8 +35,6 @@ const STEPS_MAX: u64 = 20_000;
 const LARGE_PART_MAX: usize = 40_000;
 /// Maximum number of anomaly classes minimized per history.
 const CLASSES_MAX: usize = 4;
-
-
 
 impl Checker {
     /// Attaches a minimal counterexample to the first anomaly of each class in `outcome`, which
@@ -57,12 +56,7 @@ impl Checker {
 }
 
 /// Finds the core of the first anomaly of each class, starting with the most severe.
-fn add_to(
-    outcome: &mut Outcome,
-    checker: &Checker,
-    history: &History,
-    reading: &Reading,
-) {
+fn add_to(outcome: &mut Outcome, checker: &Checker, history: &History, reading: &Reading) {
     if outcome.verdict != Verdict::Broken || outcome.problems.iter().any(|p| p.code.caps_verdict())
     {
         return;
@@ -243,12 +237,7 @@ fn ends(history: &History, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
 }
 
 /// See [`Checker::leave_out`].
-fn leave_out(
-    checker: &Checker,
-    history: &History,
-    reading: &Reading,
-    gone: &[u64],
-) -> History {
+fn leave_out(checker: &Checker, history: &History, reading: &Reading, gone: &[u64]) -> History {
     let whole = Part::of(checker, history, Rules::of(history, reading, false));
     let operations = &whole.operations;
     let is_gone = |&op: &usize| gone.contains(&operations[op].invocation.index);

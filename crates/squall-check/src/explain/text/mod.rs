@@ -14,10 +14,10 @@ use squall_history::{Kind, Value};
 
 pub use self::advice::{Advice, Trouble};
 pub use self::story::{Scene, Struck, story, story_alone, story_with};
-use crate::base::sort;
 use crate::base::anomaly::{Anomaly, Edge, OpRef};
-use crate::engines::consistency::{self, Model};
+use crate::base::sort;
 use crate::base::verdict::Outcome;
+use crate::engines::consistency::{self, Model};
 
 /// Maximum number of further anomalies that get a line each. The rest are only counted.
 const OTHERS_MAX: usize = 4;

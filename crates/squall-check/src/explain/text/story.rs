@@ -14,14 +14,14 @@
 use squall_history::{Event, History, Kind, Value, wrapped};
 use textwrap::core::display_width as columns;
 
-use crate::base::sort;
 use super::{
     Advice, OPERATION, Strokes, Tone, bar, enough, models, name, others_than, short, shown, steps,
 };
 use crate::base::anomaly::{Anomaly, OpRef};
-use crate::models::answers::NET_TIMEOUT;
 use crate::base::faults::FaultSpan;
+use crate::base::sort;
 use crate::base::verdict::Outcome;
+use crate::models::answers::NET_TIMEOUT;
 
 /// Line width. Two of a terminal's 80 columns are reserved for the caller's indentation.
 const WIDTH: usize = 78;
@@ -387,7 +387,6 @@ fn seconds(time_ns: u64) -> String {
     let ms = time_ns / 1_000_000;
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
-
 
 /// Capitalizes `text` and ends it with a period.
 fn sentence(text: &str) -> String {

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use squall_history::Value;
 
-use crate::base::sort;
 use super::Options;
 use super::columns::Columns;
 use super::orders::Orders;
 use super::report::Reporter;
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
+use crate::base::sort;
 use crate::engines::isolation::cycles::{self, Cycle, Cycles};
 use crate::engines::isolation::graph::{Arc, Clock, Graph, Times, WR, WW};
 use crate::engines::isolation::{Fate, NONE, number};

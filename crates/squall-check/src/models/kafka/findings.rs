@@ -13,8 +13,8 @@ use crate::base::anomaly::{
     NONMONOTONIC_POLL, NONMONOTONIC_SEND, OpRef, PHANTOM, POLL_SKIP, PRECOMMITTED_READ,
     REQUEST_MISMATCH, UNSEEN,
 };
-use crate::engines::isolation::{Fate, NONE, number};
 use crate::base::requests;
+use crate::engines::isolation::{Fate, NONE, number};
 
 /// Maximum number of cases listed for offset conflicts, which concern the log as a whole.
 const OFFSETS_SHOWN_MAX: usize = 32;

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use squall_history::{Process, Value};
 
-use crate::base::sort;
 use super::columns::{Act, Columns};
 use super::walks::assigned;
+use crate::base::sort;
 use crate::engines::isolation::Fate;
 
 /// The worst lag in a history.

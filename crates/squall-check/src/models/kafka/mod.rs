@@ -67,13 +67,13 @@ use std::collections::BTreeSet;
 
 use squall_history::{History, Value};
 
-use crate::base::sort;
 use crate::base::anomaly::{
     COMMITTED_PHANTOM, COMMITTED_REGRESSION, Class, G0, G0_PROCESS, G0_REALTIME, G1C, G1C_PROCESS,
     G1C_REALTIME, INT_SEND_SKIP, LOST_WRITE, NONMONOTONIC_POLL, POLL_SKIP, UNSEEN,
 };
-use crate::engines::isolation::Fate;
+use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::isolation::Fate;
 use columns::{Act, Columns, Twice};
 use orders::Orders;
 use report::{Findings, Reporter};

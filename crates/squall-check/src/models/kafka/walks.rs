@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use squall_history::{Name, Operation, Process, Value};
 
-use crate::base::sort;
 use super::columns::{Act, Columns, Step};
 use super::orders::Orders;
+use crate::base::sort;
 use crate::engines::isolation::{Fate, NONE, number};
 
 /// A skip or a backward move.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use squall_history::{Kind, Operation, Value};
 
-use super::jobs::{Update, Grant, Job, Jobs, end_ns};
+use super::jobs::{Grant, Job, Jobs, Update, end_ns};
 use super::{LATE_MS, about};
 use crate::base::anomaly::{
     Anomalies, COMPLETED_AND_DEAD, DUPLICATE, GIVEN_UP_EARLY, LOST_JOB, PHANTOM, TOO_MANY_ATTEMPTS,

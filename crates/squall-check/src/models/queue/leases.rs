@@ -2,12 +2,12 @@
 
 use squall_history::{Kind, Operation, Value};
 
-use crate::base::sort;
 use super::about;
-use super::jobs::{Update, Grant, Job, certain, end_ns};
+use super::jobs::{Grant, Job, Update, certain, end_ns};
 use crate::base::anomaly::{
     Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS, client,
 };
+use crate::base::sort;
 
 /// Checks that later leases have higher tokens. Returns whether the tokens are unique.
 pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> bool {

@@ -45,14 +45,14 @@ mod waiting;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use self::jobs::{Update, Job, Jobs};
+use self::jobs::{Job, Jobs, Update};
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, LOST_JOB, ORDER, OVERFULL, TOO_EARLY, TWO_WORKERS, WRONG_PRIORITY,
     WRONGLY_REFUSED,
 };
-use crate::engines::ties::{Rules, Traffic};
 use crate::base::phrases;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
+use crate::engines::ties::{Rules, Traffic};
 
 /// Grace period for a lease or delay to expire in the absence of faults, including the backoff
 /// before the next attempt.
@@ -71,7 +71,13 @@ pub fn check(history: &History) -> Outcome {
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("enqueue", &["job"]), ("dequeue", &["job", "token"]), ("complete", &["job", "token"]), ("fail", &["job", "token"]), ("heartbeat", &["job", "token"])];
+pub(crate) const SHOWN: phrases::Shown = &[
+    ("enqueue", &["job"]),
+    ("dequeue", &["job", "token"]),
+    ("complete", &["job", "token"]),
+    ("fail", &["job", "token"]),
+    ("heartbeat", &["job", "token"]),
+];
 
 fn judge(history: &History) -> Outcome {
     let operations = history.operations();

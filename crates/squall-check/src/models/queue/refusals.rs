@@ -6,7 +6,7 @@
 use squall_history::{Kind, Operation, Value};
 
 use super::about;
-use super::jobs::{Update, Job, Jobs, certain, end_ns};
+use super::jobs::{Job, Jobs, Update, certain, end_ns};
 use crate::base::anomaly::{Anomalies, WRONGLY_REFUSED, client};
 
 /// Checks the rejections that completed before `calm_until_ns`.

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Operation, Value};
 
-use crate::base::sort;
 use super::about;
 use super::jobs::{Job, Jobs, Put};
 use crate::base::anomaly::{Anomalies, ORDER, OVERFULL, WRONG_PRIORITY, client};
+use crate::base::sort;
 
 /// An event in the pass over the history.
 #[derive(Clone, Copy)]

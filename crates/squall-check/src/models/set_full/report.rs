@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 
 use squall_history::{Operation, Value};
 
-use crate::base::sort;
 use super::elements::{Element, Elements, Why};
 use super::passes::{Passes, node_of};
 use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, DUPLICATED, FUTURE_READ, LOST, NOT_CONVERGED, OpRef, PHANTOM,
     client,
 };
+use crate::base::sort;
 
 /// Maximum number of elements listed in `:worst-stale`.
 const WORST_STALE_MAX: usize = 8;

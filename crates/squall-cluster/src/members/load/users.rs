@@ -6,20 +6,24 @@ use std::thread;
 
 use serde_json::{Value, json};
 use squall_check::Verdict;
-use squall_web::client::Client;
 use squall_view::Tone;
+use squall_web::client::Client;
 
 use super::super::ask::{Invocation, RequestOutcome, WebRequest};
 use super::super::cluster::Cluster;
 use super::pace::Slot;
-use super::{CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, TIMEOUT, Pacer, RETRY_DELAY, TOLD_RATE_MAX, lock};
-use squall_terminal::out::grouped;
+use super::{
+    CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, Pacer, RETRY_DELAY, TIMEOUT, TOLD_RATE_MAX, lock,
+};
 use squall_page::of_results;
+use squall_terminal::out::grouped;
 
 /// The state shared by all clients of a system.
 #[derive(Debug)]
 pub struct Tally {
+    /// The cluster under load.
     pub cluster: Arc<Mutex<Cluster>>,
+    /// Spaces out the requests.
     pub pacer: Arc<Pacer>,
     members: Vec<SocketAddr>,
     /// The guarantee that the load checks.
@@ -27,23 +31,23 @@ pub struct Tally {
     counts: Mutex<Counts>,
 }
 
+/// Request counts by outcome.
 #[derive(Debug, Default)]
 pub struct Counts {
     /// The number of busy clients, and the number of events so far.
     busy: u64,
     events: u64,
+    /// Writes that a member has acknowledged.
     pub acknowledged: u64,
     refused: u64,
     unknown: u64,
+    /// Acknowledged writes that are missing.
     pub lost: u64,
 }
 
 impl Tally {
-    pub fn new(
-        cluster: Arc<Mutex<Cluster>>,
-        pacer: Arc<Pacer>,
-        promise: &'static str,
-    ) -> Self {
+    /// Creates a tally with all counts at zero.
+    pub fn new(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>, promise: &'static str) -> Self {
         let members = lock(&cluster).addresses();
         Self { cluster, pacer, members, promise, counts: Mutex::default() }
     }
@@ -88,6 +92,7 @@ impl Tally {
         lock(&self.counts).busy > 0
     }
 
+    /// Reads or updates the counts.
     pub fn count<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
         change(&mut lock(&self.counts))
     }
@@ -110,6 +115,7 @@ impl Tally {
         lock(&self.cluster).verdict = verdict;
     }
 
+    /// Publishes the current counts to the page.
     pub fn tell_now(&self) {
         self.tell(self.pacer.rate());
     }
@@ -141,6 +147,7 @@ impl Counts {
 }
 
 /// A client that sends one request at a time.
+#[derive(Debug)]
 pub struct User {
     tally: Arc<Tally>,
     process: i64,

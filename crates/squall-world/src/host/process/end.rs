@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
-use super::child::{ReadBuffers, Process, Stdout, Turn, lock};
+use super::child::{Process, ReadBuffers, Stdout, Turn, lock};
 use super::linux;
 use crate::host::Output;
 
@@ -159,7 +159,12 @@ impl Process {
     }
 
     /// Reads what is left in the pipes, then closes everything.
-    fn bury(&self, end: &mut End, patience: Duration, loan: &mut ReadBuffers<'_>) -> Option<ExitStatus> {
+    fn bury(
+        &self,
+        end: &mut End,
+        patience: Duration,
+        loan: &mut ReadBuffers<'_>,
+    ) -> Option<ExitStatus> {
         // Children that outlive the process must not keep acting as the node.
         end.kill();
         let status = end.reap(patience);

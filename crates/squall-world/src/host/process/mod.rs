@@ -31,6 +31,7 @@ mod lines;
 mod speech;
 mod stdin;
 
+mod affinity;
 mod end;
 mod exception;
 mod language;
@@ -42,7 +43,6 @@ mod shim;
 mod start;
 mod tear;
 mod timer;
-mod affinity;
 mod turns;
 
 mod guard;
@@ -59,8 +59,8 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use squall_node::{ActorId, Form, Instant, Moment};
 use squall_wire::{write_binary, write_line};
 
-use self::child::{ReadBuffers, Process};
-use self::end::{KILL_TIMEOUT, FAULT};
+use self::child::{Process, ReadBuffers};
+use self::end::{FAULT, KILL_TIMEOUT};
 use self::language::Language;
 use self::log::Log;
 use self::poller::{Poller, READ_BYTES, Shared};

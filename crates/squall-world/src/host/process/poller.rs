@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::child::{ReadBuffers, Part, Process, Turn, lock};
+use super::child::{Part, Process, ReadBuffers, Turn, lock};
 use super::guard::{Guard, sweep};
 use super::room::Budgets;
 use crate::host::Output;

@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     /// Runs `step` on a directory with one file, `log`, and returns that file if it was torn.
-    fn torn_by(name: &str, step: impl Fn(&Path)) -> Option<String> {
+    fn torn_by(step: impl Fn(&Path)) -> Option<String> {
         let scratch = tempfile::tempdir().expect("a temporary directory");
         let root = scratch.path().join("files");
         fs::create_dir_all(&root).unwrap();
@@ -111,15 +111,14 @@ mod tests {
 
     #[test]
     fn an_append_keeps_the_old_content_and_part_of_the_new() {
-        let torn =
-            torn_by("append", |root| fs::write(root.join("log"), "first\nsecond\n").unwrap());
+        let torn = torn_by(|root| fs::write(root.join("log"), "first\nsecond\n").unwrap());
         let tail = torn.as_ref().unwrap().strip_prefix("first\n").unwrap();
         assert!(!tail.is_empty() && "second".starts_with(tail), "{tail:?}");
     }
 
     #[test]
     fn an_overwrite_leaves_neither_version() {
-        let torn = torn_by("overwrite", |root| fs::write(root.join("log"), "other\n").unwrap());
+        let torn = torn_by(|root| fs::write(root.join("log"), "other\n").unwrap());
         assert!(torn.unwrap().contains('\0'));
     }
 
@@ -134,8 +133,8 @@ mod tests {
             fs::write(root.join("log"), "other\n").unwrap();
             fs::remove_file(root.join("journal")).unwrap();
         };
-        assert_eq!(torn_by("rename", rename), None);
-        assert_eq!(torn_by("journal", journal), None);
-        assert_eq!(torn_by("read", |root| drop(fs::read(root.join("log")))), None);
+        assert_eq!(torn_by(rename), None);
+        assert_eq!(torn_by(journal), None);
+        assert_eq!(torn_by(|root| drop(fs::read(root.join("log")))), None);
     }
 }

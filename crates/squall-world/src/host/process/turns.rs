@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
-use super::child::{ReadBuffers, Process};
+use super::affinity;
+use super::child::{Process, ReadBuffers};
 use super::linux::{busy_time, own_queue_time};
 use super::poller::{self, READ_BYTES};
 use super::speech::NodeInfo;
-use super::affinity;
 use crate::host::Output;
 
 /// The service that receives end-of-turn messages; see `docs/timer.md`.
@@ -104,8 +104,11 @@ impl Turns {
         }
         let begun = poller::now();
         loop {
-            let loan =
-                &mut ReadBuffers { now: begun, buffer: &mut self.buffer, outputs: &mut self.outputs };
+            let loan = &mut ReadBuffers {
+                now: begun,
+                buffer: &mut self.buffer,
+                outputs: &mut self.outputs,
+            };
             let is_open = process.listen(LOOK, loan);
             if self.is_over(speaker, out) {
                 self.look_for_sleep(process, speaker, begun, out);
@@ -190,7 +193,8 @@ impl Turns {
         let pause = Duration::from_micros(200);
         loop {
             let now = poller::now();
-            let loan = &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
+            let loan =
+                &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
             if process.ended(loan) {
                 break;
             }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
 
-use serde_json::Value;
 use crate::HISTORY_MAX;
+use serde_json::Value;
 use squall_node::hash_text;
 
 /// The checker's record of the newest messages.

@@ -4,17 +4,17 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::thread;
 
-use serde_json::json;
 use crate::client::Client;
+use serde_json::json;
 use squall_cluster::load::Tone;
 
-use squall_cluster::{RequestOutcome, WebRequest};
+use super::KIND;
 use crate::cluster::requests::TaskRequest;
 use squall_cluster::load::Tally;
-use squall_cluster::load::{TIMEOUT, RETRY_DELAY, now_ms};
+use squall_cluster::load::{RETRY_DELAY, TIMEOUT, now_ms};
 use squall_cluster::lock;
-use super::KIND;
 use squall_cluster::out::grouped;
+use squall_cluster::{RequestOutcome, WebRequest};
 
 /// The type of the batch's tasks, and how long a worker spends on each.
 const EXAMPLE: &str = "example";

@@ -13,16 +13,18 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Instant;
 
-use serde_json::{Value as Json, json};
-use squall_history::{Event, Kind};
 use crate::client::{Answer, Client};
+use serde_json::{Value as Json, json};
 use squall_cluster::load::Tone;
+use squall_history::{Event, Kind};
 
 use self::judge::Judge;
 use self::user::{User, key_name};
-use squall_cluster::Cluster;
 use crate::cluster::requests::LOAD_KEYS;
-use squall_cluster::load::{CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, TIMEOUT, Pacer, RETRY_DELAY};
+use squall_cluster::Cluster;
+use squall_cluster::load::{
+    CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, Pacer, RETRY_DELAY, TIMEOUT,
+};
 use squall_cluster::lock;
 
 /// The number of keys that the clients share.
@@ -57,10 +59,7 @@ struct Seen {
 }
 
 /// Starts the clients of a key-value store.
-pub(super) fn registers(
-    cluster: Arc<Mutex<Cluster>>,
-    pacer: Arc<Pacer>,
-) -> Arc<dyn Clients> {
+pub(super) fn registers(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let members: Vec<_> = lock(&cluster).addresses();
     let shared = Arc::new(Shared {
         cluster,

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use squall_history::{Event, Kind, Process, Value};
 use crate::client::Client;
+use squall_history::{Event, Kind, Process, Value};
 
-use squall_cluster::{Invocation, RequestOutcome};
+use super::judge::number;
+use super::{KEYS, Shared};
 use crate::cluster::requests::KeyRequest;
 use squall_cluster::load::Slot;
-use squall_cluster::load::{KEPT_RATE_MAX, TOLD_RATE_MAX};
-use super::judge::number;
 use squall_cluster::load::{CLIENTS, TIMEOUT};
+use squall_cluster::load::{KEPT_RATE_MAX, TOLD_RATE_MAX};
 use squall_cluster::lock;
-use super::{KEYS, Shared};
+use squall_cluster::{Invocation, RequestOutcome};
 
 /// How long all clients avoid an unresponsive member, if another is available.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);

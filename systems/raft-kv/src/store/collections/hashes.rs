@@ -66,7 +66,9 @@ impl Store {
                 let old = self.field(key, field)?.unwrap_or_else(|| b"0".to_vec());
                 let sum = float::add(&old, by).map_err(|wrong| match wrong {
                     FloatError::NoNumber => refused("hash value is not a float"),
-                    FloatError::TooLong => refused("value has more digits than HINCRBYFLOAT supports"),
+                    FloatError::TooLong => {
+                        refused("value has more digits than HINCRBYFLOAT supports")
+                    }
                 })?;
                 self.set_field(key, field, sum.as_bytes())?;
                 Reply::Value(sum.into_bytes())

@@ -170,7 +170,9 @@ impl Store {
 
     pub(super) fn look_at_set(&self, command: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         if let "sinter" | "sunion" | "sdiff" = command {
-            return Ok(Reply::Set(self.joined(SetOperation::of(command), args)?.into_iter().collect()));
+            return Ok(Reply::Set(
+                self.joined(SetOperation::of(command), args)?.into_iter().collect(),
+            ));
         }
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         let head = self.collection(key, Kind::Set)?;

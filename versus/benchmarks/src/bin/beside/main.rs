@@ -12,7 +12,6 @@ mod fail_over;
 mod servers;
 mod size;
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;

@@ -13,7 +13,7 @@ use serde_json::Value;
 use squall_raft_kv::client::{Answer, Client};
 
 use crate::cluster::Cluster;
-use crate::servers::{TIMEOUT, Server, ask, redis, redis_command, until};
+use crate::servers::{Server, TIMEOUT, ask, redis, redis_command, until};
 use crate::{benchmark, compared};
 
 /// The number of connections that share the work of writing or reading all keys.
@@ -112,7 +112,7 @@ fn copy(squall: &Path, data: &Path, from: SocketAddr, keys: usize) -> (f64, f64)
         let mut command = Command::new(squall);
         command.arg(verb).arg(data.join("keys.resp")).args(["--at", &at.to_string()]);
         seconds(|| {
-            assert!(command.stdout(Stdio::null()).status().expect("squall starts").success())
+            assert!(command.stdout(Stdio::null()).status().expect("squall starts").success());
         })
     };
     let is_done = AtomicBool::new(false);

@@ -39,7 +39,10 @@ pub(crate) fn all() -> Result<Vec<Mistake>, Box<dyn Error>> {
     let raft =
         NODES.iter().find(|node| node.name == "raft").ok_or("the built-in raft node is missing")?;
     let of_raft = rules.into_iter().map(|rule| {
-        let tests = vec![raft_stress_test(raft, &rule, &[]), raft_stress_test(raft, &rule, &["--shuffle-ms", "150"])];
+        let tests = vec![
+            raft_stress_test(raft, &rule, &[]),
+            raft_stress_test(raft, &rule, &["--shuffle-ms", "150"]),
+        ];
         Mistake { node: raft.name, rule, tests }
     });
     let of_node = |node: &'static Embedded| {

@@ -3,7 +3,9 @@
 use squall_history::Value;
 
 use super::orders::Orders;
-use crate::base::anomaly::{Anomalies, Anomaly, DIRTY_UPDATE, DUPLICATE_ELEMENTS, INCOMPATIBLE_ORDER};
+use crate::base::anomaly::{
+    Anomalies, Anomaly, DIRTY_UPDATE, DUPLICATE_ELEMENTS, INCOMPATIBLE_ORDER,
+};
 use crate::engines::isolation::alone::Finder;
 use crate::engines::isolation::transactions::{Access, Fate, MicroOp, NONE, number};
 

@@ -7,7 +7,7 @@ mod orders;
 mod alone;
 
 use super::alone::Finder;
-use super::evidence::{Evidence, Proof, CandidateEdge, Vocabulary};
+use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
 use super::graph::{RW, WR, WW};
 use super::transactions::{Access, Fate, MicroOp, NONE, Transactions, number};
 use crate::base::anomaly::{Anomalies, EdgeKind};

@@ -7,14 +7,15 @@ use squall_history::Value;
 
 use super::alone::Finder;
 use super::cycles;
-use super::evidence::{Evidence, Proof, CandidateEdge, Vocabulary};
+use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
 use super::graph::{RW, WR, WW};
 use super::transactions::{Access, Fate, INITIAL, NONE, Transactions, number};
 use super::{Options, Registers, ThinAir};
 use crate::base::anomaly::{Anomalies, Anomaly, CYCLIC_VERSIONS, Class, EdgeKind, OPS_MAX};
 use crate::engines::consistency::{self, Model};
 use versions::{
-    VersionCycle, GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, Versions, WFR,
+    GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, VersionCycle, Versions,
+    WFR,
 };
 
 /// Sources that rely on a guarantee that the checked models do not provide.
