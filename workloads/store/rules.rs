@@ -41,7 +41,8 @@ pub(super) const OF_LEADER: &[Rule] = &[
         name: UNORDERED,
         without: "a pipelined request takes a new route and overtakes the one before it",
         anomaly: "stale-read",
-        flags: "--node-count 5 --pipeline 8 --rate 1000 --time-limit 5 --latency 10 --nemesis kill",
+        flags: "--concurrency 20 --pipeline 64 --rate 100 --time-limit 20 --nemesis kill \
+                --nemesis-interval 1",
     },
 ];
 

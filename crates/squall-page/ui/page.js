@@ -4,7 +4,6 @@ import { $, html, capital } from './dom.js';
 import { SPEEDS, addressOf, go, isStill, isTooFast, momentOf } from './moment.js';
 import { loadPanel } from './panel.js';
 import { page, parts, show, step } from './moment.js';
-import { loadPanel } from './panel.js';
 import { changeSpeed, can, follow, isLive, look } from './follow.js';
 import { showVerdict } from './verdict.js';
 import { seats, showCluster } from './cluster.js';

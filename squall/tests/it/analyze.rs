@@ -42,7 +42,7 @@ fn changed_verdict_is_reported_but_not_saved_by_default() {
     shell
         .run("analyze")
         .assert_code(0)
-        .assert_says("≠ the verdict has changed: held, before broken");
+        .assert_says("≠ the verdict has changed from broken to held");
     assert_eq!(shell.read("store/latest/results.json"), edited);
 }
 
@@ -58,7 +58,7 @@ fn verdict_is_recomputed_from_the_trace() {
     shell
         .run("analyze")
         .assert_code(1)
-        .assert_says("≠ the verdict has changed: broken, before held");
+        .assert_says("≠ the verdict has changed from held to broken");
 }
 
 #[test]

@@ -73,7 +73,7 @@ fn core_keeps_the_settings_of_its_history() {
     let log = line(1, ":invoke :write 1") + &line(1, ":ok :write 1");
     let nothing = log.clone() + &line(2, ":invoke :read nil") + &line(2, ":ok :read nil");
     let refused = log + &line(2, ":invoke :cas [1 2]") + &line(2, ":fail :cas [1 2]");
-    for (text, says) in [(nothing, "client 2 read nil, but"), (refused, "refusal of cas [1 2]")] {
+    for (text, says) in [(nothing, "client 2 read nil, but"), (refused, "failure of cas [1 2]")] {
         fs::write(shell.path("etcd.log"), text).unwrap();
         shell.run("check etcd.log --core core.jsonl").assert_code(1).assert_says(says);
         shell.run("check core.jsonl").assert_code(1).assert_says(says);

@@ -39,6 +39,7 @@ impl Shell {
         command.args(line.split_whitespace()).current_dir(self.0.path()).stdin(Stdio::null());
         // Ensures that leftover temporary files are removed with the directory.
         command.env("TMPDIR", self.0.path());
+        command.env("PATH", &*PATH);
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("SQUALL_") {
                 command.env_remove(name);
@@ -113,3 +114,16 @@ impl Ended {
 pub(crate) fn repository(inside: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(inside)
 }
+
+/// `$PATH`, with the real Python interpreter first. A version manager's shim would add over 100 ms to
+/// the start of every node.
+pub(crate) static PATH: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
+    let path = std::env::var("PATH").unwrap_or_default();
+    let script = "import os, sys; print(os.path.dirname(sys.executable))";
+    let found = Command::new("python3").args(["-c", script]).output().ok();
+    let folder = found.and_then(|output| String::from_utf8(output.stdout).ok()).unwrap_or_default();
+    let folder = folder.trim();
+    // Moving a directory that is already listed could change which `node` or `go` is found.
+    let is_new = !folder.is_empty() && !path.split(':').any(|listed| listed == folder);
+    if is_new { format!("{folder}:{path}") } else { path }
+});

@@ -10,7 +10,7 @@ fn starter_has_a_description_and_next_steps() {
     let ended = shell.run("new python broadcast");
     ended.assert_code(0).assert_says("squall test -w broadcast --bin ./node.py");
     let node = shell.read("broadcast/node.py");
-    assert!(node.starts_with("#!/usr/bin/env python3\n\"\"\"Takes values"), "{node}");
+    assert!(node.starts_with("#!/usr/bin/env python3\n\"\"\"Accepts values"), "{node}");
     assert!(node.lines().count() <= 40, "{node}");
     assert!(shell.read("broadcast/README.md").contains("squall test -w broadcast"));
 }

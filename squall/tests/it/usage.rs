@@ -78,7 +78,7 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     ("test -w echo --bin ./folder", 69, &["SQ09", "is a directory", "--bin ./folder/node"]),
     ("test -w echo --bin ./lost", 69, &["SQ09", "no-such-interpreter"]),
     ("test -w echo --bin ./text", 69, &["SQ09", "n1", "sed -i"]),
-    ("test -w echo --bin /bin/sh --node-cwd ./no", 69, &["directory of the nodes, ./no, does not"]),
+    ("test -w echo --bin /bin/sh --node-cwd ./no", 69, &["working directory ./no does not"]),
     ("test -w echo --bin /bin/sh --node-cwd ./no", 69, &["SQ09 n1: ", "; try: mkdir -p ./no\n"]),
     (
         "test -w echo --bin /bin/sh --node-cwd plain.py",
@@ -116,18 +116,19 @@ fn usage_errors_print_one_line_and_the_right_exit_code() {
     program(&shell, "text", "a text without an interpreter\n");
     program(&shell, "empty", "");
     program(&shell, "short", "\x7fELF\0");
+    let mut wrong = Vec::new();
     for (line, code, words) in WRONG {
         let ended = shell.run(line);
         ended.assert_code(*code);
         assert_eq!(ended.out, "", "{ended:#?}");
         assert_one_line(&ended);
         assert!(ended.err.matches("try").count() <= 1, "one hint: {ended:#?}");
-        for word in *words {
-            assert!(ended.err.contains(word), "{word:?} is missing: {ended:#?}");
-        }
+        let missing = words.iter().filter(|word| !ended.err.contains(**word));
+        wrong.extend(missing.map(|word| format!("{line}: {word:?} is not in {}", ended.err)));
         let is_left = shell.path("store/latest").exists();
         assert!(!is_left, "{line} left a run");
     }
+    assert!(wrong.is_empty(), "{}", wrong.concat());
 }
 
 /// Each node's name is used for a directory that gets emptied, so names must not allow path

@@ -9,6 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use squall_workbench::workloads::WORKLOADS;
+
 use crate::running::{each, python, run_words};
 use crate::shell::{SQUALL, Shell, repository};
 
@@ -60,7 +62,10 @@ fn set_up(shell: &Shell, command: &str) {
     let folder = Path::new(SQUALL).parent().unwrap().display();
     let command = format!("PATH='{folder}':$PATH; {command}");
     let mut sh = Command::new("sh");
-    sh.args(["-c", &command]).current_dir(shell.path("")).env("REPOSITORY", repository("."));
+    sh.args(["-c", &command])
+        .env("PATH", &*crate::shell::PATH)
+        .current_dir(shell.path(""))
+        .env("REPOSITORY", repository("."));
     let output = sh.output().unwrap();
     assert!(output.status.success(), "set-up failed: {command}: {output:?}");
 }
@@ -82,6 +87,7 @@ fn shown(text: &str, is_report: bool) -> String {
         Some((story, end)) if is_report => format!("{}{}", without_story(story), next(end)),
         _ => text.to_owned(),
     };
+    let text = without_workloads(&text);
     let mut lines = String::new();
     for line in text.trim_end().lines() {
         // With external programs, the result of shrinking depends on timing.
@@ -94,6 +100,14 @@ fn shown(text: &str, is_report: bool) -> String {
         lines.push_str(&format!("{}\n", without_counts(line)));
     }
     lines
+}
+
+/// Replaces the list of workloads, so that adding one does not change the golden files.
+fn without_workloads(text: &str) -> String {
+    let mut names: Vec<_> = WORKLOADS.iter().map(|workload| workload.name).collect();
+    let text = text.replace(&names.join(", "), "WORKLOADS");
+    names.retain(|name| *name != "lin-kv");
+    text.replace(&names.join(", "), "OTHER WORKLOADS")
 }
 
 /// Removes the counterexample's operations from a report, because they vary between runs.

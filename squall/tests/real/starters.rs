@@ -38,7 +38,12 @@ const LANGUAGES: &[Language] = &[
 
 /// Runs a shell command and returns whether it succeeded. Prints its output on failure.
 pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
-    let output = Command::new("sh").args(["-c", command]).current_dir(folder).output().unwrap();
+    let output = Command::new("sh")
+        .args(["-c", command])
+        .env("PATH", &*crate::shell::PATH)
+        .current_dir(folder)
+        .output()
+        .unwrap();
     if !output.status.success() {
         println!("{command}: {}", String::from_utf8_lossy(&output.stdout));
         println!("{}", String::from_utf8_lossy(&output.stderr));

@@ -13,7 +13,7 @@ const TITLE_MAX: usize = 600;
 /// Maximum number of operations, and of edges, in one anomaly.
 pub(crate) const OPS_MAX: usize = 64;
 
-/// A kind of anomaly. [`ANOMALIES`] lists all of them.
+/// A kind of anomaly. [`ANOMALIES`] lists those of this crate's checkers.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Class {
@@ -25,6 +25,19 @@ pub struct Class {
     pub severity: u8,
     /// A hint on where to start debugging, not a diagnosis.
     pub suggestion: &'static str,
+}
+
+impl Class {
+    /// Defines a class for a checker outside this crate.
+    #[must_use]
+    pub const fn new(
+        name: &'static str,
+        severity: u8,
+        meaning: &'static str,
+        suggestion: &'static str,
+    ) -> Self {
+        Self { name, meaning, severity, suggestion }
+    }
 }
 
 macro_rules! classes {
@@ -530,7 +543,9 @@ pub struct Anomaly {
 }
 
 impl Anomaly {
-    pub(crate) fn new(class: &'static Class, title: String, ops: Vec<OpRef>) -> Self {
+    /// Creates an anomaly that the operations `ops` prove.
+    #[must_use]
+    pub fn new(class: &'static Class, title: String, ops: Vec<OpRef>) -> Self {
         Self {
             class,
             title: shorten(title, TITLE_MAX),

@@ -79,6 +79,21 @@ impl Outcome {
         }
     }
 
+    /// Creates the outcome of a checker that has examined `successes` successful operations: broken
+    /// if it found an anomaly, not exercised if there were no such operations, and otherwise held.
+    #[must_use]
+    pub fn of(anomaly: Option<Anomaly>, successes: usize) -> Self {
+        match anomaly {
+            Some(anomaly) => Self { anomalies: vec![anomaly], ..Self::new(Verdict::Broken, []) },
+            None if successes > 0 => Self::new(Verdict::Held, []),
+            None => {
+                let text = "no request succeeded";
+                let reason = Some(Reason::new(ReasonCode::Empty, text, Remedy::MoreSuccesses));
+                Self { reason, ..Self::new(Verdict::NotExercised, []) }
+            }
+        }
+    }
+
     /// Adds an entry to the result map.
     pub(crate) fn add(&mut self, key: &str, value: Value) {
         let Value::Map(pairs) = &self.result else { return };

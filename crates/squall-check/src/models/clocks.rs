@@ -297,7 +297,12 @@ impl<'h> World<'h> {
 
     /// Creates an anomaly about these events, with the `post` and `diary` operations that involve
     /// them.
-    fn about(&self, class: &'static crate::Class, title: String, places: &[Place]) -> Anomaly {
+    fn about(
+        &self,
+        class: &'static crate::base::anomaly::Class,
+        title: String,
+        places: &[Place],
+    ) -> Anomaly {
         let mut ops: Vec<&Operation<'_>> = Vec::new();
         for &place in places {
             let posts = self.posts.get(self.entry(place).letter);

@@ -167,7 +167,7 @@ fn ends(answers: &[Answer<'_>], found: &mut Anomalies) {
 }
 
 fn about<'h, const N: usize>(
-    class: &'static crate::Class,
+    class: &'static crate::base::anomaly::Class,
     title: String,
     answers: [&Answer<'h>; N],
 ) -> Anomaly {

@@ -263,7 +263,10 @@ proptest! {
 
     /// Making an outcome unknown never breaks a valid history.
     #[test]
-    fn unknown_outcomes_never_break_a_history(steps in steps(4, 40), which in any::<prop::sample::Index>()) {
+    fn unknown_outcomes_never_break_a_history(
+        steps in steps(4, 40),
+        which in any::<prop::sample::Index>(),
+    ) {
         let shape = Shape { unique: false, keys: 1, ops_max: 16, lies: true };
         let history = register(&steps, shape);
         prop_assume!(!history.events.is_empty());

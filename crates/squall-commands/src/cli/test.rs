@@ -36,10 +36,7 @@ pub struct TestArgs {
     /// Workload to run, as with -w; any further arguments are passed to the nodes.
     #[arg(value_name = "WORKLOAD")]
     pub(crate) words: Vec<String>,
-    /// Workload to run: broadcast, chat, clocks, echo, election, g-counter, g-set, kafka, lin-kv,
-    /// lock, placement, pn-counter, presence, queue, store, txn-list-append, txn-rw-register or
-    /// unique-ids [default: lin-kv].
-    #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes")]
+    #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes", help = workload_help())]
     pub(crate) workload: Option<String>,
     /// Program to run on every node; use n2=FILE to run a different program on node n2.
     #[arg(long, value_name = "[NODE=]FILE", help_heading = "Nodes")]
@@ -250,4 +247,9 @@ impl UpstreamArgs {
         let given = [(self.logging_json, json), (self.leave_db_running, running)];
         given.into_iter().filter(|(is_given, _)| *is_given).map(|(_, text)| text).collect()
     }
+}
+
+fn workload_help() -> String {
+    let names: Vec<_> = squall_workbench::workloads::WORKLOADS.iter().map(|it| it.name).collect();
+    format!("Workload to run: {} [default: lin-kv]", names.join(", "))
 }

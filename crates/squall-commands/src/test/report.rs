@@ -419,7 +419,7 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         row("", &format!("{} disk faults do not apply to external programs", paint.doubtful("?")));
     }
     if !missing.is_empty() && judged.end == End::Done {
-        let text = format!("this run had no {}; to get one, increase", missing.join(", and no "));
+        let text = format!("never injected: {}. To change that, increase", missing.join(", "));
         row("", &format!("{} {text}", paint.doubtful("?")));
         row("", "--time-limit, reduce --nemesis-interval, or try another --seed");
     }

@@ -41,59 +41,6 @@ fn said_with(f: &str, asked: &Value, (done, error): (&str, Value), answer: &Valu
 }
 
 #[test]
-fn responses_are_described_in_plain_words() {
-    let nil = Value::Null;
-    for (f, asked, answer, text) in [
-        ("read", json!(["x", nil]), json!(["x", 7]), "read x = 7"),
-        ("read", json!([0, nil]), json!([0, nil]), "read key 0 = nothing"),
-        ("read", nil.clone(), json!([4, 5]), "read 2 values: [4,5]"),
-        ("read", nil.clone(), json!([]), "read no values"),
-        ("write", json!([0, 3]), json!([0, 3]), "wrote key 0 = 3"),
-        ("cas", json!([0, [3, 4]]), json!([0, [3, 4]]), "changed key 0 from 3 to 4"),
-        ("echo", json!("hi"), json!({"type": "echo_ok", "echo": "hi"}), "received the echo hi"),
-        (
-            "txn",
-            json!([["append", 6, 1], ["r", 7, nil]]),
-            json!([["append", 6, 1], ["r", 7, [2]]]),
-            "appended 1 to key 6, read key 7 = [2]",
-        ),
-        (
-            "send",
-            json!([["send", "8", 1]]),
-            json!([["send", "8", [0, 1]]]),
-            "sent 1 to log 8, offset 0",
-        ),
-        ("poll", json!([["poll"]]), json!([["poll", {}]]), "polled no messages"),
-        (
-            "poll",
-            json!([["poll"]]),
-            json!([["poll", {"8": [[0, 1], [1, 2]]}]]),
-            "polled 2 messages",
-        ),
-        (
-            "say",
-            json!({"room": "lobby", "text": "hi"}),
-            json!({"room": "lobby", "text": "hi", "sequence": 3}),
-            "said hi in lobby, as message 3",
-        ),
-        (
-            "history",
-            json!({"room": "r"}),
-            json!({"room": "r", "messages": []}),
-            "found nothing in r",
-        ),
-        (
-            "history",
-            json!({"room": "r", "since": 0}),
-            json!({"room": "r", "messages": [[1, "ada", "hi"], [2, "ben", 7]]}),
-            "read \"hi\" by ada, \"7\" by ben in r",
-        ),
-    ] {
-        assert_eq!(said(f, &asked, "ok", &answer), format!("Client 3 {text} at n1."));
-    }
-}
-
-#[test]
 fn failed_and_unknown_outcomes_are_distinguished() {
     let write = json!([0, 3]);
     let refused = said("write", &write, "fail", &write);

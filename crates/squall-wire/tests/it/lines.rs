@@ -104,7 +104,7 @@ const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
         r#"{"id":1.5,"src":"n1","dest":"c1","body":{}}"#,
         "SQ04",
         7,
-        "it is a fraction",
+        "is a fraction",
         "a message is {",
     ),
     (

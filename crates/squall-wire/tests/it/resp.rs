@@ -20,7 +20,10 @@ fn written(parts: &[Vec<u8>]) -> Vec<u8> {
 proptest! {
     /// A request parses the same however it is fragmented, and the bytes after it are not consumed.
     #[test]
-    fn fragmented_request_parses_like_a_whole_one(parts in words(), steps in prop::collection::vec(1_usize..30, 1..9)) {
+    fn fragmented_request_parses_like_a_whole_one(
+        parts in words(),
+        steps in prop::collection::vec(1_usize..30, 1..9),
+    ) {
         let mut bytes = written(&parts);
         let end = bytes.len();
         bytes.extend_from_slice(b"*1\r\n$4\r\nPING\r\n");

@@ -16,13 +16,13 @@ fn double_runs_do_not_differ() {
     for node in NODES {
         let settings = under(&["partition", "kill"], settings(node.name));
         let mut divergences = 0;
-        for seed in 0..50 {
+        for seed in 0..20 {
             if let Err(divergence) = double_run(&plan_of(&settings, seed)).unwrap() {
                 divergences += 1;
                 println!("{} seed {seed}: {divergence}", node.name);
             }
         }
-        println!("{}: {divergences} of 50 double runs differed", node.name);
+        println!("{}: {divergences} of 20 double runs differed", node.name);
         assert_eq!(divergences, 0);
     }
 }

@@ -38,3 +38,4 @@ mod sweeps;
 mod topology;
 mod trial;
 mod witnesses;
+mod wording;

@@ -28,9 +28,10 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor};
 /// |---|---|
 /// | 1 | |
 /// | 2 | a fault schedule for runs without an interval; built-in nodes that recover faster |
+/// | 3 | clients that can pipeline; the systems' production nodes as built-in nodes |
 ///
-/// Plans from earlier versions still run as before: all draws are the same, and nodes keep their
-/// old behavior.
+/// Plans from earlier versions still run, with the same draws and the same clients. With a user's
+/// program they keep their hashes; with a built-in node, the hash changes when the node does.
 pub const GENERATOR: u32 = 3;
 
 /// The complete description of a run.

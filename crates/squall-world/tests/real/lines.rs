@@ -108,7 +108,7 @@ fn multiline_json_is_reported_once_per_message() {
 fn deep_nesting_is_reported_with_the_limit() {
     let deep = format!("{}{}", "[".repeat(128), "]".repeat(128));
     let line = format!(r#"echo '{{"src":"n0","dest":"c0","body":{{"a":{deep}}}}}'"#);
-    one_bad_line(&line, "SQ04", Some(163), "deeper than 127 levels", "flatter");
+    one_bad_line(&line, "SQ04", Some(163), "deeper than 127 levels", "flatten");
 }
 
 #[test]

@@ -75,10 +75,7 @@ pub(crate) const COMMANDS: Rule = Rule {
 fn commands(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, needed) in [
-        (
-            "README.md",
-            &["cargo run --profile quick -- test -w broadcast", "cargo test --workspace"][..],
-        ),
+        ("README.md", &["cargo run --release -- test -w broadcast", "cargo test --workspace"][..]),
         (
             ".ci/run",
             &[

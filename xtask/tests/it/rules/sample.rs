@@ -56,7 +56,7 @@ disallowed-types = [
 ]
 "#;
 
-const README: &str = "# squall\n\n```\ncargo run --profile quick -- test -w broadcast\n\
+const README: &str = "# squall\n\n```\ncargo run --release -- test -w broadcast\n\
                       cargo test --workspace\n```\n";
 
 const CI: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --check\n\
