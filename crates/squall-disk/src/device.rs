@@ -27,8 +27,8 @@ pub struct SyncMark(pub(crate) u64);
 
 /// A flat directory of named files.
 ///
-/// - A write, creation or removal is visible immediately, and becomes durable when a sync that
-///   began after it has ended. Until then, a power loss may keep any part of it.
+/// - A write, creation or removal is visible immediately, and becomes durable once a later sync
+///   completes. Until then, all, part or none of it may survive a power loss.
 /// - A sync has separate begin and end calls, so that time can pass, or power can fail, between
 ///   them.
 /// - Unwritten bytes within a file's length read as zeros.

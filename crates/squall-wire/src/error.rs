@@ -79,7 +79,7 @@ impl LineError {
     /// Returns a one-line suggestion for fixing the error.
     #[must_use]
     pub fn hint(&self) -> String {
-        const WIRE: &str = "stdout is for messages only: print everything else to stderr";
+        const WIRE: &str = "stdout is only for messages: print everything else to stderr";
         const SHAPE: &str = r#"a message is {"src":"n0","dest":"c1","body":{…}}"#;
         match &self.fault {
             LineFault::Empty | LineFault::NotJson(_) => WIRE.to_owned(),

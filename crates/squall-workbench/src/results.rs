@@ -180,8 +180,8 @@ fn faults(run: &Account) -> Value {
 pub(crate) fn end(end: &End) -> String {
     match end {
         End::Done => "done".to_owned(),
-        End::Quiet => "nothing was left to happen before the clients were done".to_owned(),
-        End::EventStorm => "event storm: the bound on events was reached".to_owned(),
+        End::Quiet => "stalled: no events remained, but the clients had not finished".to_owned(),
+        End::EventStorm => "event storm: the event limit was reached".to_owned(),
         End::InstantStorm { busiest } => {
             let names: Vec<_> = busiest.iter().map(|(n, c)| format!("{n} ({c} events)")).collect();
             format!(
@@ -189,7 +189,7 @@ pub(crate) fn end(end: &End) -> String {
                 names.join(" and ")
             )
         }
-        End::QueueFull => "the queue of events was full".to_owned(),
+        End::QueueFull => "the event queue was full".to_owned(),
         End::Interrupted => "interrupted".to_owned(),
         End::Diverged { event } => format!("differs from its twin at event {event}"),
     }
@@ -197,6 +197,13 @@ pub(crate) fn end(end: &End) -> String {
 
 /// Parses a description produced by [`end`].
 pub(crate) fn end_of(text: &str) -> Option<End> {
+    // Runs saved by earlier versions have these descriptions.
+    match text {
+        "nothing was left to happen before the clients were done" => return Some(End::Quiet),
+        "event storm: the bound on events was reached" => return Some(End::EventStorm),
+        "the queue of events was full" => return Some(End::QueueFull),
+        _ => {}
+    }
     let plain = [End::Done, End::Quiet, End::EventStorm, End::QueueFull, End::Interrupted];
     if let Some(found) = plain.into_iter().find(|known| end(known) == text) {
         return Some(found);

@@ -14,7 +14,13 @@ use crate::Rule;
 #[macro_export]
 macro_rules! built_in {
     ($workload:expr, $name:expr, $help:expr, $launch:expr $(,)?) => {{
-        const LAUNCH: $crate::Launch = $launch;
+        // Unlike a closure, a named function is compiled only in this crate, and not again in every
+        // crate that copies the entry.
+        #[inline(never)]
+        fn launch(args: &[String]) -> Result<$crate::Launcher, String> {
+            const LAUNCH: $crate::Launch = $launch;
+            LAUNCH(args)
+        }
         $crate::Embedded {
             workload: $workload,
             name: $name,
@@ -23,8 +29,8 @@ macro_rules! built_in {
             model: None,
             promises: &[],
             rules: &[],
-            host: |seat| LAUNCH(&seat.args).map(|launcher| seat.host(launcher)),
-            serve: |args| $crate::serve(LAUNCH, args),
+            host: |seat| launch(&seat.args).map(|launcher| seat.host(launcher)),
+            serve: |args| $crate::serve(launch, args),
         }
     }};
 }

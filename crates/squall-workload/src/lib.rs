@@ -24,5 +24,6 @@ pub use descriptor::{Consistency, Descriptor, Starter};
 pub use gateway::{Dialect, gateway};
 pub use machine::{CRASH, DOMAIN_SLOT, Machine, Request, Turn, slot_random};
 pub use rules::Rule;
+pub use squall_node::Launcher;
 pub use squall_view::wording;
 pub use workload::{Evidence, Function, Workload, add_note};

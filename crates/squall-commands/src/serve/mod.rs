@@ -62,7 +62,7 @@ pub fn run(args: &ServeArgs) -> Result<u8, Failure> {
     }
     let site = Site { store: PathBuf::from(&args.store), host: args.host.clone() };
     let _running = squall_web::start(listener, router(site), Limits::default())?;
-    say(&format!("http://{address} shows the runs in {}; press Ctrl-C to stop", args.store))?;
+    say(&format!("http://{address} (serving the runs in {}; press Ctrl-C to stop)", args.store))?;
     loop {
         thread::park();
     }

@@ -11,3 +11,7 @@ mod lenient_parsing;
 mod merged;
 mod operations;
 mod values;
+
+#[allow(dead_code, unreachable_pub, reason = "the tests need less than the crate")]
+#[path = "../../src/number.rs"]
+mod number;

@@ -116,7 +116,7 @@ impl<S: Service> Group<S> {
         let is_first = writing.cursor == 0;
         match raft.draft(ctx) {
             Draft::None => {
-                ctx.reached("replica: a snapshot is given up");
+                ctx.reached("replica: a snapshot in progress is abandoned");
                 keeping.writing = None;
                 return;
             }

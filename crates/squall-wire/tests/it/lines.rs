@@ -61,8 +61,8 @@ fn names_and_types_may_have_escapes() {
 
 /// Invalid lines, each with its expected error code, column, message and hint.
 const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
-    ("", "SQ01", 1, "the line is empty", "for messages only"),
-    (" \t\r\n", "SQ01", 1, "the line is empty", "for messages only"),
+    ("", "SQ01", 1, "the line is empty", "only for messages"),
+    (" \t\r\n", "SQ01", 1, "the line is empty", "only for messages"),
     ("got init", "SQ01", 1, "is not JSON at column 1: expected value", "print everything else"),
     ("[info] started", "SQ01", 2, "is not JSON at column 2", "print everything else"),
     (r#"{"src":"n1","dest":"#, "SQ01", 19, "incomplete JSON object", "on one line"),

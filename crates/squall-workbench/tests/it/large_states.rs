@@ -31,7 +31,7 @@ fn chunked_snapshots_lose_no_data() {
     }
     for goal in [
         "replica: a snapshot takes several pieces",
-        "replica: a snapshot is given up",
+        "replica: a snapshot in progress is abandoned",
         "replica: a state is read in several pieces",
         "raft: no space for a snapshot",
     ] {

@@ -59,8 +59,8 @@ impl World {
     pub(super) fn empty_inbox(&mut self, id: ActorId) {
         while self.end.is_none() && !self.actors[id.index()].is_busy {
             let Some(slot) = self.actors[id.index()].inbox.pop_front() else { return };
-            // Only a read that completed during a pause can free a node here, and it frees this
-            // one.
+            // No other inbox needs draining: the only queued event that clears `is_busy` is a read
+            // that completed during a pause, and it belongs to this node.
             self.handle(slot, self.now);
         }
     }

@@ -70,7 +70,8 @@ impl World {
             raw: groups.iter().map(row).collect::<Vec<_>>().join("\n"),
             what: format!("the nodes still disagree on {name} after all faults have ended"),
             help: format!(
-                "equal checksums mean equal {name}; squall view shows what {node} missed"
+                "nodes with the same checksum agree on {name}; `squall view` shows what {node} \
+                 missed"
             ),
             node,
         };

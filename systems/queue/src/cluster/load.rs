@@ -1,6 +1,7 @@
 //! Background load for a queue: clients add tasks, and check on other members that they complete.
 
 mod batch;
+mod summary;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

@@ -6,3 +6,6 @@ mod failures;
 mod jobs;
 mod ordering;
 mod snapshots;
+
+#[path = "../../src/cluster/load/summary.rs"]
+mod summary;

@@ -147,7 +147,7 @@ impl Model for Register {
 enum WithoutOps {
     /// The operations are stored.
     No,
-    /// The operations are not stored, as long as the clusters can still decide the part.
+    /// The operations are not stored, as long as [`Clusters`] can decide linearizability alone.
     Perhaps(Clusters),
     /// The part was found linearizable without storing them.
     Yes { is_exercised: bool },
@@ -418,7 +418,7 @@ impl<'h> Parts<'h> {
         Some(part)
     }
 
-    /// Adds a part's operations. Stops early if the clusters can no longer decide the part.
+    /// Adds a part's operations. Stops early if [`Clusters`] can no longer decide linearizability.
     fn fill(&self, part: &mut Part<'h>, places: &[u32], options: &Options) {
         if !options.is_keyed {
             let mut all = (0..).zip(self.operations.iter());
@@ -504,7 +504,7 @@ impl<'h> Part<'h> {
         }
     }
 
-    /// Adds an operation. Returns `false` if the clusters can no longer decide the part, so that
+    /// Adds an operation. Returns `false` if [`Clusters`] can no longer decide linearizability, so
     /// parsing must start over.
     fn takes(&mut self, numbered: Numbered<'h>, argument: &'h Value, options: &Options) -> bool {
         let are_kept = matches!(self.without_ops, WithoutOps::No);

@@ -1,7 +1,6 @@
 //! A batch of tasks added by the user, whose outcome is summarized in one sentence.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::thread;
 
 use crate::client::Client;
@@ -9,11 +8,11 @@ use serde_json::json;
 use squall_cluster::load::Tone;
 
 use super::KIND;
+use super::summary::Ended;
 use crate::cluster::requests::TaskRequest;
 use squall_cluster::load::Tally;
 use squall_cluster::load::{RETRY_DELAY, TIMEOUT, now_ms};
 use squall_cluster::lock;
-use squall_cluster::out::grouped;
 use squall_cluster::{RequestOutcome, WebRequest};
 
 /// The type of the batch's tasks, and how long a worker spends on each.
@@ -26,16 +25,6 @@ pub(super) struct Batch<'s> {
     client: Client,
     open: VecDeque<String>,
     ended: Ended,
-}
-
-/// The number of tasks in a batch with each outcome.
-#[derive(Debug, Default)]
-struct Ended {
-    done: u64,
-    failed: u64,
-    lost: u64,
-    /// Tasks that were attempted more than once.
-    repeated: u64,
 }
 
 impl<'s> Batch<'s> {
@@ -92,44 +81,5 @@ impl<'s> Batch<'s> {
         }
         self.ended.repeated += u64::from(reply.body["retries"].as_u64().unwrap_or(0) > 0);
         true
-    }
-}
-
-impl fmt::Display for Ended {
-    /// Formats a summary such as `100 tasks are done, none were lost, and 1 was retried.`
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let says = |count: u64, one: &str, more: &str| match count {
-            1 => format!("1 {one}"),
-            _ => format!("{} {more}", grouped(count)),
-        };
-        let mut parts = vec![says(self.done, "task is done", "tasks are done")];
-        if self.failed > 0 {
-            parts.push(says(self.failed, "task failed", "tasks failed"));
-        }
-        parts.push(match self.lost {
-            0 => "none were lost".to_owned(),
-            lost => says(lost, "was lost", "were lost"),
-        });
-        if self.repeated > 0 {
-            parts.push(says(self.repeated, "was retried", "were retried"));
-        }
-        let last = parts.pop().unwrap_or_default();
-        write!(f, "{}, and {last}.", parts.join(", "))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_batch_says_what_became_of_its_tasks() {
-        let ended =
-            |done, failed, lost, repeated| Ended { done, failed, lost, repeated }.to_string();
-        assert_eq!(ended(100, 0, 0, 0), "100 tasks are done, and none were lost.");
-        assert_eq!(
-            ended(1_000, 1, 2, 3),
-            "1,000 tasks are done, 1 task failed, 2 were lost, and 3 were retried."
-        );
     }
 }

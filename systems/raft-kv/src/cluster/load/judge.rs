@@ -242,4 +242,5 @@ impl Register {
 }
 
 #[cfg(test)]
+#[path = "judge/tests.rs"]
 mod tests;

@@ -4,6 +4,7 @@
 //! away, and the third reads a key written half a round earlier from a third member. Every
 //! acknowledged write is therefore checked before its key is overwritten.
 
+mod schedule;
 mod user;
 
 mod judge;
@@ -19,6 +20,7 @@ use squall_cluster::load::Tone;
 use squall_history::{Event, Kind};
 
 use self::judge::Judge;
+use self::schedule::KEYS;
 use self::user::{User, key_name};
 use crate::cluster::requests::LOAD_KEYS;
 use squall_cluster::Cluster;
@@ -26,9 +28,6 @@ use squall_cluster::load::{
     CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, Pacer, RETRY_DELAY, TIMEOUT,
 };
 use squall_cluster::lock;
-
-/// The number of keys that the clients share.
-const KEYS: u64 = 16;
 
 #[derive(Debug)]
 struct Shared {
