@@ -1,9 +1,11 @@
 //! The `squall check` command, which reads histories and prints their verdicts.
 
 mod convert;
+mod counterexample;
 mod flags;
 mod input;
 mod notes;
+mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -28,6 +30,7 @@ use crate::cli::CheckArgs;
 use squall_terminal::exit::{DATA, Failure};
 use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
 
+use counterexample::{told, write_core};
 pub(crate) use flags::models;
 use flags::{
     FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
@@ -592,59 +595,6 @@ fn ignore_refusals(history: &mut History) {
     *check = Value::map(known.chain([(Value::str("failed_cas"), Value::str("drop"))]));
 }
 
-/// Returns the header settings that make a counterexample use the same options as the full history.
-/// `check` holds the settings from the full history's header.
-fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> Value {
-    let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
-    let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
-    let mut told = vec![("model", Value::str(checker.name))];
-    let pairs = |pairs: &[(Value, Value)]| {
-        pairs.iter().map(|(key, value)| Value::list([key.clone(), value.clone()])).collect()
-    };
-    if checker.has_initial() {
-        told.push(("initial", pairs(&reading.registers.initial)));
-    }
-    if checker.has_models {
-        told.push(("consistency_models", models.join(",").into()));
-        let Registers { linearizable_keys, sequential_keys, .. } = reading.registers;
-        told.push(("linearizable_keys", linearizable_keys.into()));
-        told.push(("sequential_keys", sequential_keys.into()));
-        told.push(("thin_air", word(name_of(THIN_AIRS, reading.registers.thin_air))));
-        let orders = reading.registers.version_order.iter();
-        let orders = orders.map(|(key, values)| (key.clone(), Value::list(values.iter().cloned())));
-        told.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
-    } else {
-        told.push(("nil_read", word(name_of(NIL_READS, reading.nil_read))));
-        let failed_cas = match reading.failed_cas {
-            FailedCas::Observe => word(name_of(FAILED_CASES, reading.failed_cas)),
-            // Unless `drop` was requested explicitly, the errors of failed operations still count.
-            FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
-        };
-        told.push(("failed_cas", failed_cas));
-        told.push(("independent", is_keyed.into()));
-    }
-    told.push(("real_time", reading.has_real_time.into()));
-    Value::record(told)
-}
-
-/// Writes the minimal counterexample of the most severe anomaly that has one, along with the
-/// settings for checking it.
-fn write_core(to: &str, history: &History, told: Value, outcome: &Outcome) -> Result<(), Failure> {
-    let mut cores = outcome.anomalies.iter().filter_map(|anomaly| anomaly.core.as_ref());
-    let Some(core) = cores.next() else {
-        let why = match outcome.verdict {
-            Verdict::Broken => "no subset of at most 64 operations shows the same anomaly",
-            _ => "no violation was found",
-        };
-        remark(&format!("squall: {} was not written: {why}", shell_word(to)));
-        return Ok(());
-    };
-    let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_word(to)));
-    let mut part = core.of(history);
-    part.header.check = told;
-    fs::write(to, jsonl::write(&part)).map_err(cannot)
-}
-
 /// Returns whether both paths refer to the same existing file.
 fn is_same_file(one: &str, other: &str) -> bool {
     let real = |path| fs::canonicalize(path).ok();
@@ -678,186 +628,4 @@ fn count(history: &History) -> ((usize, [usize; 3]), usize) {
     }
     let count = operations.len();
     ((count, [ok, fail, count - ok - fail]), processes.len())
-}
-
-impl Checked {
-    /// Returns the guarantee that was checked, with its consistency models if it has any.
-    fn promise(&self) -> String {
-        match self.models.as_slice() {
-            [] => self.checker.promise.to_owned(),
-            models => format!("{}: {}", self.checker.promise, models.join(", ")),
-        }
-    }
-
-    fn show(&self, file: &str, paint: Paint, out: &mut String) {
-        let word = match self.outcome.verdict {
-            Verdict::Held => paint.good("✓ held"),
-            Verdict::Broken => paint.bad("✗ broken"),
-            Verdict::Unknown => paint.doubtful("? unknown"),
-            Verdict::NotExercised => paint.doubtful("? not exercised"),
-        };
-        let (operations, [ok, fail, info]) = self.counts;
-        let n = |n: usize| grouped(n as u64);
-        let name = if file == STDIN { "standard input" } else { file };
-        out.push_str(&format!("{word}  {}  {}\n", paint.bold(&plain(name)), self.promise()));
-        let took = self.took.as_secs_f64();
-        let facts = format!(
-            "{}, checked as {}{}: {} from {} ({} ok, {} failed, {} unknown), {took:.3} s",
-            self.format.title,
-            self.checker.name,
-            if self.is_keyed { ", each key separately" } else { "" },
-            counted(operations, "operation"),
-            counted(self.processes_count, "client"),
-            n(ok),
-            n(fail),
-            n(info),
-        );
-        out.push_str(&format!("  {}\n", paint.faint(&facts)));
-        if self.skipped_count > 0 {
-            let (lines, were) = match self.skipped_count {
-                1 => ("line that is not an event", "was"),
-                _ => ("lines that are not events", "were"),
-            };
-            out.push_str(&format!("  {} {lines} {were} skipped\n", n(self.skipped_count)));
-        }
-        if let Some(reason) = &self.outcome.reason {
-            out.push_str(&format!("      {}\n", plain(&reason.text)));
-            let how = match reason.remedy() {
-                Some(Remedy::InitialNilReads) => {
-                    "run longer; or, if null means that nothing has been written yet, add \
-                     --nil-read initial"
-                }
-                _ => &reason.how_to_decide,
-            };
-            out.push_str(&format!("      to get a verdict: {how}\n"));
-        }
-        for problem in self.outcome.problems.iter().take(3) {
-            out.push_str(&format!("      {}\n", plain(&problem.to_string())));
-        }
-        let show = |tone, text: &str| crate::story::toned(paint, tone, text);
-        let anomalies = &self.outcome.anomalies;
-        for line in text::anomalies_at(anomalies, "the --json output", &show, &self.nodes) {
-            out.push_str(&format!("      {line}\n"));
-        }
-        for line in text::models(&self.outcome) {
-            out.push_str(&format!("      {line}\n"));
-        }
-        for note in &self.notes {
-            out.push_str(&format!("      {}\n", plain(note)));
-        }
-        self.next_commands(file, out);
-        out.push('\n');
-    }
-
-    /// Appends suggested follow-up commands for a history that did not pass.
-    fn next_commands(&self, file: &str, out: &mut String) {
-        if file == STDIN {
-            return;
-        }
-        let found = &self.outcome.anomalies;
-        let again = |flags: &str| format!("squall check {}{flags}", shell_word(file));
-        let same = again(&self.flags);
-        let mut next = Vec::new();
-        if let Some(value) = &self.initial {
-            next.push((
-                format!("{same}{}", initial_flag(value)),
-                "if registers start with this value",
-            ));
-        }
-        if found.iter().any(|anomaly| anomaly.core.is_some()) {
-            let out = if is_same_file("core.jsonl", file) { "smaller.jsonl" } else { "core.jsonl" };
-            next.push((format!("{same} --core {out}"), "writes a minimal counterexample"));
-        }
-        if !found.is_empty() {
-            next.push((format!("{same} --json"), "prints all anomalies"));
-        }
-        let goes_on =
-            |problem: &Problem| matches!(problem.code, ProblemCode::E04 | ProblemCode::E07);
-        let is_asked = self.flags.contains(" --reuse-processes");
-        if self.outcome.problems.iter().any(goes_on) && !self.checker.has_owners && !is_asked {
-            let command = format!("{same} --reuse-processes");
-            next.push((command, "treats a client that continues without a response as new"));
-        }
-        match self.outcome.reason.as_ref().map(|reason| reason.code) {
-            Some(ReasonCode::BudgetSteps) => {
-                let steps = self.steps_max.saturating_mul(10);
-                next.push((format!("{same} --steps {steps}"), "allows ten times as many steps"));
-            }
-            Some(ReasonCode::BudgetMemory) => {
-                let mb = self.memory_max.saturating_mul(4);
-                next.push((format!("{same} --memory {mb}"), "allows four times as much memory"));
-            }
-            Some(ReasonCode::Empty) if self.checker.is_register() => {
-                let initial = self.flags_if_initial.as_ref().map(|flags| again(flags));
-                let what = "if a nil read means that nothing has been written";
-                next.extend(initial.map(|command| (command, what)));
-            }
-            _ => {}
-        }
-        let width = next.iter().map(|(command, _)| command.len()).max().unwrap_or(0) + 2;
-        if !next.is_empty() {
-            out.push('\n');
-        }
-        for (command, what) in next {
-            out.push_str(&format!("  {command:<width$}{what}\n"));
-        }
-    }
-
-    /// Returns the result as one JSON line, in the schema shared by all checkers.
-    fn json(&self, file: &str) -> String {
-        let value = self.outcome.to_value(self.checker.name).to_json();
-        let mut line: serde_json::Value = serde_json::from_str(&value).unwrap_or_default();
-        let (operations, [ok, fail, info]) = self.counts;
-        line["file"] = file.into();
-        line["format"] = self.format.name.into();
-        line["promise"] = self.promise().into();
-        for (name, told) in [("ruled_out", "not"), ("not_ruled_out", "not-ruled-out")] {
-            if let Some(Value::Set(models) | Value::List(models)) = self.outcome.result.get(told) {
-                line[name] = models.iter().filter_map(Value::as_text).collect();
-            }
-        }
-        if !self.models.is_empty() {
-            line["model"] = self.models.join(",").into();
-        }
-        line["history"] = json!({ "ops": operations, "ok": ok, "fail": fail, "info": info,
-                                  "processes": self.processes_count });
-        line["problems"] = self.outcome.problems.iter().map(ToString::to_string).collect();
-        let ms = u64::try_from(self.took.as_millis()).unwrap_or(u64::MAX);
-        let check_ms = self.checking.as_micros() as f64 / 1_000.0;
-        line["stats"] = json!({ "ms": ms, "check_ms": check_ms, "peak_bytes": peak_bytes() });
-        if !self.notes.is_empty() {
-            line["note"] = self.notes.join("; ").into();
-        }
-        self.add_coverage(&mut line);
-        line.to_string()
-    }
-
-    /// Adds the fraction of reads and writes that the dependency graph covers, or null if there are
-    /// none.
-    fn add_coverage(&self, line: &mut serde_json::Value) {
-        let Some(coverage) = self.outcome.result.get("coverage") else { return };
-        let count = |name: &str| coverage.get(name).and_then(Value::as_int).unwrap_or(0);
-        let share = |part: &str, all: &str| {
-            let all = count(all);
-            (all > 0).then(|| count(part) as f64 / all as f64)
-        };
-        line["coverage"] = json!({
-            "writes_placed": share("write-placed-count", "write-count"),
-            "reads_with_writer": share("read-with-writer-count", "read-count"),
-        });
-        for (kind, count) in
-            coverage.get("edge-count").and_then(Value::as_pairs).into_iter().flatten()
-        {
-            if let (Some(kind), Some(count)) = (kind.as_text(), count.as_int()) {
-                line["stats"]["edges"][kind] = count.into();
-            }
-        }
-    }
-}
-
-/// Returns the peak memory use of the whole process, including all files checked in parallel.
-fn peak_bytes() -> Option<i64> {
-    // Linux and the BSDs report kilobytes, while macOS reports bytes.
-    let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
-    getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
 }

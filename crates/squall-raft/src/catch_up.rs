@@ -28,7 +28,7 @@ impl Raft {
         if let ReplicationMode::Snapshot { want: next, is_answered, tries, .. } = &mut follower.pace
         {
             if last != current {
-                cx.mark("raft: a snapshot begins again, as there is a newer one");
+                cx.mark("raft: a snapshot transfer restarts with a newer snapshot");
             }
             let want = if last == current { want } else { 0 };
             if want > *next {

@@ -45,7 +45,7 @@ impl Raft {
         let is_new = |node: &NodeId| !self.log.members().is_voter(*node);
         let is_any_late = target.voters.iter().any(|node| is_new(node) && is_late(node));
         if is_any_late && self.keeps(Rule::VotersAreComplete) {
-            cx.mark("raft: a member that lacks entries gets no vote");
+            cx.mark("raft: a candidate with an outdated log is denied a vote");
             return Err(Denied::Unfit(
                 "a new voter must be nearly caught up; add it as a learner first",
             ));
@@ -87,7 +87,7 @@ impl Raft {
             }
         } else if !members.is_voter(self.me) && self.keeps(Rule::RemovedLeaderGoes) {
             // The leader has committed its own removal, so it steps down (D §4.2.2).
-            cx.mark("raft: a leader that was removed hands over");
+            cx.mark("raft: a removed leader transfers leadership");
             let heir = self.most_complete();
             if let Some(heir) = heir {
                 self.tell(cx, heir, Body::TimeoutNow);
@@ -146,7 +146,7 @@ impl Raft {
         if let Role::Leader(leader) = &mut self.role
             && leader.heir.take().is_some()
         {
-            cx.mark("raft: a leader keeps its office, as nobody has taken it");
+            cx.mark("raft: a leadership transfer times out");
         }
     }
 }

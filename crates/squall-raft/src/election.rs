@@ -35,7 +35,7 @@ impl Raft {
         if self.recovery.is_some() {
             self.ask_terms(cx);
         } else if self.snapshots.is_ahead(self.log.last()) && self.keeps(Rule::InstallFirst) {
-            cx.mark("raft: a member that gets a snapshot does not stand");
+            cx.mark("raft: a member that is receiving a snapshot does not campaign");
         } else if !self.may_stand() {
             // This member is a learner or has been removed.
         } else if self.keeps(Rule::PreVote) {
@@ -144,7 +144,7 @@ impl Raft {
     pub(crate) fn on_timeout_now(&mut self, cx: &mut dyn Cx) {
         let is_fit = self.electorate().is_voter(self.me) && self.recovery.is_none();
         if is_fit && !self.is_leader() {
-            cx.mark("raft: a member takes over from its leader");
+            cx.mark("raft: a member accepts a leadership transfer");
             self.stand(cx, true);
         }
     }

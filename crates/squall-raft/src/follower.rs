@@ -75,10 +75,10 @@ impl Raft {
             let index = entry.id.index;
             match self.log.term_at(index) {
                 Some(term) if term == entry.id.term && self.keeps(Rule::RemoveConflictsOnly) => {
-                    cx.mark("raft: entries come that are here");
+                    cx.mark("raft: duplicate entries arrive");
                 }
                 None if index <= self.log.base().index => {
-                    cx.mark("raft: entries come that a snapshot covers");
+                    cx.mark("raft: entries arrive that a snapshot already covers");
                 }
                 has => {
                     if let Err(error) = self.put(cx, entry, has.is_some()) {
@@ -107,7 +107,7 @@ impl Raft {
                     format!("committed entry {index} of term {has:?} was replaced by {entry:?}");
                 return Err(DiskError::Corrupt(text));
             }
-            cx.mark("raft: entries of another leader are removed");
+            cx.mark("raft: conflicting entries are truncated");
             self.log.truncate_from(cx.disk(), index)?;
         }
         entry.claim(cx);
@@ -126,7 +126,7 @@ impl Raft {
         self.accept_leader(cx, from);
         if part.last.index <= self.commit && self.keeps(Rule::SnapshotForward) {
             // The snapshot is stale: this member has already committed everything in it.
-            cx.mark("raft: a snapshot comes that is older than the state");
+            cx.mark("raft: a snapshot older than the state arrives");
             let outcome = Appended::Upto(part.last.index);
             self.tell(cx, from, Body::AppendReply { outcome, round: 0 });
             return;

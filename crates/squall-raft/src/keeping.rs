@@ -129,7 +129,7 @@ impl Raft {
                 self.failed(cx, "the log", &error);
             }
             if self.commit < last.index {
-                cx.mark("raft: a snapshot leaves what follows it in the log");
+                cx.mark("raft: a snapshot keeps the log entries that follow it");
                 self.replaced(cx);
             }
         } else if self.commit < last.index || !self.keeps(Rule::SnapshotForward) {

@@ -321,7 +321,7 @@ impl Raft {
             return Err(Denied::Transferring);
         }
         if leader.waiting_bytes > WAITING_BYTES_MAX {
-            cx.mark("raft: too much waits to be committed");
+            cx.mark("raft: the limit on uncommitted entries is reached");
             return Err(Denied::Busy);
         }
         let id = EntryId { term: self.term, index: self.log.last().index.next() };
@@ -431,7 +431,7 @@ impl Raft {
             }
             // Retry after a few heartbeats; an immediate retry would fail in a tight loop.
             Appended::Full(index) => {
-                cx.mark("raft: a follower has no space");
+                cx.mark("raft: a follower's disk is full");
                 let has_all = index >= self.log.last().index;
                 follower.room = if has_all { Room::Reserve } else { Room::None };
                 follower.set_matched(index.min(self.log.last().index));
@@ -477,14 +477,14 @@ impl Raft {
             ReplicationMode::Snapshot { .. } => false,
         };
         if !is_asked && keeps(Rule::DropLateRefusals) {
-            cx.mark("raft: a refusal of entries comes late");
+            cx.mark("raft: a stale append rejection arrives");
             return;
         }
         let by_term = keeps(Rule::BackUpByTerm);
         let next = if by_term { next_guess(&self.log, prev, has) } else { prev };
         if prev <= follower.matched {
             // The follower has lost entries that it acknowledged, so resend them.
-            cx.mark("raft: a follower lacks what it has acknowledged");
+            cx.mark("raft: a follower has lost acknowledged entries");
             follower.matched = next.before();
         }
         follower.probe(next);
@@ -517,11 +517,11 @@ impl Raft {
         let reached = self.electorate().reached(has);
         let Some(index) = reached.filter(|&index| index > self.commit) else { return };
         if self.log.term_at(index) != Some(self.term) && is_strict {
-            cx.mark("raft: a majority has entries of an earlier term, which do not commit alone");
+            cx.mark("raft: entries from an earlier term reach a majority but cannot commit yet");
             return;
         }
         if index > leader.own {
-            cx.mark("raft: a majority has what the leader's own disk has not");
+            cx.mark("raft: a majority stores entries before the leader has synced them");
         }
         self.commit = index;
         let Role::Leader(leader) = &mut self.role else { return };

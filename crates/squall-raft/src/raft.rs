@@ -225,7 +225,7 @@ impl Raft {
             _ => {}
         }
         if self.defends_leader(cx.now(), &body) {
-            cx.mark("raft: a vote is refused while the leader works");
+            cx.mark("raft: a vote is denied because the leader is alive");
             if matches!(body, Body::PreVote { .. }) {
                 self.tell_early(cx, from, (term, Body::PreVoteReply { granted: false }));
             }
@@ -242,7 +242,7 @@ impl Raft {
                 }
                 return;
             }
-            cx.mark("raft: an answer comes from a term that is over");
+            cx.mark("raft: a response from an earlier term arrives");
             if self.keeps(Rule::DropOldAnswers) {
                 return;
             }
@@ -342,7 +342,7 @@ impl Raft {
         if self.is_saved(cx) {
             cx.send_early(to, message);
         } else {
-            cx.mark("raft: what needs no entry waits for its term");
+            cx.mark("raft: a message waits until its term is durable");
             cx.send(to, message);
         }
     }

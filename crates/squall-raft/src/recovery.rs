@@ -110,7 +110,7 @@ impl Raft {
         if heard.len() < others || !is_enough {
             return;
         }
-        cx.mark("raft: a member that has lost its disk begins in a new term");
+        cx.mark("raft: a member that lost its disk starts in a new term");
         let latest = heard.values().flatten().max().copied().unwrap_or_default();
         if let Some(recovery) = &mut self.recovery {
             recovery.begun = latest.next();
@@ -125,7 +125,7 @@ impl Raft {
     pub(crate) fn end_recovery(&mut self, cx: &mut dyn Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| !it.is_asking()) else { return };
         if self.log.term_at(self.commit).is_some_and(|term| term >= recovery.begun) {
-            cx.mark("raft: a member that had lost its disk counts again");
+            cx.mark("raft: a member that lost its disk rejoins the quorum");
             self.recovery = None;
             self.keep_recovery(cx);
         }

@@ -1,4 +1,4 @@
-//! Runs the examples that benchmark a system against third-party servers. Each runs once, and all
+//! Runs the programs that benchmark a system against third-party servers. Each runs once, and all
 //! its rows share the result.
 
 use std::sync::Mutex;
@@ -9,9 +9,9 @@ use super::Effort;
 use crate::Error;
 use crate::measure::{Program, benchmark, load, squall};
 
-/// A benchmark example that takes the path of the squall binary and one more argument.
+/// A benchmark that takes the path of the squall binary and one more argument.
 pub(super) struct Benchmark {
-    example: &'static str,
+    program: &'static str,
     /// The extra argument for a quick run and for a full run.
     arguments: [&'static str; 2],
     /// The cached output, with the machine's load at the time.
@@ -19,11 +19,11 @@ pub(super) struct Benchmark {
 }
 
 impl Benchmark {
-    pub(super) const fn new(example: &'static str, arguments: [&'static str; 2]) -> Self {
-        Self { example, arguments, said: Mutex::new(None) }
+    pub(super) const fn new(program: &'static str, arguments: [&'static str; 2]) -> Self {
+        Self { program, arguments, said: Mutex::new(None) }
     }
 
-    /// Returns the example's output and the machine's load. Only the first call runs the example.
+    /// Returns the program's output and the machine's load. Only the first call runs the program.
     pub(super) fn said(&self, effort: Effort) -> Result<(Value, String), Error> {
         let mut said = self
             .said
@@ -33,7 +33,7 @@ impl Benchmark {
             return Ok(said.clone());
         }
         let argument = self.arguments[usize::from(effort != Effort::Quick)];
-        let program = Program::new(benchmark(self.example)?);
+        let program = Program::new(benchmark(self.program)?);
         let ran = program.args([squall()?.as_os_str(), argument.as_ref()]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
         Ok(said.insert((value, load())).clone())

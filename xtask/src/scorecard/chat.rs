@@ -1,4 +1,4 @@
-//! Compares the chat server with ngircd and nats-server, using squall-chat's `crowd` example.
+//! Compares the chat server with ngircd and nats-server, using the `crowd` benchmark.
 
 use super::beside::Benchmark;
 use super::{Effort, Figure};

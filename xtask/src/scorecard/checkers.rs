@@ -1,4 +1,4 @@
-//! Measures the checkers' time and memory as histories grow, using squall-check's `cost` example.
+//! Measures the checkers' time and memory as histories grow, using the `cost` benchmark.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,7 +8,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{self, Program, Scratch, benchmark, histories, load};
 
-/// The checker names that the example uses. Rows refer to them by index.
+/// The checker names that the program uses. Rows refer to them by index.
 const CHECKERS: [&str; 5] =
     ["register", "register-1%-unknown", "register-100-clients", "set-full", "unique-ids"];
 pub(super) const REGISTER: usize = 0;
@@ -17,7 +17,7 @@ pub(super) const REGISTER_CROWDED: usize = 2;
 pub(super) const SET_FULL: usize = 3;
 pub(super) const UNIQUE_IDS: usize = 4;
 
-/// The cases of the `cost` example that have their own target. Rows refer to them by index.
+/// The cases of the `cost` benchmark that have their own target. Rows refer to them by index.
 const CASES: [&str; 11] = [
     "registers-1000-keys",
     "register-unique-values",
@@ -198,7 +198,7 @@ pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
 
 /// The number of runs. Only the fastest counts, because the others include noise.
 const RUNS: usize = 2;
-/// The cached output of all runs of the example, concatenated.
+/// The cached output of all runs of the program, concatenated.
 static CACHED_OUTPUT: Mutex<Option<String>> = Mutex::new(None);
 
 /// A checker's time for a history, and its verdict.

@@ -1,4 +1,4 @@
-//! Measures the simulator's throughput, using squall-world's `engine` example.
+//! Measures the simulator's throughput, using the `engine` benchmark.
 
 use std::sync::Mutex;
 
@@ -8,7 +8,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, benchmark, load, number_at};
 
-/// The example's cached output, with the machine's load at the time.
+/// The program's cached output, with the machine's load at the time.
 static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
 /// Returns the engine's throughput relative to a bare event heap that moves the same bytes.

@@ -1,5 +1,5 @@
-//! Benchmarks real `raft-kv` members against Redis (squall-raft-kv's `members` example), and
-//! measures their log (squall-disk's `append` example).
+//! Benchmarks real `raft-kv` members against Redis (the `members` benchmark), and
+//! measures their log (the `append` benchmark).
 
 use serde_json::Value;
 

@@ -11,7 +11,7 @@ use super::{Effort, Figure};
 use crate::measure::{self, Median, Program, benchmark, load, number_at};
 use crate::{Error, root};
 
-/// Runs squall-world's `processes` example with these arguments and returns its result.
+/// Runs the `processes` benchmark with these arguments and returns its result.
 fn said(words: &[&str]) -> Result<Value, Error> {
     let ran = Program::new(benchmark("processes")?).args(words).run_checked()?;
     let last = ran.stdout.lines().last().unwrap_or_default();

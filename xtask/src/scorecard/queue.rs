@@ -1,4 +1,4 @@
-//! Compares the work queue with beanstalkd, using squall-queue's `cycles` example.
+//! Compares the work queue with beanstalkd, using the `cycles` benchmark.
 
 use super::beside::Benchmark;
 use super::{Effort, Figure};

@@ -1,4 +1,4 @@
-//! Measures the release rule's effect on read latency, using squall-world's `release` example.
+//! Measures the release rule's effect on read latency, using the `release` benchmark.
 
 use super::{Effort, Figure};
 use crate::Error;

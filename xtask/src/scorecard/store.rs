@@ -1,4 +1,4 @@
-//! Compares the store with Redis and Redis Cluster, using squall-store's `beside` example.
+//! Compares the store with Redis and Redis Cluster, using the `beside` benchmark.
 
 use super::beside::Benchmark;
 use super::{Effort, Figure};
@@ -49,7 +49,7 @@ pub(super) fn restart<const SIZE: usize>(effort: Effort) -> Result<Figure, Error
     ratio(&SIZES[SIZE], effort, "restart", "ms to the first read")
 }
 
-/// Returns the combined time of a backup and a restore, in seconds. The example fails if the
+/// Returns the combined time of a backup and a restore, in seconds. The program fails if the
 /// restored data differs.
 pub(super) fn copy<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
     let (said, load) = SIZES[SIZE].said(effort)?;

@@ -63,14 +63,14 @@ const METHODS: &[Method] = &[
     Method {
         topic: "release",
         title: "Release rule",
-        text: "The `release` example of `squall-world` measures read latency in virtual time, \
+        text: "The `release` benchmark measures read latency in virtual time, \
                with a 1 ms round trip and a 4 ms sync. `reply` waits for all earlier writes, \
                while `reply_after` waits only for the data that it returns.",
     },
     Method {
         topic: "engine",
         title: "Simulator throughput",
-        text: "In the `engine` example of `squall-world`, five nodes keep a fixed number of \
+        text: "In the `engine` benchmark, five nodes keep a fixed number of \
                messages in flight; in the idle case, each sends one per second. The baseline is a \
                bare event heap that moves the same bytes, and results are medians of 5 runs.",
     },
@@ -84,8 +84,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "processes",
         title: "Child processes",
-        text: "The cost of running nodes as child processes, from the `processes` example of \
-               `squall-world` and from `squall test -w echo --clock wall`. Overheads are medians \
+        text: "The cost of running nodes as child processes, from the `processes` benchmark and from `squall test -w echo --clock wall`. Overheads are medians \
                of 3 runs with 5 nodes, and lateness is measured with 25 nodes.",
     },
     Method {
@@ -146,7 +145,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "checkers",
         title: "Checker scaling",
-        text: "The `cost` example of `squall-check` checks 10,000, 100,000 and 1,000,000 \
+        text: "The `cost` benchmark checks 10,000, 100,000 and 1,000,000 \
                operations (best of 2 runs), and growth is the largest factor by which the time \
                increases when the history doubles. With 100 clients on one key, the checker gives \
                up with `unknown` once it has exhausted its budget.",
@@ -154,7 +153,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "check",
         title: "Checker speed and memory",
-        text: "In-memory cases use the `cost` example of `squall-check` (best of 3 runs, or of 2 \
+        text: "In-memory cases use the `cost` benchmark (best of 3 runs, or of 2 \
                for 1,000 operations), and cases that read a file use `squall check` (best of 2). \
                CAS stands for compare-and-set.",
     },

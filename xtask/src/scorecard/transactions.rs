@@ -7,7 +7,7 @@ use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Program, Scratch, benchmark, load, squall};
 
-/// The names of the histories in squall-check's `cost` example.
+/// The names of the histories in the `cost` benchmark.
 const RIGHT: &str = "list-append";
 const BROKEN: [&str; 4] = [
     "list-append-stale-once",

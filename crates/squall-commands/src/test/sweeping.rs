@@ -264,8 +264,7 @@ impl Sweep<'_> {
         }
         let more = self.bad.len().saturating_sub(SAVED_MAX) as u64;
         if more > 0 {
-            let more = grouped(more);
-            text.push_str(&format!("  … and {more} more seeds in sweep.jsonl\n"));
+            text.push_str(&format!("  … and {} more in sweep.jsonl\n", grouped(more)));
         }
         for (name, figures) in self.medians() {
             let [min, median, max] = figures.map(rounded);
@@ -277,6 +276,7 @@ impl Sweep<'_> {
         for (name, seeds) in &self.summary.goals {
             let met = match seeds {
                 0 => paint.doubtful("? never reached"),
+                1 => "reached in 1 seed".to_owned(),
                 seeds => format!("reached in {} seeds", grouped(*seeds)),
             };
             text.push_str(&format!("  goal             {}: {met}\n", plain(name)));

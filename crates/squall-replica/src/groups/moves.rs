@@ -107,7 +107,7 @@ impl<S: Spread> Groups<S> {
         for group in over {
             self.leaving.remove(&group);
             if let Some(mut kept) = self.kept.remove(&group) {
-                ctx.reached("groups: a member has let go of a group");
+                ctx.reached("groups: a member drops its replica of a group");
                 ctx.stop_inner(&mut kept);
             }
         }
@@ -147,7 +147,7 @@ impl<S: Spread> Groups<S> {
                     next.learners.clear();
                 }
             }
-            ctx.reached("groups: a member takes the place of another one");
+            ctx.reached("groups: a member replaces another");
             return ctx.ask_inner(kept, own, Word::Wish(Wish::Members(next)));
         }
         self.hand_over(ctx);
@@ -172,7 +172,7 @@ impl<S: Spread> Groups<S> {
         let Some((group, heir)) = next.min() else { return };
         self.handed.insert(group, now);
         if let Some(kept) = self.kept.get_mut(&group) {
-            ctx.reached("groups: a leader hands over to who leads less");
+            ctx.reached("groups: leadership moves to a member that leads fewer groups");
             let own = Sender { actor: me, msg_id: None };
             ctx.ask_inner(kept, own, Word::Wish(Wish::HandOver(heir)));
         }
@@ -217,7 +217,7 @@ impl<S: Spread> Groups<S> {
         // Every member rejoins when the shuffling ends.
         let changes = if is_over { !is_present } else { ctx.random().below(2) == 0 };
         if changes && (!is_present || self.may_leave()) && self.places.seat(me, !is_present) {
-            ctx.reached("groups: a member leaves or comes back");
+            ctx.reached("groups: a member leaves or rejoins");
             self.settle(ctx);
         }
     }

@@ -244,12 +244,12 @@ impl<S: Spread> Groups<S> {
         operation.answered.retain(|_, version| *version >= seen);
         let is_safe = operation.answered.len() >= operation.write || seen == Version::default();
         if operation.is_strict && writes_back && !is_safe {
-            ctx.reached("groups: a read writes back what it has found");
+            ctx.reached("groups: a read writes its result back");
             operation.phase = Phase::Stores(operation.newest.clone());
             return self.ask_copies(ctx, number);
         }
         if !behind.is_empty() && writes_back {
-            ctx.reached("groups: a read repairs a copy");
+            ctx.reached("groups: a read repairs a replica");
             let repair = Exchange::Keep(operation.place.clone(), operation.newest.clone());
             self.tell_copies(ctx, &behind, NO_RESPONSE, repair);
         }

@@ -126,7 +126,7 @@ impl<S: Spread> Groups<S> {
             if is_in_vain || now.since(it.since) >= self.options.patience {
                 over.push(*number);
             } else if is_due && !self.lanes.forbids_retry((it.from.actor, it.group)) {
-                ctx.reached("groups: a request is handed to another member");
+                ctx.reached("groups: a request is retried at another member");
                 self.hand_on(ctx, it);
             } else if is_lost
                 || is_due && it.to != self.relay_targets(it.group, now).first().copied()

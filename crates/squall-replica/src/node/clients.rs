@@ -109,7 +109,7 @@ impl<S: Service> Group<S> {
         let (me, now) = (ctx.me(), ctx.now());
         let first = self.state.presence.era_of(me);
         if first > self.clients.era {
-            ctx.reached("replica: a member was silent, and its clients were let go");
+            ctx.reached("replica: a member learns that its clients were expired");
             // The state treats clients that are still connected as new ones.
             (self.clients.era, self.clients.there) = (first, BTreeMap::new());
         }
@@ -171,7 +171,7 @@ impl<S: Service> Group<S> {
         for (member, era) in with_clients {
             let heard = *self.clients.heard.entry(member).or_insert(now);
             if member != me && now.since(heard) >= SILENCE_MAX {
-                ctx.reached("replica: a leader lets the clients of a silent member go");
+                ctx.reached("replica: a leader expires the clients of an unresponsive member");
                 self.propose_departure(ctx, Departure::Era { member, era });
                 self.clients.heard.insert(member, now);
             }

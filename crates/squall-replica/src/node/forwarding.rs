@@ -80,7 +80,7 @@ impl<S: Service> Group<S> {
         } else if let Some(Waiting { from, .. }) = self.handed.remove(&number) {
             self.relay(ctx, (from, is_once), outcome);
         } else if let Ok((_, Message::ReadIndex { index, is_there })) = outcome {
-            ctx.reached("replica: a follower reads for its own client");
+            ctx.reached("replica: a follower serves a read for its own client");
             if is_there {
                 self.raft.learn_commit(index);
             }

@@ -524,7 +524,7 @@ impl<S: Service> Group<S> {
             Wish::Members(members) => self.raft.change_members(ctx, members).is_ok(),
         };
         if is_done {
-            ctx.reached("replica: a leader does what is good for all groups");
+            ctx.reached("replica: a leader rebalances its group");
         }
     }
 
@@ -683,7 +683,7 @@ impl<S: Service> Group<S> {
         let answer = match outcome {
             Outcome::First(answer) => answer,
             Outcome::Again(answer) => {
-                ctx.reached("replica: a request comes again and gets its first answer");
+                ctx.reached("replica: a duplicate request gets its original response");
                 answer
             }
             Outcome::Old => Err(unknown("the client has since sent a newer request")),

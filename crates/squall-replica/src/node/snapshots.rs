@@ -144,7 +144,7 @@ impl<S: Service> Group<S> {
         }
         writing.bytes += written as u64;
         if is_first {
-            ctx.reached("replica: a snapshot takes several pieces");
+            ctx.reached("replica: a snapshot takes several chunks");
         }
         ctx.tell_when_durable();
     }
@@ -161,7 +161,7 @@ impl<S: Service> Group<S> {
                 self.keeping.reading = Some(Reading { sessions, last, cursor: 0, parts });
                 self.read_more(ctx, piece_bytes);
                 if self.keeping.reading.is_some() {
-                    ctx.reached("replica: a state is read in several pieces");
+                    ctx.reached("replica: a state is read in several chunks");
                 }
             }
             Err(error) => self.lose(ctx, error),

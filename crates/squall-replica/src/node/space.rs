@@ -46,7 +46,7 @@ impl<S: Service> Group<S> {
         let room = self.raft.room();
         let is_helpful = S::may_free_space(request) && bytes <= SHORT_BYTES;
         if room == Room::None || room == Room::Reserve && !is_helpful {
-            ctx.reached("replica: a command is refused as most disks are full");
+            ctx.reached("replica: a command is rejected because most disks are full");
             if room == Room::None && self.raft.commit() < self.raft.status().last.index {
                 // Entries that the followers cannot store block even the commands that would free
                 // space. A new leader would not have those entries.
@@ -89,7 +89,7 @@ impl<S: Service> Group<S> {
     pub(super) fn has_no_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let since = *self.full_since.get_or_insert(ctx.now());
         if ctx.now().since(since) >= RELIEF_EVERY.times(2) {
-            ctx.reached("replica: a leader without space hands over");
+            ctx.reached("replica: a leader with a full disk transfers leadership");
             self.full_since = None;
             // If no other member can lead, this one continues.
             self.raft.transfer(ctx, None).ok();

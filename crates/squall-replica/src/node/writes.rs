@@ -133,7 +133,7 @@ impl<S: Service> Group<S> {
     }
 
     pub(super) fn has_lost_its_place(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, from: Sender) {
-        ctx.reached("replica: a request has lost its place to another one");
+        ctx.reached("replica: a request's log entry is overwritten");
         let text = "a new leader has overwritten this request";
         self.answer(ctx, from, Err(Refusal { code: code::ABORT, text: text.into() }));
     }

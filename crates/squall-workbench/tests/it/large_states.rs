@@ -30,9 +30,9 @@ fn chunked_snapshots_lose_no_data() {
         assert_eq!(summary.word(), Word::Held, "{faults:?}: {:?}", summary.words);
     }
     for goal in [
-        "replica: a snapshot takes several pieces",
+        "replica: a snapshot takes several chunks",
         "replica: a snapshot in progress is abandoned",
-        "replica: a state is read in several pieces",
+        "replica: a state is read in several chunks",
         "raft: no space for a snapshot",
     ] {
         assert!(goals.get(goal).is_some_and(|&count| count > 0), "{goal}: {goals:#?}");

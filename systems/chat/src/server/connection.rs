@@ -1,7 +1,9 @@
 //! One WebSocket client. Forwards its requests to the group, and sends it the messages after its
 //! cursors.
 
+mod delivery;
 mod due;
+mod session;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,11 +17,10 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use self::due::Deferred;
-use super::frames::{self, ANONYMOUS, Dialect, GUEST, LOBBY, PRIVATE, People, Request};
-use super::hub::{Feed, Hub, News, PEOPLE_FEW, now_ms};
-use super::tokens;
+use super::frames::{self, Dialect, GUEST, PRIVATE, People, Request};
+use super::hub::{Feed, Hub, PEOPLE_FEW, now_ms};
 use crate::door::Word;
-use crate::{Answer, Command, LISTED_MAX, Query, Say};
+use crate::{Answer, Command, Query, Say};
 
 /// Number of recent messages fetched when a client joins a room.
 const NEWEST: u64 = 50;
@@ -353,148 +354,6 @@ impl Client {
         self.seats.iter().position(|seat| *seat.feed.room == *room)
     }
 
-    /// Claims a name for the client and subscribes it to its private messages after `last`.
-    async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
-        if *self.user == *user && self.way != Dialect::Third {
-            return Ok(());
-        }
-        // Some existing names predate the current naming rules.
-        let is_owned = self.way == Dialect::Third || !token.is_empty();
-        let name = user.trim().to_owned();
-        let unfit = frames::name(&name, is_owned).err();
-        let Ok(token) = (if token.is_empty() { tokens::random::<16>() } else { Ok(token) }) else {
-            return self.refuse("The server cannot generate a token", "unavailable").await;
-        };
-        let is_return = unfit.is_some() || name.starts_with(GUEST) && *self.user != *name;
-        let own = format!("{PRIVATE}{name}");
-        let claim = async {
-            let part = self.hub.part(&own, None, 0).await?;
-            let owner = (&*name, is_owned.then_some(&*token));
-            tokens::claim(&self.hub, owner, is_return, part.edition).await.map(|_| part.last)
-        };
-        let newest = match claim.await {
-            Ok(newest) => Ok(newest),
-            Err(refusal) if refusal.is_of_the_state() => {
-                let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
-                return self.refuse(why, code).await;
-            }
-            Err(refusal) => Err(refusal),
-        };
-        let newest = match newest {
-            Ok(newest) => newest,
-            Err(refusal) => {
-                let token = if is_owned { token } else { String::new() };
-                return self.postpone(Request::Hello { user, token, last }, &refusal).await;
-            }
-        };
-        let has_last = last.is_some();
-        let last = last.map_or(newest, |last| last.min(newest));
-        let is_renamed = *self.user != *name;
-        let seats = if is_renamed { std::mem::take(&mut self.seats) } else { Vec::new() };
-        for seat in &seats {
-            self.leave(seat).await;
-        }
-        self.user = name.into();
-        if self.way == Dialect::Third {
-            let connected = json!({ "type": "connected", "data": {
-                "user": self.user, "token": token, "servers": self.hub.servers(), "last_seq": last,
-            }});
-            self.say(&connected).await?;
-        }
-        for seat in seats.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
-            self.subscribe(&seat.feed.room, seat.cursor).await;
-        }
-        match self.seat(&own) {
-            None => self.subscribe(&own, last).await,
-            Some(at) if has_last => {
-                self.seats[at].cursor = last;
-                self.bell.notify_one();
-            }
-            Some(_) => {}
-        }
-        Ok(())
-    }
-
-    /// Joins the lobby on behalf of a single-room client that posts without having joined.
-    async fn join_unasked(&mut self) -> Done {
-        if self.user.starts_with(GUEST) {
-            self.greet(ANONYMOUS.to_owned(), String::new(), None).await?;
-        }
-        self.join(LOBBY).await
-    }
-
-    async fn join(&mut self, room: &str) -> Done {
-        let is_there = self.seat(room).is_some();
-        if !is_there && self.seats.len() >= ROOMS_MAX {
-            return self.refuse("Too many rooms", "too_many").await;
-        }
-        let part = match self.hub.part(room, None, NEWEST).await {
-            Ok(part) => part,
-            Err(refusal) => {
-                return self.postpone(Request::Join { room: room.to_owned() }, &refusal).await;
-            }
-        };
-        if self.way == Dialect::Second {
-            let subscribed = json!({ "type": "subscribed", "room": room, "sequence": part.last });
-            self.say(&subscribed).await?;
-        }
-        if self.way == Dialect::Third {
-            let messages = frames::fitting(&part.messages, true);
-            self.say(&frames::history(room, messages, self.way)).await?;
-        }
-        if !is_there {
-            self.subscribe(room, part.last).await;
-        }
-        Ok(())
-    }
-
-    /// Resumes a room after message `last`, possibly on a different member than before.
-    async fn resume(&mut self, room: &str, last: u64) -> Done {
-        let part = match self.hub.part(room, Some(last), 1).await {
-            Ok(part) => part,
-            Err(refusal) => {
-                return self
-                    .postpone(Request::Resume { room: room.to_owned(), last }, &refusal)
-                    .await;
-            }
-        };
-        let mut cursor = last.min(part.last);
-        if cursor + 1 < part.oldest {
-            let text = "Older messages are no longer available";
-            let mut error = frames::error(text, "history_truncated", "", self.way);
-            error["data"]["room"] = room.into();
-            error["data"]["from"] = (cursor + 1).into();
-            error["data"]["oldest"] = part.oldest.into();
-            self.say(&error).await?;
-            cursor = part.oldest - 1;
-        }
-        let resumed = json!({ "type": "resumed", "data": {
-            "room": room, "from": cursor + 1, "to": part.last,
-        }});
-        self.say(&resumed).await?;
-        match self.seat(room) {
-            Some(at) => self.seats[at].cursor = cursor,
-            None => self.subscribe(room, cursor).await,
-        }
-        self.bell.notify_one();
-        Ok(())
-    }
-
-    async fn subscribe(&mut self, room: &str, cursor: u64) {
-        let (feed, is_new) = self.hub.enter(room, &self.bell, &self.user);
-        self.seats.push(Subscription { feed, cursor, people: Arc::default(), typing: None });
-        if is_new {
-            self.hub.report_presence(room, &self.user).await;
-        }
-        self.bell.notify_one();
-    }
-
-    async fn leave(&mut self, seat: &Subscription) {
-        if self.hub.leave(&seat.feed, &self.bell) {
-            self.hub.report_presence(&seat.feed.room, &self.user).await;
-        }
-    }
-
     /// Submits a message to the group. A client's messages are submitted in order.
     fn publish(&mut self, room: String, content: String, id: String) {
         self.saying += 1;
@@ -527,77 +386,5 @@ impl Client {
                 self.refuse_message(&refusal.text, code, &id).await
             }
         }
-    }
-
-    /// Sends the messages after each cursor, and any presence changes.
-    async fn send_news(&mut self) -> Done {
-        for at in 0..self.seats.len() {
-            self.send_messages(at).await?;
-            if self.seats[at].feed.people().changes != self.seats[at].people.changes {
-                self.send_people(at).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn send_people(&mut self, at: usize) -> Done {
-        let seat = &mut self.seats[at];
-        let people = seat.feed.people();
-        if seat.feed.room.starts_with(PRIVATE) {
-            seat.people = people;
-            return Ok(());
-        }
-        let before = std::mem::replace(&mut seat.people, Arc::clone(&people));
-        for text in people.news(&seat.feed.room, &before, now_ms(), self.way) {
-            self.send(Message::Text(text)).await?;
-        }
-        Ok(())
-    }
-
-    async fn send_messages(&mut self, at: usize) -> Done {
-        loop {
-            let seat = &mut self.seats[at];
-            match seat.feed.after(seat.cursor, BATCH) {
-                News::None => return Ok(()),
-                News::Frames(frames) => {
-                    let last = frames.last().map_or(seat.cursor, |frame| frame.message.sequence);
-                    seat.cursor = last;
-                    let way = self.way;
-                    let write = async {
-                        for frame in frames {
-                            self.socket.feed(Message::Text(frame.text(way))).await?;
-                        }
-                        self.socket.flush().await
-                    };
-                    if !matches!(timeout(WRITE_TIMEOUT, write).await, Ok(Ok(()))) {
-                        return Err(Gone);
-                    }
-                }
-                News::Older => self.catch_up(at).await?,
-            }
-        }
-    }
-
-    /// Sends messages that are no longer cached. Notifies the client if it lagged so far that some
-    /// were evicted.
-    async fn catch_up(&mut self, at: usize) -> Done {
-        let (room, cursor) = (Arc::clone(&self.seats[at].feed.room), self.seats[at].cursor);
-        let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {
-            sleep(RETRY_DELAY).await;
-            return Ok(());
-        };
-        if cursor + 1 < part.oldest && self.way == Dialect::Third {
-            let lagged = json!({ "type": "lagged", "data": {
-                "room": &*room, "from": cursor + 1, "oldest": part.oldest,
-            }});
-            self.say(&lagged).await?;
-        }
-        let last = part.messages.last().map_or(part.last, |message| message.sequence);
-        for message in part.messages {
-            let text = frames::Frame::new(&room, message).text(self.way);
-            self.send(Message::Text(text)).await?;
-        }
-        self.seats[at].cursor = last;
-        Ok(())
     }
 }

@@ -99,8 +99,7 @@ impl<'j, 'h> Waiting<'j, 'h> {
             about(class, title, value, [first.op, put.op, op])
         };
         if let Some(passed) = better.nth(hidden) {
-            let why =
-                format!("whose priority is better ({} vs. {})", passed.1.priority, put.priority);
+            let why = format!("which is more urgent ({} vs. {})", passed.1.priority, put.priority);
             found.add(&WRONG_PRIORITY, || tell(&WRONG_PRIORITY, passed, &why));
             return;
         }

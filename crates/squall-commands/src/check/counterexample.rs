@@ -1,0 +1,92 @@
+//! Writes a minimal counterexample for `--core`, with the settings needed to check it again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::time::Duration;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use serde_json::json;
+use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
+use squall_check::consistency::Model;
+use squall_check::isolation::{Registers, ThinAir};
+use squall_check::linear::{self, FailedCas, NilRead};
+use squall_check::{Outcome, ReasonCode, Remedy, Verdict, text};
+use squall_history::formats::{self, FORMATS, Facts, Format};
+use squall_history::{
+    History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
+};
+
+use crate::cli::CheckArgs;
+use squall_terminal::exit::{DATA, Failure};
+use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
+
+use super::flags::{
+    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
+    rule_named, version_orders,
+};
+use super::notes::{
+    answers_note, if_broken, initial_flag, key_question, notes, objects_note, of_workload,
+    order_note, other_verdicts, question, status_question, success_with_error, unknown_functions,
+    unread_transaction,
+};
+
+/// Returns the header settings that make a counterexample use the same options as the full history.
+/// `check` holds the settings from the full history's header.
+pub(super) fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> Value {
+    let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
+    let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
+    let mut told = vec![("model", Value::str(checker.name))];
+    let pairs = |pairs: &[(Value, Value)]| {
+        pairs.iter().map(|(key, value)| Value::list([key.clone(), value.clone()])).collect()
+    };
+    if checker.has_initial() {
+        told.push(("initial", pairs(&reading.registers.initial)));
+    }
+    if checker.has_models {
+        told.push(("consistency_models", models.join(",").into()));
+        let Registers { linearizable_keys, sequential_keys, .. } = reading.registers;
+        told.push(("linearizable_keys", linearizable_keys.into()));
+        told.push(("sequential_keys", sequential_keys.into()));
+        told.push(("thin_air", word(name_of(THIN_AIRS, reading.registers.thin_air))));
+        let orders = reading.registers.version_order.iter();
+        let orders = orders.map(|(key, values)| (key.clone(), Value::list(values.iter().cloned())));
+        told.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
+    } else {
+        told.push(("nil_read", word(name_of(NIL_READS, reading.nil_read))));
+        let failed_cas = match reading.failed_cas {
+            FailedCas::Observe => word(name_of(FAILED_CASES, reading.failed_cas)),
+            // Unless `drop` was requested explicitly, the errors of failed operations still count.
+            FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
+        };
+        told.push(("failed_cas", failed_cas));
+        told.push(("independent", is_keyed.into()));
+    }
+    told.push(("real_time", reading.has_real_time.into()));
+    Value::record(told)
+}
+
+/// Writes the minimal counterexample of the most severe anomaly that has one, along with the
+/// settings for checking it.
+pub(super) fn write_core(
+    to: &str,
+    history: &History,
+    told: Value,
+    outcome: &Outcome,
+) -> Result<(), Failure> {
+    let mut cores = outcome.anomalies.iter().filter_map(|anomaly| anomaly.core.as_ref());
+    let Some(core) = cores.next() else {
+        let why = match outcome.verdict {
+            Verdict::Broken => "no subset of at most 64 operations shows the same anomaly",
+            _ => "no violation was found",
+        };
+        remark(&format!("squall: {} was not written: {why}", shell_word(to)));
+        return Ok(());
+    };
+    let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_word(to)));
+    let mut part = core.of(history);
+    part.header.check = told;
+    fs::write(to, jsonl::write(&part)).map_err(cannot)
+}

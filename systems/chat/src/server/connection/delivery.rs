@@ -1,0 +1,87 @@
+//! Sends a client the messages and presence changes of its rooms.
+
+use std::sync::Arc;
+
+use axum::extract::ws::Message;
+use futures_util::SinkExt;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::{BATCH, Client, Done, Gone, RETRY_DELAY, WRITE_TIMEOUT};
+use crate::LISTED_MAX;
+use crate::server::frames::{self, Dialect, PRIVATE};
+use crate::server::hub::{News, now_ms};
+
+impl Client {
+    /// Sends the messages after each cursor, and any presence changes.
+    pub(super) async fn send_news(&mut self) -> Done {
+        for at in 0..self.seats.len() {
+            self.send_messages(at).await?;
+            if self.seats[at].feed.people().changes != self.seats[at].people.changes {
+                self.send_people(at).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn send_people(&mut self, at: usize) -> Done {
+        let seat = &mut self.seats[at];
+        let people = seat.feed.people();
+        if seat.feed.room.starts_with(PRIVATE) {
+            seat.people = people;
+            return Ok(());
+        }
+        let before = std::mem::replace(&mut seat.people, Arc::clone(&people));
+        for text in people.news(&seat.feed.room, &before, now_ms(), self.way) {
+            self.send(Message::Text(text)).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn send_messages(&mut self, at: usize) -> Done {
+        loop {
+            let seat = &mut self.seats[at];
+            match seat.feed.after(seat.cursor, BATCH) {
+                News::None => return Ok(()),
+                News::Frames(frames) => {
+                    let last = frames.last().map_or(seat.cursor, |frame| frame.message.sequence);
+                    seat.cursor = last;
+                    let way = self.way;
+                    let write = async {
+                        for frame in frames {
+                            self.socket.feed(Message::Text(frame.text(way))).await?;
+                        }
+                        self.socket.flush().await
+                    };
+                    if !matches!(timeout(WRITE_TIMEOUT, write).await, Ok(Ok(()))) {
+                        return Err(Gone);
+                    }
+                }
+                News::Older => self.catch_up(at).await?,
+            }
+        }
+    }
+
+    /// Sends messages that are no longer cached. Notifies the client if it lagged so far that some
+    /// were evicted.
+    pub(super) async fn catch_up(&mut self, at: usize) -> Done {
+        let (room, cursor) = (Arc::clone(&self.seats[at].feed.room), self.seats[at].cursor);
+        let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {
+            sleep(RETRY_DELAY).await;
+            return Ok(());
+        };
+        if cursor + 1 < part.oldest && self.way == Dialect::Third {
+            let lagged = json!({ "type": "lagged", "data": {
+                "room": &*room, "from": cursor + 1, "oldest": part.oldest,
+            }});
+            self.say(&lagged).await?;
+        }
+        let last = part.messages.last().map_or(part.last, |message| message.sequence);
+        for message in part.messages {
+            let text = frames::Frame::new(&room, message).text(self.way);
+            self.send(Message::Text(text)).await?;
+        }
+        self.seats[at].cursor = last;
+        Ok(())
+    }
+}

@@ -1,0 +1,154 @@
+//! A client's identity and subscriptions: hello, joining, resuming and leaving.
+
+use std::sync::Arc;
+
+use futures_util::SinkExt;
+use serde_json::json;
+
+use super::{Client, Done, NEWEST, ROOMS_MAX, Subscription};
+use crate::server::frames::{self, ANONYMOUS, Dialect, GUEST, LOBBY, PRIVATE, Request};
+use crate::server::tokens;
+
+impl Client {
+    /// Claims a name for the client and subscribes it to its private messages after `last`.
+    pub(super) async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
+        if *self.user == *user && self.way != Dialect::Third {
+            return Ok(());
+        }
+        // Some existing names predate the current naming rules.
+        let is_owned = self.way == Dialect::Third || !token.is_empty();
+        let name = user.trim().to_owned();
+        let unfit = frames::name(&name, is_owned).err();
+        let Ok(token) = (if token.is_empty() { tokens::random::<16>() } else { Ok(token) }) else {
+            return self.refuse("The server cannot generate a token", "unavailable").await;
+        };
+        let is_return = unfit.is_some() || name.starts_with(GUEST) && *self.user != *name;
+        let own = format!("{PRIVATE}{name}");
+        let claim = async {
+            let part = self.hub.part(&own, None, 0).await?;
+            let owner = (&*name, is_owned.then_some(&*token));
+            tokens::claim(&self.hub, owner, is_return, part.edition).await.map(|_| part.last)
+        };
+        let newest = match claim.await {
+            Ok(newest) => Ok(newest),
+            Err(refusal) if refusal.is_of_the_state() => {
+                let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
+                return self.refuse(why, code).await;
+            }
+            Err(refusal) => Err(refusal),
+        };
+        let newest = match newest {
+            Ok(newest) => newest,
+            Err(refusal) => {
+                let token = if is_owned { token } else { String::new() };
+                return self.postpone(Request::Hello { user, token, last }, &refusal).await;
+            }
+        };
+        let has_last = last.is_some();
+        let last = last.map_or(newest, |last| last.min(newest));
+        let is_renamed = *self.user != *name;
+        let seats = if is_renamed { std::mem::take(&mut self.seats) } else { Vec::new() };
+        for seat in &seats {
+            self.leave(seat).await;
+        }
+        self.user = name.into();
+        if self.way == Dialect::Third {
+            let connected = json!({ "type": "connected", "data": {
+                "user": self.user, "token": token, "servers": self.hub.servers(), "last_seq": last,
+            }});
+            self.say(&connected).await?;
+        }
+        for seat in seats.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
+            self.subscribe(&seat.feed.room, seat.cursor).await;
+        }
+        match self.seat(&own) {
+            None => self.subscribe(&own, last).await,
+            Some(at) if has_last => {
+                self.seats[at].cursor = last;
+                self.bell.notify_one();
+            }
+            Some(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Joins the lobby on behalf of a single-room client that posts without having joined.
+    pub(super) async fn join_unasked(&mut self) -> Done {
+        if self.user.starts_with(GUEST) {
+            self.greet(ANONYMOUS.to_owned(), String::new(), None).await?;
+        }
+        self.join(LOBBY).await
+    }
+
+    pub(super) async fn join(&mut self, room: &str) -> Done {
+        let is_there = self.seat(room).is_some();
+        if !is_there && self.seats.len() >= ROOMS_MAX {
+            return self.refuse("Too many rooms", "too_many").await;
+        }
+        let part = match self.hub.part(room, None, NEWEST).await {
+            Ok(part) => part,
+            Err(refusal) => {
+                return self.postpone(Request::Join { room: room.to_owned() }, &refusal).await;
+            }
+        };
+        if self.way == Dialect::Second {
+            let subscribed = json!({ "type": "subscribed", "room": room, "sequence": part.last });
+            self.say(&subscribed).await?;
+        }
+        if self.way == Dialect::Third {
+            let messages = frames::fitting(&part.messages, true);
+            self.say(&frames::history(room, messages, self.way)).await?;
+        }
+        if !is_there {
+            self.subscribe(room, part.last).await;
+        }
+        Ok(())
+    }
+
+    /// Resumes a room after message `last`, possibly on a different member than before.
+    pub(super) async fn resume(&mut self, room: &str, last: u64) -> Done {
+        let part = match self.hub.part(room, Some(last), 1).await {
+            Ok(part) => part,
+            Err(refusal) => {
+                return self
+                    .postpone(Request::Resume { room: room.to_owned(), last }, &refusal)
+                    .await;
+            }
+        };
+        let mut cursor = last.min(part.last);
+        if cursor + 1 < part.oldest {
+            let text = "Older messages are no longer available";
+            let mut error = frames::error(text, "history_truncated", "", self.way);
+            error["data"]["room"] = room.into();
+            error["data"]["from"] = (cursor + 1).into();
+            error["data"]["oldest"] = part.oldest.into();
+            self.say(&error).await?;
+            cursor = part.oldest - 1;
+        }
+        let resumed = json!({ "type": "resumed", "data": {
+            "room": room, "from": cursor + 1, "to": part.last,
+        }});
+        self.say(&resumed).await?;
+        match self.seat(room) {
+            Some(at) => self.seats[at].cursor = cursor,
+            None => self.subscribe(room, cursor).await,
+        }
+        self.bell.notify_one();
+        Ok(())
+    }
+
+    pub(super) async fn subscribe(&mut self, room: &str, cursor: u64) {
+        let (feed, is_new) = self.hub.enter(room, &self.bell, &self.user);
+        self.seats.push(Subscription { feed, cursor, people: Arc::default(), typing: None });
+        if is_new {
+            self.hub.report_presence(room, &self.user).await;
+        }
+        self.bell.notify_one();
+    }
+
+    pub(super) async fn leave(&mut self, seat: &Subscription) {
+        if self.hub.leave(&seat.feed, &self.bell) {
+            self.hub.report_presence(&seat.feed.room, &self.user).await;
+        }
+    }
+}
