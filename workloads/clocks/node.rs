@@ -75,7 +75,7 @@ impl Clocks {
         *self.clock.entry(name.to_owned()).or_default() += 1;
     }
 
-    fn write_down(&mut self, what: &str, letter: u64) {
+    fn record_event(&mut self, what: &str, letter: u64) {
         self.diary.push(format!("[\"{what}\",{letter},{}]", stamp(&self.clock)));
     }
 }
@@ -127,7 +127,7 @@ impl Node for Clocks {
                     return ctx.refuse(from, code::NODE_NOT_FOUND, format!("who is {to}?"));
                 };
                 self.count(ctx);
-                self.write_down("sent", letter);
+                self.record_event("sent", letter);
                 ctx.send(to, &Message::Letter { letter, clock: self.clock.clone() });
                 ctx.reply(from, &Message::PostOk);
             }
@@ -139,7 +139,7 @@ impl Node for Clocks {
                 if self.rules.keep(&COUNT) {
                     self.count(ctx);
                 }
-                self.write_down("got", letter);
+                self.record_event("got", letter);
             }
             Message::Diary => {
                 ctx.reply(from, &Message::DiaryOk(format!("[{}]", self.diary.join(","))));

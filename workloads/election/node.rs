@@ -135,7 +135,7 @@ impl Election {
     }
 
     /// Starts an election in a new term.
-    fn stand(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn start_election(&mut self, ctx: &mut Ctx<'_, Self>) {
         Self::wait(ctx);
         let vote = Vote { term: self.vote.term + 1, for_whom: Some(ctx.me().0) };
         if self.role == Role::Leader || !self.keep(ctx, vote) {
@@ -144,11 +144,11 @@ impl Election {
         self.become_role(ctx, Role::Candidate);
         self.leader = None;
         self.votes = [ctx.me()].into();
-        self.tell_all(ctx, &Message::RequestVote(vote.term));
+        self.broadcast(ctx, &Message::RequestVote(vote.term));
         self.count(ctx);
     }
 
-    fn tell_all(&self, ctx: &mut Ctx<'_, Self>, message: &Message) {
+    fn broadcast(&self, ctx: &mut Ctx<'_, Self>, message: &Message) {
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, message));
     }
 
@@ -159,13 +159,13 @@ impl Election {
         if self.role == Role::Candidate && self.votes.len() >= enough {
             self.become_role(ctx, Role::Leader);
             self.leader = Some(ctx.me());
-            self.beat(ctx);
+            self.send_heartbeats(ctx);
         }
     }
 
-    fn beat(&self, ctx: &mut Ctx<'_, Self>) {
+    fn send_heartbeats(&self, ctx: &mut Ctx<'_, Self>) {
         if self.role == Role::Leader {
-            self.tell_all(ctx, &Message::Heartbeat(self.vote.term));
+            self.broadcast(ctx, &Message::Heartbeat(self.vote.term));
             ctx.arm(HEARTBEAT_INTERVAL, Timer::Beat);
         }
     }
@@ -256,8 +256,8 @@ impl Node for Election {
                 ctx.reply(from, &Message::LeaderOk(self.vote.term, leader));
             }
             Input::Message { from, body } => self.message(ctx, from.actor, &body),
-            Input::Timer(Timer::Impatient) => self.stand(ctx),
-            Input::Timer(Timer::Beat) => self.beat(ctx),
+            Input::Timer(Timer::Impatient) => self.start_election(ctx),
+            Input::Timer(Timer::Beat) => self.send_heartbeats(ctx),
             Input::Synced(_)
             | Input::Reply { .. }
             | Input::Quorum { .. }

@@ -80,7 +80,7 @@ struct Work {
     /// Clients that have just completed a job.
     fresh: BTreeSet<i64>,
     /// Each worker's number of empty responses in the final phase.
-    in_vain: BTreeMap<usize, u32>,
+    empty_responses: BTreeMap<usize, u32>,
     /// Number of jobs completed in the final phase.
     drained: usize,
 }
@@ -109,7 +109,7 @@ impl Work {
             open: BTreeSet::new(),
             settled: BTreeSet::new(),
             fresh: BTreeSet::new(),
-            in_vain: BTreeMap::new(),
+            empty_responses: BTreeMap::new(),
             drained: 0,
         }
     }
@@ -253,14 +253,14 @@ impl Machine for Work {
             let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
             return (self.drained <= jobs).then(|| (Duration::ZERO, dequeue(self.lease_ms)));
         }
-        let in_vain = self.in_vain.entry(at.worker).or_default();
-        *in_vain += 1;
+        let empty_responses = self.empty_responses.entry(at.worker).or_default();
+        *empty_responses += 1;
         // On every other attempt, check whether the missing jobs are dead letters.
-        if *in_vain % 2 == 1 {
+        if *empty_responses % 2 == 1 {
             let request = Request::bare("dead_letters");
             return Some((Duration::ZERO, request));
         }
-        let is_over = self.open.is_empty() || *in_vain > 2 * LAST_MAX;
+        let is_over = self.open.is_empty() || *empty_responses > 2 * LAST_MAX;
         (!is_over).then(|| (PAUSE, dequeue(self.lease_ms)))
     }
 

@@ -129,7 +129,7 @@ impl LocalTxn {
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         // The previous incarnation may not have replicated everything.
         for key in self.registers.keys().cloned().collect::<Vec<_>>() {
-            self.put_out(key);
+            self.add_to_outbox(key);
         }
         self.tell(ctx);
     }
@@ -144,7 +144,7 @@ impl LocalTxn {
         }
     }
 
-    fn put_out(&mut self, key: String) {
+    fn add_to_outbox(&mut self, key: String) {
         self.writes += 1;
         self.outbox.insert(self.writes, key);
     }
@@ -171,10 +171,10 @@ impl LocalTxn {
                 return Err((code::TEMPORARILY_UNAVAILABLE, "the disk is full".to_owned()));
             }
             for write in writes {
-                self.put_out(write.key.to_string());
+                self.add_to_outbox(write.key.to_string());
                 self.set(write);
             }
-            self.tell_soon(ctx);
+            self.schedule_replication(ctx);
         }
         Ok(done)
     }
@@ -193,7 +193,7 @@ impl LocalTxn {
         }
     }
 
-    fn tell_soon(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn schedule_replication(&mut self, ctx: &mut Ctx<'_, Self>) {
         if !self.is_gathering {
             self.is_gathering = true;
             ctx.arm(GATHER, Gathered);
@@ -213,7 +213,7 @@ impl LocalTxn {
         let known = self.peers.values().map(|peer| peer.knows).min().unwrap_or(0);
         self.outbox = self.outbox.split_off(&(known + 1));
         if !self.outbox.is_empty() {
-            self.tell_soon(ctx);
+            self.schedule_replication(ctx);
         }
     }
 

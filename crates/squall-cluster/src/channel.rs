@@ -23,7 +23,7 @@ use squall_terminal::stop;
 
 /// The command that requests a [`Told`].
 pub(crate) const STATUS: &str = "status";
-const DEAFEN: &str = "deafen";
+const DROP_FROM: &str = "deafen";
 
 /// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
 #[derive(Debug, Deserialize)]
@@ -36,7 +36,7 @@ pub(crate) struct Told {
 
 /// Returns the command that makes a member drop messages from the given peers.
 pub(crate) fn deafen(to: &[String]) -> String {
-    format!("{DEAFEN} {}", to.join(" "))
+    format!("{DROP_FROM} {}", to.join(" "))
 }
 
 /// Executes the parent's commands until standard input closes, then shuts this process down.
@@ -52,7 +52,7 @@ pub(crate) fn serve_parent(handle: Handle, names: Vec<String>) {
                     // Ignore write errors: if the parent has exited, standard input will close too.
                     say(&told(&status, &names)).ok();
                 }
-                Some(DEAFEN) => handle.deafen(words.map(str::to_owned).collect()),
+                Some(DROP_FROM) => handle.deafen(words.map(str::to_owned).collect()),
                 _ => {}
             }
         }

@@ -14,17 +14,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
-use nix::sys::resource::{UsageWho, getrusage};
 use serde_json::json;
 use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
 use squall_check::consistency::Model;
 use squall_check::isolation::{Registers, ThinAir};
 use squall_check::linear::{self, FailedCas, NilRead};
-use squall_check::{Outcome, ReasonCode, Remedy, Verdict, text};
+use squall_check::{Outcome, ReasonCode, Verdict};
 use squall_history::formats::{self, FORMATS, Facts, Format};
-use squall_history::{
-    History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
-};
+use squall_history::{History, Kind, Value, by_other_field, by_usual_field, decoded, jsonl};
 
 use crate::cli::CheckArgs;
 use squall_terminal::exit::{DATA, Failure};
@@ -33,12 +30,12 @@ use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_wor
 use counterexample::{told, write_core};
 pub(crate) use flags::models;
 use flags::{
-    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
-    rule_named, version_orders,
+    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, number, registers, rule, rule_named,
+    version_orders,
 };
 use notes::{
-    answers_note, if_broken, initial_flag, key_question, notes, objects_note, of_workload,
-    order_note, other_verdicts, question, status_question, success_with_error, unknown_functions,
+    answers_note, if_broken, key_question, notes, objects_note, of_workload, order_note,
+    other_verdicts, question, status_question, success_with_error, unknown_functions,
     unread_transaction,
 };
 

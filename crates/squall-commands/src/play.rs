@@ -43,7 +43,7 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
             say("Time advances only during a wait command or a request to a node.")?;
         }
     }
-    talk(&source, port.is_some())
+    command_loop(&source, port.is_some())
 }
 
 /// Starts the cluster as a source for the page.
@@ -72,7 +72,7 @@ pub fn source(args: PlayArgs) -> Result<Handle, Failure> {
 }
 
 /// Reads and executes commands until the session ends. Returns the exit code.
-fn talk(source: &Handle, has_page: bool) -> Result<u8, Failure> {
+fn command_loop(source: &Handle, has_page: bool) -> Result<u8, Failure> {
     let (words, typed) = channel();
     thread::spawn(move || read(&words));
     let is_script = !io::stdin().is_terminal();

@@ -38,7 +38,12 @@ pub(crate) fn told(
 }
 
 /// Like [`told`], but appends only the first anomaly and no advice.
-pub(crate) fn told_alone(outcome: &Outcome, judged: &Judged, paint: Paint, out: &mut String) {
+pub(crate) fn render_first_anomaly(
+    outcome: &Outcome,
+    judged: &Judged,
+    paint: Paint,
+    out: &mut String,
+) {
     let show = |tone, text: &str| toned(paint, tone, text);
     for line in story_alone(outcome, judged.scene(), &show) {
         out.push_str(format!("  {line}").trim_end());

@@ -130,7 +130,7 @@ impl Cell {
                     claims.newest = copy[..HEADER_BYTES + value.len()].to_vec();
                 }
             }
-            claims.wrecked |= claims.broken > 1;
+            claims.has_damaged_slot |= claims.broken > 1;
             self.highest = self.highest.max(generation);
             self.slots.push(Slot { class, number, file, generation });
         }
@@ -209,7 +209,7 @@ struct Claims {
     /// Number of single-sector copies in the current slot that are neither intact nor empty.
     broken: usize,
     /// Whether both copies in some slot are damaged. A power loss can tear only one.
-    wrecked: bool,
+    has_damaged_slot: bool,
     /// An intact copy of the newest generation.
     newest: Vec<u8>,
 }
@@ -234,7 +234,7 @@ impl Claims {
     /// Fails if the newest durable value is lost, so that the cell never appears older or empty.
     fn judge(&self, cell: &Cell) -> Result<(), DiskError> {
         let is_lost = cell.newest < self.durable;
-        let is_wrecked = cell.value.is_none() && self.wrecked;
+        let is_wrecked = cell.value.is_none() && self.has_damaged_slot;
         if is_lost || is_wrecked {
             let what = format!("cell {}: no valid copy of its durable value", cell.name);
             return Err(DiskError::Corrupt(what));

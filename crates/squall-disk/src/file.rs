@@ -181,7 +181,7 @@ impl FileDevice {
         };
         let mut outcome = to(RESERVE_BYTES);
         if outcome.as_ref().is_err_and(is_full) {
-            self.removals.hurry();
+            self.removals.remove_now();
             outcome = to(BLOCK_BYTES);
         }
         if outcome.as_ref().is_err_and(is_full)
@@ -313,7 +313,7 @@ impl Device for FileDevice {
         }
         let path = self.directory.join(name);
         if self.removals.has(name) {
-            self.removals.hurry();
+            self.removals.remove_now();
         }
         if self.removals.has(name) {
             return Err(DiskError::Failed(format!(

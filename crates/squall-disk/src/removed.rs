@@ -46,7 +46,7 @@ impl Removals {
     }
 
     /// Immediately removes the files that no sync has taken yet.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn remove_now(&mut self) {
         self.waiting.clear();
     }
 

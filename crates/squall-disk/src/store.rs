@@ -43,7 +43,7 @@ pub struct Store<D> {
     /// loaded.
     marks: Option<BTreeMap<String, u64>>,
     /// See [`Store::ignore_checksums`].
-    trusts: bool,
+    ignores_checksums: bool,
     scratch: Vec<u8>,
 }
 
@@ -68,7 +68,7 @@ impl<D: Device> Store<D> {
             failure: None,
             is_damaged: false,
             marks: None,
-            trusts: false,
+            ignores_checksums: false,
             scratch: Vec::new(),
         }
     }
@@ -88,7 +88,7 @@ impl<D: Device> Store<D> {
     /// Makes logs skip checksum verification after the next restart. Used by tests that show why
     /// checksums are needed.
     pub fn ignore_checksums(&mut self) {
-        self.trusts = true;
+        self.ignores_checksums = true;
     }
 
     /// Returns whether an access in this incarnation has found corrupt data.
@@ -277,8 +277,8 @@ impl<D: Device> Store<D> {
             false => self.mark(&format!("{name}{}", Log::SUFFIX))?,
         };
         let trust = self.trust(mark);
-        let Self { device, is_settled, trusts, .. } = self;
-        let load = || Log::load(device, name, trust, *trusts)?.reaching(mark);
+        let Self { device, is_settled, ignores_checksums, .. } = self;
+        let load = || Log::load(device, name, trust, *ignores_checksums)?.reaching(mark);
         let at = self.logs.place(name, *is_settled, load);
         let at = at.inspect_err(|error| self.is_damaged |= is_damage(error))?;
         Ok(Open { part: &mut self.logs.parts[at], device, scratch: &mut self.scratch })

@@ -58,11 +58,11 @@ pub fn looks_like(text: &[u8]) -> bool {
     let has_odd_quote =
         ["{'", "{\u{201c}", "{\u{2018}"].iter().any(|it| line.starts_with(it.as_bytes()));
     let is_object = || has_odd_quote || (is_object(line) && !dbcop::looks_like(text));
-    line.starts_with(b"{") && (has_type() || is_object()) && !goes_on(line, text)
+    line.starts_with(b"{") && (has_type() || is_object()) && !is_multiline(line, text)
 }
 
 /// Returns whether the object that starts on the first line continues on later lines.
-fn goes_on(line: &[u8], text: &[u8]) -> bool {
+fn is_multiline(line: &[u8], text: &[u8]) -> bool {
     let is_closed = line.trim_ascii_end().ends_with(b"}") || line.trim_ascii_end().ends_with(b"},");
     let next = text[line.len()..].trim_ascii_start().first();
     // If another object follows, the first line is damaged rather than continued.

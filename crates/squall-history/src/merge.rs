@@ -36,7 +36,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
         |name: &str| header.actors.iter().any(|it| it.name == name && it.role == Role::Node);
     let (mut written, mut begin) = (0, None);
     // Messages in flight, by sender and timestamp.
-    let mut flying: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
+    let mut in_flight: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
     while let Some(at) = earliest(&parts) {
         let part = &mut parts[at];
         let wrong = |error: &dyn ToString| in_part(at, part.numbers.len() + 1, error);
@@ -49,10 +49,10 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
             *number = number.and_then(|it| part.numbers.get(usize::try_from(it).ok()?).copied());
         }
         if let (Some(from), Some(sent)) = (line.from.take(), line.sent.take()) {
-            line.of = flying.remove(&(from.into_owned(), sent));
+            line.of = in_flight.remove(&(from.into_owned(), sent));
         }
         if line.k == Kind::Send && line.to.as_deref().is_some_and(is_member) {
-            flying.insert((line.a.clone().into_owned(), stamp), written);
+            in_flight.insert((line.a.clone().into_owned(), stamp), written);
         }
         write_line(out, &line)?;
         written += 1;

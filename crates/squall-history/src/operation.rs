@@ -193,7 +193,7 @@ impl History {
     #[must_use]
     pub fn packed_operations(&self) -> PackedOperations<'_> {
         let paired = PackedOperations { events: &self.events, ..PackedOperations::default() };
-        let mut pairing = Pairing { paired, strays: Vec::new(), begun: None };
+        let mut pairing = Pairing { paired, unpaired: Vec::new(), begun: None };
         // Most operations have two events. Leave headroom for open ones, which have only one, since
         // growing the list would double its memory.
         pairing.paired.list.reserve(self.events.len() / 2 + self.events.len() / 16 + 1);
@@ -216,7 +216,7 @@ impl History {
                 pairing.end(client, place, event);
             }
         }
-        pairing.place_strays();
+        pairing.place_unpaired();
         pairing.paired
     }
 }
@@ -225,7 +225,7 @@ impl History {
 struct Pairing<'h> {
     paired: PackedOperations<'h>,
     /// The list indices of operations without an invocation.
-    strays: Vec<usize>,
+    unpaired: Vec<usize>,
     /// All invoked functions. Computed the first time that a completion's function differs from its
     /// invocation's.
     begun: Option<BTreeSet<&'h str>>,
@@ -234,7 +234,7 @@ struct Pairing<'h> {
 impl<'h> Pairing<'h> {
     fn begin(&mut self, client: &mut Client, place: usize, event: &Event) {
         let list = &mut self.paired.list;
-        let before = std::mem::replace(&mut client.doing, Activity::Open(list.len()));
+        let before = std::mem::replace(&mut client.activity, Activity::Open(list.len()));
         let invocation = packed(place);
         list.push(Packed { invocation, completion: NONE, start: invocation, end: NONE });
         match before {
@@ -265,19 +265,19 @@ impl<'h> Pairing<'h> {
                 let operation = &mut self.paired.list[at];
                 operation.completion = packed(place);
                 operation.end = if is_over { operation.completion } else { NONE };
-                client.doing = if is_over { Activity::Idle } else { Activity::Retired };
+                client.activity = if is_over { Activity::Idle } else { Activity::Retired };
             }
-            Ended::Stray => self.stray(client, place, event),
+            Ended::Stray => self.add_unpaired(client, place, event),
             Ended::Unclear => {}
         }
-        if is_over && client.doing == Activity::Idle {
+        if is_over && client.activity == Activity::Idle {
             client.idle_since = place + 1;
         }
     }
 
     /// Determines which of a process's operations a completion ends.
     fn ended(&mut self, client: &mut Client, event: &Event) -> Ended {
-        let open = match client.doing {
+        let open = match client.activity {
             Activity::Open(at) => Some(at),
             Activity::Idle | Activity::Retired => None,
         };
@@ -299,7 +299,7 @@ impl<'h> Pairing<'h> {
             (None, Some(_), Some(_)) => {}
             (Some(own), Some(_), _) => {
                 client.left_open.push(own);
-                client.doing = Activity::Idle;
+                client.activity = Activity::Idle;
             }
         }
         Ended::Unclear
@@ -317,7 +317,7 @@ impl<'h> Pairing<'h> {
         begun.contains(&*event.f)
     }
 
-    fn stray(&mut self, client: &mut Client, place: usize, event: &Event) {
+    fn add_unpaired(&mut self, client: &mut Client, place: usize, event: &Event) {
         let hint = "this completion has no invocation";
         self.paired.problem(ProblemCode::E03, (place, event), hint);
         if event.kind == Kind::Fail {
@@ -329,19 +329,19 @@ impl<'h> Pairing<'h> {
         let invocation = packed(place);
         let completion = if client.may_overlap { NONE } else { invocation };
         let end = if event.kind == Kind::Ok { completion } else { NONE };
-        self.strays.push(self.paired.list.len());
+        self.unpaired.push(self.paired.list.len());
         self.paired.list.push(Packed { invocation, completion, start, end });
-        if event.kind == Kind::Info && client.doing == Activity::Idle {
-            client.doing = Activity::Retired;
+        if event.kind == Kind::Info && client.activity == Activity::Idle {
+            client.activity = Activity::Retired;
         }
     }
 
     /// Shifts positions to make room for the missing invocations. Each is inserted before the event
     /// at its operation's provisional start.
-    fn place_strays(&mut self) {
+    fn place_unpaired(&mut self) {
         let list = &mut self.paired.list;
-        self.strays.sort_by_key(|&at| list[at].start);
-        let begins: Vec<u32> = self.strays.iter().map(|&at| list[at].start).collect();
+        self.unpaired.sort_by_key(|&at| list[at].start);
+        let begins: Vec<u32> = self.unpaired.iter().map(|&at| list[at].start).collect();
         if begins.is_empty() {
             return;
         }
@@ -352,7 +352,7 @@ impl<'h> Pairing<'h> {
                 operation.end = moved(operation.end);
             }
         }
-        for ((before, &at), begin) in (0..).zip(&self.strays).zip(&begins) {
+        for ((before, &at), begin) in (0..).zip(&self.unpaired).zip(&begins) {
             list[at].start = begin + before;
         }
         list.sort_by_key(|operation| operation.start);
@@ -401,7 +401,7 @@ impl History {
 /// The state of a process during pairing.
 #[derive(Clone, Default)]
 struct Client {
-    doing: Activity,
+    activity: Activity,
     /// The position just after the process's last completion.
     idle_since: usize,
     /// Whether the process ever invoked an operation while an earlier one could still take effect.

@@ -35,7 +35,7 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
         }
         let event = utf8(line).map_err(Into::into).and_then(|line| {
             let mut last = read.history.events.last_mut().filter(|_| has_raw_error);
-            if last.as_mut().is_some_and(|last| goes_on(last, line)) {
+            if last.as_mut().is_some_and(|last| append_continuation(last, line)) {
                 return Ok(None);
             }
             printed::event(line).map(Some)
@@ -65,7 +65,7 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
 
 /// Appends `line` to the previous event's error if it continues that error, and returns whether it
 /// did. Errors are printed verbatim, so they may span lines.
-fn goes_on(last: &mut Event, line: &str) -> bool {
+fn append_continuation(last: &mut Event, line: &str) -> bool {
     let is_event = line.split_ascii_whitespace().nth(1).is_some_and(|word| word.starts_with(':'));
     match &mut last.error {
         Some(Value::Str(text)) if !is_event => {

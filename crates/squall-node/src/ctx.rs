@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::driver::{Base, Core, Gate};
+use crate::driver::{Base, Core, SendCondition};
 use crate::{
     ActorId, Bounds, Check, Disk, DiskError, Duration, Effect, Effects, Instant, Need, Node,
     Policy, Position, Random, Record, Refusal, Sender, View, Wire,
@@ -99,38 +99,50 @@ impl<N: Node> Ctx<'_, N> {
     /// Sends `message` once all of this node's writes so far, including those of this step, are
     /// durable.
     pub fn send(&mut self, to: ActorId, message: &N::Message) {
-        self.core.say(to, None, message, None, self.fx);
+        self.core.send_message(to, None, message, None, self.fx);
     }
 
     /// Sends `message` at the end of this step without waiting for writes to become durable. Also
     /// requests a notification, like [`Ctx::tell_when_durable`].
     pub fn send_early(&mut self, to: ActorId, message: &N::Message) {
-        self.core.say(to, None, message, Some(Gate::Now), self.fx);
+        self.core.send_message(to, None, message, Some(SendCondition::Now), self.fx);
         self.core.tell_when_durable();
     }
 
     /// Sends `message` once the writes up to `position` are durable, without waiting for later
     /// ones. It may overtake an earlier [`Ctx::send`].
     pub fn send_after(&mut self, position: Position, to: ActorId, message: &N::Message) {
-        self.core.say(to, None, message, Some(Gate::After(position)), self.fx);
+        self.core.send_message(to, None, message, Some(SendCondition::After(position)), self.fx);
     }
 
     /// Sends `message` at the end of this step to this node's subscribed clients, if the runtime
     /// supports them. An announcement is represented as a message from the node to itself that is
     /// not a reply.
     pub fn announce(&mut self, message: &N::Message) {
-        self.core.base.say(self.core.base.me, None, message, Some(Gate::Now), self.fx);
+        self.core.base.send_message(
+            self.core.base.me,
+            None,
+            message,
+            Some(SendCondition::Now),
+            self.fx,
+        );
     }
 
     /// Replies to a request once all of this node's writes so far, including those of this step,
     /// are durable. If the sender has no `msg_id`, the reply is sent as a plain message.
     pub fn reply(&mut self, to: Sender, message: &N::Message) {
-        self.core.say(to.actor, to.msg_id, message, None, self.fx);
+        self.core.send_message(to.actor, to.msg_id, message, None, self.fx);
     }
 
     /// Replies to a request once the writes up to `position` are durable.
     pub fn reply_after(&mut self, position: Position, to: Sender, message: &N::Message) {
-        self.core.say(to.actor, to.msg_id, message, Some(Gate::After(position)), self.fx);
+        self.core.send_message(
+            to.actor,
+            to.msg_id,
+            message,
+            Some(SendCondition::After(position)),
+            self.fx,
+        );
     }
 
     /// Replies to a request with an error; see [`code`](crate::code). Like any reply, it waits
@@ -142,7 +154,7 @@ impl<N: Node> Ctx<'_, N> {
 
     /// Replies to a request with an error once the writes up to `position` are durable.
     pub fn refuse_after(&mut self, position: Position, to: Sender, refusal: &Refusal) {
-        self.core.refuse(to, refusal, Some(Gate::After(position)), self.fx);
+        self.core.refuse(to, refusal, Some(SendCondition::After(position)), self.fx);
     }
 
     /// Sends a request to `to` and stores `pending`. Exactly one

@@ -48,7 +48,9 @@ impl Raft {
             return;
         };
         match self.snapshots.part(cx.disk(), want) {
-            Ok(Some(part)) => self.tell_early(cx, to, (self.term, Body::Snapshot(part))),
+            Ok(Some(part)) => {
+                self.send_once_term_durable(cx, to, (self.term, Body::Snapshot(part)))
+            }
             // The follower has every part, and will acknowledge the snapshot once it is durable.
             Ok(None) => {}
             Err(error) => self.failed(cx, "the snapshot", &error),

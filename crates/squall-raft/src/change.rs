@@ -88,9 +88,9 @@ impl Raft {
         } else if !members.is_voter(self.me) && self.keeps(Rule::RemovedLeaderGoes) {
             // The leader has committed its own removal, so it steps down (D §4.2.2).
             cx.mark("raft: a removed leader transfers leadership");
-            let heir = self.most_complete();
-            if let Some(heir) = heir {
-                self.tell(cx, heir, Body::TimeoutNow);
+            let transfer_target = self.most_complete();
+            if let Some(transfer_target) = transfer_target {
+                self.tell(cx, transfer_target, Body::TimeoutNow);
             }
             self.follow(cx, self.term, None);
         }
@@ -108,21 +108,26 @@ impl Raft {
 
 /// Leadership transfer.
 impl Raft {
-    /// Transfers leadership to `heir`, or by default to the most up-to-date voter. Proposals are
+    /// Transfers leadership to `transfer_target`, or by default to the most up-to-date voter. Proposals are
     /// rejected until the transfer completes or an election timeout elapses.
     ///
     /// # Errors
-    /// Fails if this member is not the leader, or if `heir` is not another voter.
-    pub fn transfer(&mut self, cx: &mut dyn Cx, heir: Option<NodeId>) -> Result<(), Denied> {
-        let heir = heir.or_else(|| self.most_complete());
-        let is_fit = heir.is_some_and(|it| it != self.me && self.log.members().is_voter(it));
+    /// Fails if this member is not the leader, or if `transfer_target` is not another voter.
+    pub fn transfer(
+        &mut self,
+        cx: &mut dyn Cx,
+        transfer_target: Option<NodeId>,
+    ) -> Result<(), Denied> {
+        let transfer_target = transfer_target.or_else(|| self.most_complete());
+        let is_fit =
+            transfer_target.is_some_and(|it| it != self.me && self.log.members().is_voter(it));
         let Role::Leader(leader) = &mut self.role else {
             return Err(Denied::NotLeader(self.leader));
         };
         if !is_fit {
             return Err(Denied::Unfit("leadership can be transferred only to another voter"));
         }
-        leader.heir = heir;
+        leader.transfer_target = transfer_target;
         cx.arm(self.config.election, Timer::Transfer(self.term));
         self.hand_over(cx);
         Ok(())
@@ -132,19 +137,19 @@ impl Raft {
     /// disk space, the target needs only the committed entries.
     pub(crate) fn hand_over(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
-        let Some(heir) = leader.heir else { return };
+        let Some(transfer_target) = leader.transfer_target else { return };
         let is_stuck = self.room() == Room::None;
         let last = if is_stuck { self.commit } else { self.log.last().index };
-        let has_all = leader.followers.get(&heir).is_some_and(|it| it.matched >= last);
+        let has_all = leader.followers.get(&transfer_target).is_some_and(|it| it.matched >= last);
         if has_all || !self.keeps(Rule::HeirHasAll) {
-            self.tell(cx, heir, Body::TimeoutNow);
+            self.tell(cx, transfer_target, Body::TimeoutNow);
         }
     }
 
     /// Aborts a leadership transfer that has timed out.
-    pub(crate) fn keep_office(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn abort_expired_transfer(&mut self, cx: &mut dyn Cx) {
         if let Role::Leader(leader) = &mut self.role
-            && leader.heir.take().is_some()
+            && leader.transfer_target.take().is_some()
         {
             cx.mark("raft: a leadership transfer times out");
         }

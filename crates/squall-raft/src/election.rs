@@ -36,12 +36,12 @@ impl Raft {
             self.ask_terms(cx);
         } else if self.snapshots.is_ahead(self.log.last()) && self.keeps(Rule::InstallFirst) {
             cx.mark("raft: a member that is receiving a snapshot does not campaign");
-        } else if !self.may_stand() {
+        } else if !self.may_campaign() {
             // This member is a learner or has been removed.
         } else if self.keeps(Rule::PreVote) {
             self.ask_whether(cx);
         } else {
-            self.stand(cx, false);
+            self.start_election(cx, false);
         }
     }
 
@@ -49,7 +49,7 @@ impl Raft {
     /// until its removal is known to be committed (D §4.2.2). The others may lack the removal
     /// entry, in which case they need this member's vote but cannot get it, because its log is
     /// longer.
-    fn may_stand(&self) -> bool {
+    fn may_campaign(&self) -> bool {
         let may_leave = || self.log.has_vote_since(self.commit, self.me);
         self.electorate().is_voter(self.me) || self.keeps(Rule::StandUntilRemoved) && may_leave()
     }
@@ -61,7 +61,7 @@ impl Raft {
         cx.note("pre-candidate", &|view| view.set("term", self.term.0));
         let last = self.log.last();
         for voter in self.other_voters() {
-            self.tell_early(cx, voter, (self.term, Body::PreVote { last }));
+            self.send_once_term_durable(cx, voter, (self.term, Body::PreVote { last }));
         }
         self.count_pre_vote(cx, self.me, true);
     }
@@ -69,14 +69,14 @@ impl Raft {
     /// Responds to a pre-vote request without changing any state.
     pub(crate) fn on_pre_vote(&self, cx: &mut dyn Cx, from: NodeId, term: Term, last: EntryId) {
         let granted = self.recovery.is_none() && self.is_complete(last);
-        self.tell_early(cx, from, (term, Body::PreVoteReply { granted }));
+        self.send_once_term_durable(cx, from, (term, Body::PreVoteReply { granted }));
     }
 
     pub(crate) fn count_pre_vote(&mut self, cx: &mut dyn Cx, from: NodeId, granted: bool) {
         let Role::PreCandidate(votes) = &mut self.role else { return };
         count(votes, from, granted);
         if votes.is_reached() {
-            self.stand(cx, false);
+            self.start_election(cx, false);
         } else if votes.is_impossible() {
             self.follow(cx, self.term, None);
         }
@@ -84,7 +84,7 @@ impl Raft {
 
     /// Starts an election: increments the term, votes for itself and requests the other votes (R
     /// §5.2). The requests are sent once the term and vote are durable.
-    fn stand(&mut self, cx: &mut dyn Cx, is_transfer: bool) {
+    fn start_election(&mut self, cx: &mut dyn Cx, is_transfer: bool) {
         self.enter(self.term.next());
         self.vote_for(self.me);
         self.leader = None;
@@ -145,7 +145,7 @@ impl Raft {
         let is_fit = self.electorate().is_voter(self.me) && self.recovery.is_none();
         if is_fit && !self.is_leader() {
             cx.mark("raft: a member accepts a leadership transfer");
-            self.stand(cx, true);
+            self.start_election(cx, true);
         }
     }
 

@@ -31,7 +31,7 @@ impl Raft {
         self.accept_leader(cx, from);
         let Append { prev, commit, round, entries } = append;
         let last = entries.last().map_or(prev.index, |entry| entry.id.index);
-        let outcome = match self.misfit(prev) {
+        let outcome = match self.log_mismatch(prev) {
             Some(conflict) => conflict,
             None => match self.take_in(cx, prev.index, entries) {
                 index if index < last => Appended::Full(index),
@@ -54,7 +54,7 @@ impl Raft {
 
     /// Returns the conflict if the log does not contain `prev`. Compacted entries were committed,
     /// so they always match.
-    fn misfit(&self, prev: EntryId) -> Option<Appended> {
+    fn log_mismatch(&self, prev: EntryId) -> Option<Appended> {
         let last = self.log.last().index;
         if prev.index > last {
             let (prev, first) = (prev.index, last.next());
@@ -115,10 +115,16 @@ impl Raft {
     }
 
     /// Handles a heartbeat. Its commit index covers only entries that this member is known to have.
-    pub(crate) fn on_beat(&mut self, cx: &mut dyn Cx, from: NodeId, commit: Index, round: u64) {
+    pub(crate) fn on_heartbeat(
+        &mut self,
+        cx: &mut dyn Cx,
+        from: NodeId,
+        commit: Index,
+        round: u64,
+    ) {
         self.accept_leader(cx, from);
         self.commit_upto(commit);
-        self.tell_early(cx, from, (self.term, Body::BeatReply { round }));
+        self.send_once_term_durable(cx, from, (self.term, Body::BeatReply { round }));
     }
 
     /// Handles a snapshot part from the leader.

@@ -46,13 +46,13 @@ pub(crate) struct Leader {
     /// The commit index that followers are sent without delay; see [`Raft::tell_commit`].
     urgent: Index,
     /// The target of the leadership transfer in progress.
-    pub(crate) heir: Option<NodeId>,
+    pub(crate) transfer_target: Option<NodeId>,
 }
 
 /// The leader's view of a follower's progress.
 ///
 /// - `matched` < `next`.
-/// - `flying` holds the last index and the size of each unacknowledged message.
+/// - `in_flight` holds the last index and the size of each unacknowledged message.
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
     /// The last index known to be durably replicated on the follower (`matchIndex`).
@@ -60,14 +60,14 @@ pub(crate) struct Follower {
     /// The index of the next entry to send (`nextIndex`).
     pub(crate) next: Index,
     pub(crate) pace: ReplicationMode,
-    flying: VecDeque<(Index, usize)>,
-    flying_bytes: usize,
+    in_flight: VecDeque<(Index, usize)>,
+    in_flight_bytes: usize,
     /// The latest leadership confirmation round that the follower has acknowledged.
     pub(crate) round: u64,
     /// Number of quorum checks since the follower last responded.
     missed: u8,
     /// Whether entries were sent since the last heartbeat, which makes the next one unnecessary.
-    is_told: bool,
+    sent_since_heartbeat: bool,
     /// Number of heartbeats for which entries have gone unacknowledged.
     stalls: u8,
     /// The free disk space that the follower last reported.
@@ -114,11 +114,11 @@ impl Follower {
             matched: Index::ZERO,
             next,
             pace: ReplicationMode::Probe { waits: false },
-            flying: VecDeque::new(),
-            flying_bytes: 0,
+            in_flight: VecDeque::new(),
+            in_flight_bytes: 0,
             round: 0,
             missed: 0,
-            is_told: false,
+            sent_since_heartbeat: false,
             stalls: 0,
             room: Room::Enough,
         }
@@ -128,13 +128,13 @@ impl Follower {
     fn probe(&mut self, next: Index) {
         self.next = next.max(self.matched.next());
         self.pace = ReplicationMode::Probe { waits: false };
-        self.land();
+        self.clear_in_flight();
     }
 
     /// Forgets all in-flight messages.
-    fn land(&mut self) {
-        self.flying.clear();
-        (self.flying_bytes, self.stalls) = (0, 0);
+    fn clear_in_flight(&mut self) {
+        self.in_flight.clear();
+        (self.in_flight_bytes, self.stalls) = (0, 0);
     }
 
     /// Records that the follower's log matches up to `index`. A response acknowledges only the
@@ -144,11 +144,11 @@ impl Follower {
             (self.matched, self.stalls) = (index, 0);
         }
         self.next = self.next.max(index.next());
-        while let Some(&(last, bytes)) = self.flying.front()
+        while let Some(&(last, bytes)) = self.in_flight.front()
             && last <= index
         {
-            self.flying_bytes -= bytes;
-            self.flying.pop_front();
+            self.in_flight_bytes -= bytes;
+            self.in_flight.pop_front();
         }
         let is_installed =
             matches!(self.pace, ReplicationMode::Snapshot { last, .. } if last.index <= index);
@@ -161,7 +161,7 @@ impl Follower {
         match self.pace {
             ReplicationMode::Probe { waits } => !waits,
             ReplicationMode::Stream => {
-                self.flying.len() < IN_FLIGHT_MAX && self.flying_bytes < IN_FLIGHT_BYTES_MAX
+                self.in_flight.len() < IN_FLIGHT_MAX && self.in_flight_bytes < IN_FLIGHT_BYTES_MAX
             }
             ReplicationMode::Snapshot { .. } => false,
         }
@@ -210,7 +210,7 @@ impl Raft {
             waiting_bytes: 0,
             reads: Reads::default(),
             urgent: Index::ZERO,
-            heir: None,
+            transfer_target: None,
         }));
         self.leader = Some(self.me);
         cx.agree("a term has one leader", self.term.0, &|| u64::from(self.me.0));
@@ -256,19 +256,19 @@ impl Raft {
         let (repeats, config) = (Rule::RepeatLost.holds(self.config.without), &self.config);
         let mut beats = Vec::new();
         for (&node, follower) in &mut leader.followers {
-            let waits = !follower.flying.is_empty()
+            let waits = !follower.in_flight.is_empty()
                 || follower.pace == ReplicationMode::Probe { waits: true };
             follower.stalls = if waits { follower.stalls.saturating_add(1) } else { 0 };
             if follower.stalls > STALLS_MAX && repeats {
                 follower.ask_again();
             }
-            if !core::mem::take(&mut follower.is_told) || follower.missed > 0 {
-                let commit = commit_told(follower, commit, config);
+            if !core::mem::take(&mut follower.sent_since_heartbeat) || follower.missed > 0 {
+                let commit = commit_index_for(follower, commit, config);
                 beats.push((node, Body::Beat { commit, round }));
             }
         }
         for (node, beat) in beats {
-            self.tell_early(cx, node, (self.term, beat));
+            self.send_once_term_durable(cx, node, (self.term, beat));
         }
         // Retry any membership step that failed when the commit index advanced.
         self.go_on_with_members(cx);
@@ -283,14 +283,18 @@ impl Raft {
         leader.urgent = self.commit;
         let has_it = leader.followers.iter().filter(|(_, it)| it.matched >= self.commit);
         let ready: Vec<_> = has_it.map(|(&node, _)| node).collect();
-        ready.into_iter().for_each(|node| self.tell_one(cx, node));
+        ready.into_iter().for_each(|node| self.send_heartbeat(cx, node));
     }
 
-    fn tell_one(&self, cx: &mut dyn Cx, to: NodeId) {
+    fn send_heartbeat(&self, cx: &mut dyn Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(follower) = leader.followers.get(&to) else { return };
-        let commit = commit_told(follower, self.commit, &self.config);
-        self.tell_early(cx, to, (self.term, Body::Beat { commit, round: leader.reads.round() }));
+        let commit = commit_index_for(follower, self.commit, &self.config);
+        self.send_once_term_durable(
+            cx,
+            to,
+            (self.term, Body::Beat { commit, round: leader.reads.round() }),
+        );
     }
 
     /// Probes a follower after its connection broke, since in-flight messages may be lost.
@@ -317,7 +321,7 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else {
             return Err(Denied::NotLeader(self.leader));
         };
-        if leader.heir.is_some() && Rule::WaitForHeir.holds(self.config.without) {
+        if leader.transfer_target.is_some() && Rule::WaitForHeir.holds(self.config.without) {
             return Err(Denied::Transferring);
         }
         if leader.waiting_bytes > WAITING_BYTES_MAX {
@@ -378,7 +382,7 @@ impl Raft {
             let Some(term) = self.log.term_at(prev) else {
                 // The entries that the follower needs have been compacted (R §7).
                 let last = self.snapshots.current().last;
-                follower.land();
+                follower.clear_in_flight();
                 follower.pace =
                     ReplicationMode::Snapshot { last, want: 0, is_answered: true, tries: 0 };
                 return self.send_part(cx, to);
@@ -395,17 +399,17 @@ impl Raft {
             };
             let upto = entries.last().map_or(prev, |entry| entry.id.index);
             let bytes = entries.iter().map(|entry| entry.data.len()).sum();
-            follower.is_told = true;
+            follower.sent_since_heartbeat = true;
             if is_probe {
                 follower.pace = ReplicationMode::Probe { waits: true };
             } else {
                 follower.next = upto.next();
-                follower.flying.push_back((upto, bytes));
-                follower.flying_bytes += bytes;
+                follower.in_flight.push_back((upto, bytes));
+                follower.in_flight_bytes += bytes;
             }
             let prev = EntryId { term, index: prev };
             let append = Append { prev, commit: self.commit, round, entries };
-            self.tell_early(cx, to, (self.term, Body::Append(append)));
+            self.send_once_term_durable(cx, to, (self.term, Body::Append(append)));
         }
     }
 
@@ -426,7 +430,7 @@ impl Raft {
                 follower.set_matched(if is_credited { last } else { index.min(last) });
                 follower.room = Room::Enough;
                 if before < leader.urgent && leader.urgent <= follower.matched {
-                    self.tell_one(cx, from);
+                    self.send_heartbeat(cx, from);
                 }
             }
             // Retry after a few heartbeats; an immediate retry would fail in a tight loop.
@@ -538,7 +542,7 @@ impl Raft {
 
 /// Returns the commit index for a heartbeat, capped at the follower's match index. The rest of the
 /// follower's log may be left over from another leader.
-pub(crate) fn commit_told(follower: &Follower, commit: Index, config: &Config) -> Index {
+pub(crate) fn commit_index_for(follower: &Follower, commit: Index, config: &Config) -> Index {
     if Rule::BeatMatched.holds(config.without) { follower.matched.min(commit) } else { commit }
 }
 

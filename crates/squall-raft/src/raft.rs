@@ -200,7 +200,9 @@ impl Raft {
             // The leader's timers are ignored if they were set in an earlier term.
             Input::Timer(Timer::Beat(term)) if self.leads(term) => self.beat(cx),
             Input::Timer(Timer::Quorum(term)) if self.leads(term) => self.count_followers(cx),
-            Input::Timer(Timer::Transfer(term)) if self.leads(term) => self.keep_office(cx),
+            Input::Timer(Timer::Transfer(term)) if self.leads(term) => {
+                self.abort_expired_transfer(cx)
+            }
             Input::Timer(_) => {}
             // Durable writes let the member count its own vote or entries, or install a snapshot.
             Input::Synced(durable) => self.synced(cx, durable),
@@ -227,7 +229,11 @@ impl Raft {
         if self.defends_leader(cx.now(), &body) {
             cx.mark("raft: a vote is denied because the leader is alive");
             if matches!(body, Body::PreVote { .. }) {
-                self.tell_early(cx, from, (term, Body::PreVoteReply { granted: false }));
+                self.send_once_term_durable(
+                    cx,
+                    from,
+                    (term, Body::PreVoteReply { granted: false }),
+                );
             }
             return;
         }
@@ -256,7 +262,7 @@ impl Raft {
             Body::TimeoutNow => self.on_timeout_now(cx),
             // Requests from the leader.
             Body::Append(append) => self.on_append(cx, from, append),
-            Body::Beat { commit, round } => self.on_beat(cx, from, commit, round),
+            Body::Beat { commit, round } => self.on_heartbeat(cx, from, commit, round),
             Body::Snapshot(part) => self.on_snapshot(cx, from, &part),
             // Responses from followers.
             Body::AppendReply { outcome, round } => self.on_append_reply(cx, from, outcome, round),
@@ -337,7 +343,12 @@ impl Raft {
     }
 
     /// Sends a message that requires only the term to be durable.
-    pub(crate) fn tell_early(&self, cx: &mut dyn Cx, to: NodeId, (term, body): (Term, Body)) {
+    pub(crate) fn send_once_term_durable(
+        &self,
+        cx: &mut dyn Cx,
+        to: NodeId,
+        (term, body): (Term, Body),
+    ) {
         let message = Message { term, body };
         if self.is_saved(cx) {
             cx.send_early(to, message);
@@ -392,7 +403,7 @@ impl Raft {
     /// Returns whether this member is transferring leadership, and so rejects proposals.
     #[must_use]
     pub fn is_handing_over(&self) -> bool {
-        matches!(&self.role, Role::Leader(leader) if leader.heir.is_some())
+        matches!(&self.role, Role::Leader(leader) if leader.transfer_target.is_some())
     }
 
     /// Returns whether this member is still recovering from a lost disk.

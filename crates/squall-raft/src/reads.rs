@@ -6,7 +6,7 @@ use squall_node::ActorId as NodeId;
 
 use crate::cx::Cx;
 use crate::entry::Index;
-use crate::leader::{Follower, commit_told};
+use crate::leader::{Follower, commit_index_for};
 use crate::message::Body;
 use crate::raft::{Denied, Raft, Role};
 use crate::rules::Rule;
@@ -88,10 +88,11 @@ impl Raft {
         (reads.index, reads.asked) = (commit, core::mem::take(&mut reads.waiting));
         let round = reads.round;
         let config = &self.config;
-        let beat = |it: &Follower| Body::Beat { commit: commit_told(it, commit, config), round };
+        let beat =
+            |it: &Follower| Body::Beat { commit: commit_index_for(it, commit, config), round };
         let beats: Vec<_> = leader.followers.iter().map(|(&node, it)| (node, beat(it))).collect();
         for (node, beat) in beats {
-            self.tell_early(cx, node, (term, beat));
+            self.send_once_term_durable(cx, node, (term, beat));
         }
         self.confirm(cx);
     }

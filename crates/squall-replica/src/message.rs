@@ -9,7 +9,7 @@ use squall_node::binary::{Reader, put_u64};
 use squall_node::{ActorId, Form, Wire, WireError};
 use squall_raft::{Index, Members, Term};
 
-use crate::record::{Departure, Forward, RequestId, put_word, word};
+use crate::record::{Departure, Forward, RequestId, put_named_message, word};
 
 /// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ const READ_INDEX: &str = "read-index";
 const ELSEWHERE: &str = "elsewhere";
 const DEPARTURE: &str = "departure";
 const TIME: &str = "time";
-const WISH: &str = "wish";
+const REQUEST_NAME: &str = "wish";
 const PROXY: &str = "proxy";
 const FORWARD_ASYNC: &str = "forward-async";
 const PROXY_ASYNC: &str = "proxy-async";
@@ -87,7 +87,7 @@ impl<M: Wire> Wire for Message<M> {
             Self::Elsewhere => ELSEWHERE.into(),
             Self::Departure(_) => DEPARTURE.into(),
             Self::Time { .. } => TIME.into(),
-            Self::Wish(_) => WISH.into(),
+            Self::Wish(_) => REQUEST_NAME.into(),
             Self::Proxy(forward) if forward.is_async => PROXY_ASYNC.into(),
             Self::Proxy(_) => PROXY.into(),
         }
@@ -103,7 +103,7 @@ impl<M: Wire> Wire for Message<M> {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Self::Client(message) => message.encode(out),
-            Self::Anyway(message) => put_word(out, message),
+            Self::Anyway(message) => put_named_message(out, message),
             Self::Member(message) => message.encode(out),
             Self::Forward(forward) | Self::Proxy(forward) => forward.encode(out),
             Self::ReadIndex { index, is_there } => {

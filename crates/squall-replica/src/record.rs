@@ -184,7 +184,7 @@ impl<C: Wire> Record<C> {
                 }
                 id.encode(&mut out);
                 put_u64(&mut out, self.time_ms);
-                put_word(&mut out, command);
+                put_named_message(&mut out, command);
             }
             Event::Tick => {
                 out.push(TICK);
@@ -238,7 +238,7 @@ impl<C: Wire> Record<C> {
 impl<M: Wire> Forward<M> {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.id.encode(out);
-        put_word(out, &self.request);
+        put_named_message(out, &self.request);
         if let Some(seat) = self.seat {
             seat.encode(self.id.owner.first, out);
         }
@@ -261,7 +261,7 @@ impl<M: Wire> Forward<M> {
 const USUAL_BYTES: usize = 256;
 
 /// Appends a message together with its form and name.
-pub(crate) fn put_word<M: Wire>(out: &mut Vec<u8>, message: &M) {
+pub(crate) fn put_named_message<M: Wire>(out: &mut Vec<u8>, message: &M) {
     out.push(u8::from(message.form() == Form::Binary));
     put_bytes(out, message.name().as_bytes());
     let mut body = Vec::with_capacity(USUAL_BYTES);
@@ -269,7 +269,7 @@ pub(crate) fn put_word<M: Wire>(out: &mut Vec<u8>, message: &M) {
     put_bytes(out, &body);
 }
 
-/// Decodes a message written by [`put_word`].
+/// Decodes a message written by [`put_named_message`].
 pub(crate) fn word<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
     let form = if from.u8()? == 1 { Form::Binary } else { Form::Json };
     let name = core::str::from_utf8(from.bytes()?);

@@ -10,7 +10,7 @@ use squall_node::{ActorId, Refusal, WireError, code, error_body, scan_error};
 use squall_raft::{Index, Rule};
 
 use crate::presence::Presence;
-use crate::record::{Departure, Event, Record, RequestId, Seat, Turn, put_word, word};
+use crate::record::{Departure, Event, Record, RequestId, Seat, Turn, put_named_message, word};
 use crate::state::{Applied, Owner, Source, State};
 
 /// Maximum number of sessions. The least recently active one is evicted, so a retry from its client
@@ -347,7 +347,7 @@ fn encode_answer<S: State>(answer: &Answer<S>) -> Vec<u8> {
     match answer {
         Ok(answer) => {
             out.push(1);
-            put_word(&mut out, answer);
+            put_named_message(&mut out, answer);
         }
         Err(refusal) => {
             out.push(0);

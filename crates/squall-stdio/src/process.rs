@@ -50,7 +50,7 @@ pub(crate) struct Process<'n> {
     disk: Box<dyn Storage>,
     /// Whether the disk outlives the process.
     is_durable: bool,
-    life: Option<Life<'n>>,
+    life: Option<RunningNode<'n>>,
     /// Lines that arrived before `init`.
     early: Vec<Vec<u8>>,
     fx: Effects,
@@ -63,7 +63,7 @@ pub(crate) struct Process<'n> {
 }
 
 /// An initialized node.
-struct Life<'n> {
+struct RunningNode<'n> {
     driver: Box<dyn Drive + 'n>,
     name: String,
     key: Lineage,
@@ -203,7 +203,7 @@ impl<'n> Process<'n> {
         }
     }
 
-    fn begin(&mut self, init: &Init<'_>) -> Result<Life<'n>, DiskError> {
+    fn begin(&mut self, init: &Init<'_>) -> Result<RunningNode<'n>, DiskError> {
         // With an in-memory disk, there is never a previous incarnation.
         let incarnation = if self.is_durable { self.disk.count_life()? } else { 0 };
         let mut roster = Roster::new();
@@ -218,7 +218,7 @@ impl<'n> Process<'n> {
             Identity { me, roster: Arc::new(roster), members: members.into(), incarnation };
         let name = init.node_id.clone().into_owned();
         let key = draw_key(self.seed, DOMAIN_STDIO, hash_text(&name), u64::from(incarnation));
-        Ok(Life {
+        Ok(RunningNode {
             driver: (self.start)(identity),
             name,
             key: Lineage(key),
@@ -305,7 +305,7 @@ impl<'n> Process<'n> {
     }
 }
 
-impl Life<'_> {
+impl RunningNode<'_> {
     /// Appends a message as a line.
     fn write(&self, message: &Outgoing, body: &mut Vec<u8>, out: &mut Vec<u8>) {
         let to = self.driver.name(message.to).unwrap_or_default();

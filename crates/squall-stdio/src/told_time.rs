@@ -24,7 +24,7 @@ pub struct ToldTime<O> {
     /// Buffered input: complete lines, followed by the start of the next one.
     bytes: Vec<u8>,
     /// The first and the latest time received from the harness, in ms.
-    told_ms: Option<(u64, u64)>,
+    received_ms: Option<(u64, u64)>,
     /// The time of the pending wake-up, and the id of the request for it.
     wake: Option<(Instant, u64)>,
     requests: u64,
@@ -54,7 +54,7 @@ impl<O: Outside> ToldTime<O> {
     #[must_use]
     pub fn new(outside: O) -> Self {
         let bytes = Vec::new();
-        Self { outside, me: None, bytes, told_ms: None, wake: None, requests: 0, turns: None }
+        Self { outside, me: None, bytes, received_ms: None, wake: None, requests: 0, turns: None }
     }
 
     /// Enables reporting the end of each turn, which virtual time requires.
@@ -83,14 +83,14 @@ impl<O: Outside> ToldTime<O> {
     }
 
     /// Extracts the time from a line, and forwards the line unless it is from the `timer` service.
-    fn hear(&mut self, line: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
+    fn receive_line(&mut self, line: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
         let Ok(heard) = serde_json::from_slice::<InputLine<'_>>(line) else {
             // The parser downstream will report the error.
             into.extend_from_slice(line);
             return Ok(());
         };
         if let Some(now) = heard.now {
-            self.told_ms = Some((self.told_ms.map_or(now, |(first, _)| first), now));
+            self.received_ms = Some((self.received_ms.map_or(now, |(first, _)| first), now));
         }
         if self.me.is_none() {
             self.me = Some(heard.dest.clone().into_owned());
@@ -108,7 +108,7 @@ impl<O: Outside> ToldTime<O> {
 
 impl<O: Outside> Outside for ToldTime<O> {
     fn now(&self) -> Instant {
-        let (first, last) = self.told_ms.unwrap_or_default();
+        let (first, last) = self.received_ms.unwrap_or_default();
         Instant((last - first).saturating_mul(1_000_000))
     }
 
@@ -131,7 +131,7 @@ impl<O: Outside> Outside for ToldTime<O> {
         let lines = std::mem::replace(&mut self.bytes, rest);
         for line in lines.split_inclusive(|&byte| byte == b'\n') {
             self.turns = self.turns.map(|read| read + 1);
-            self.hear(line, into)?;
+            self.receive_line(line, into)?;
         }
         Ok(is_open)
     }
@@ -147,6 +147,6 @@ impl<O: Outside> Outside for ToldTime<O> {
 
 impl<O> fmt::Debug for ToldTime<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ToldTime").field("told_ms", &self.told_ms).finish_non_exhaustive()
+        f.debug_struct("ToldTime").field("told_ms", &self.received_ms).finish_non_exhaustive()
     }
 }

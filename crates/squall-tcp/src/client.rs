@@ -33,7 +33,7 @@ pub(crate) struct Client {
     /// Whether the node has been notified that the client will send no more requests.
     pub(crate) is_gone: bool,
     /// The last request for which the node was instructed not to block.
-    pub(crate) hurried: u64,
+    pub(crate) last_nonblocking: u64,
     /// The ID of the latest request.
     asked: u64,
     open: VecDeque<Open>,
@@ -75,7 +75,7 @@ impl Client {
             is_late: false,
             ends: false,
             is_gone: false,
-            hurried: asked,
+            last_nonblocking: asked,
             asked,
             open: VecDeque::new(),
             asking: 0,
@@ -165,7 +165,7 @@ impl Client {
     }
 
     /// Returns whether the responses to all accepted requests have been sent.
-    pub(crate) fn has_heard_all(&self, connection: &Connection) -> bool {
+    pub(crate) fn all_responses_sent(&self, connection: &Connection) -> bool {
         self.open.is_empty() && connection.waiting() == 0
     }
 }

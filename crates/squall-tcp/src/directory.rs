@@ -97,7 +97,7 @@ pub(crate) struct Directory {
     /// The IDs of directories that have been replaced.
     replaced: Vec<u64>,
     /// Members that have reported that they do not belong to a group yet.
-    newcomers: BTreeSet<usize>,
+    ungrouped_members: BTreeSet<usize>,
     /// This directory's recent incarnation IDs, ending with the current one.
     lives: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
@@ -146,7 +146,7 @@ impl Directory {
             group: number,
             disks,
             replaced: group.collect(),
-            newcomers: BTreeSet::new(),
+            ungrouped_members: BTreeSet::new(),
             names,
             founders,
             me,
@@ -210,7 +210,8 @@ impl Directory {
 
     /// Returns an error message if this member is recovering but no other founder has a group.
     fn has_nothing_to_recover(&self) -> Option<String> {
-        let is_alone = (0..self.founders).all(|at| at == self.me || self.newcomers.contains(&at));
+        let is_alone =
+            (0..self.founders).all(|at| at == self.me || self.ungrouped_members.contains(&at));
         (self.recovers && is_alone).then(|| {
             format!(
                 "{} has nothing to recover, because no member belongs to a group yet; start it \
@@ -277,7 +278,7 @@ impl Directory {
             ));
         }
         if self.group == 0 || hello.group == 0 {
-            return self.greet_newcomer(hello, their_disk_of_us);
+            return self.admit_ungrouped(hello, their_disk_of_us);
         }
         match (self.group, hello.group) {
             (ours, theirs) if theirs != ours => Admission::Refused(format!(
@@ -318,13 +319,13 @@ impl Directory {
     }
 
     /// Handles a hello when at least one side does not belong to a group yet.
-    fn greet_newcomer(&mut self, hello: &Hello, their_disk_of_us: u64) -> Admission {
+    fn admit_ungrouped(&mut self, hello: &Hello, their_disk_of_us: u64) -> Admission {
         let (from, me) = (hello.from as usize, self.me);
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
         let is_known = hello.disk == self.disks[from];
         match (self.group, hello.group) {
             (0, 0) => {
-                self.newcomers.insert(from);
+                self.ungrouped_members.insert(from);
                 // A peer that tries to recover in a new group will stop and restart, so do not
                 // record its directory.
                 self.disks[from] = if hello.recovers { 0 } else { hello.disk };

@@ -19,7 +19,7 @@ const REQUESTS_MAX: usize = 64;
 pub struct Handle {
     requests: SyncSender<Request>,
     waker: Arc<Waker>,
-    desk: Arc<Mailbox>,
+    mailbox: Arc<Mailbox>,
 }
 
 /// A snapshot of a member's status.
@@ -55,9 +55,9 @@ pub(crate) struct Handles {
 }
 
 impl Handles {
-    pub(crate) fn new(waker: Arc<Waker>, desk: Arc<Mailbox>, members_count: usize) -> Self {
+    pub(crate) fn new(waker: Arc<Waker>, mailbox: Arc<Mailbox>, members_count: usize) -> Self {
         let (requests, inbox) = mpsc::sync_channel(REQUESTS_MAX);
-        let first = Handle { requests, waker, desk };
+        let first = Handle { requests, waker, mailbox };
         let (sent, silenced) = (vec![0; members_count], BTreeSet::new());
         Self { first, requests: inbox, is_followed: false, sent, silenced, security: None }
     }
@@ -68,7 +68,7 @@ impl Handle {
     /// client-facing subset with the same encoding.
     #[must_use]
     pub fn requests<M: Wire>(&self) -> MemberHandle<M> {
-        MemberHandle::new(Arc::clone(&self.desk))
+        MemberHandle::new(Arc::clone(&self.mailbox))
     }
 
     /// Returns the member's status, or `None` if it has stopped.

@@ -24,13 +24,13 @@ const OPEN_BYTES_MAX: usize = 32 << 20;
 ///
 /// Each outstanding request counts as a separate client.
 pub struct MemberHandle<M> {
-    desk: Arc<Mailbox>,
+    mailbox: Arc<Mailbox>,
     messages: PhantomData<fn(M) -> M>,
 }
 
 impl<M: Wire> MemberHandle<M> {
-    pub(crate) const fn new(desk: Arc<Mailbox>) -> Self {
-        Self { desk, messages: PhantomData }
+    pub(crate) const fn new(mailbox: Arc<Mailbox>) -> Self {
+        Self { mailbox, messages: PhantomData }
     }
 
     /// Sends a request and waits for the response. Dropping the future is like disconnecting:
@@ -45,8 +45,8 @@ impl<M: Wire> MemberHandle<M> {
         let (answer, answered) = oneshot::channel();
         let (name, form) = (request.name().into_owned(), request.form());
         drop(request);
-        self.desk.enter(Call { name, form, body, answer })?;
-        let visit = CancelGuard(&self.desk);
+        self.mailbox.enter(Call { name, form, body, answer })?;
+        let visit = CancelGuard(&self.mailbox);
         let answer = answered.await;
         mem::forget(visit);
         let answer = answer.map_err(|_| crashed("the member has stopped".to_owned()))?;
@@ -56,7 +56,7 @@ impl<M: Wire> MemberHandle<M> {
     /// Returns the member's status, or `None` if it has stopped or too many calls are pending.
     pub async fn status(&self) -> Option<Status> {
         let (answer, status) = oneshot::channel();
-        self.desk.look(answer)?;
+        self.mailbox.look(answer)?;
         status.await.ok()
     }
 }
@@ -77,13 +77,13 @@ fn crashed(text: String) -> Refusal {
 
 impl<M> Clone for MemberHandle<M> {
     fn clone(&self) -> Self {
-        Self { desk: Arc::clone(&self.desk), messages: PhantomData }
+        Self { mailbox: Arc::clone(&self.mailbox), messages: PhantomData }
     }
 }
 
 impl<M> fmt::Debug for MemberHandle<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MemberHandle").field("desk", &self.desk).finish()
+        f.debug_struct("MemberHandle").field("desk", &self.mailbox).finish()
     }
 }
 

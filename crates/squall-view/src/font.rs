@@ -59,13 +59,13 @@ impl Font {
             Anchor::Middle => x - self.width(text, size) / 2.0,
             Anchor::End => x - self.width(text, size),
         };
-        let mut pencil =
+        let mut glyph_path =
             GlyphPath { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
         for char in text.chars() {
-            self.0.outline_glyph(self.0.glyph_index(char).unwrap_or_default(), &mut pencil);
-            pencil.at.0 += self.advance(char) * pencil.scale;
+            self.0.outline_glyph(self.0.glyph_index(char).unwrap_or_default(), &mut glyph_path);
+            glyph_path.at.0 += self.advance(char) * glyph_path.scale;
         }
-        pencil.path.finish()
+        glyph_path.path.finish()
     }
 
     fn scale(&self, size: f32) -> f32 {

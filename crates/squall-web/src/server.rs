@@ -124,7 +124,7 @@ enum ServeMode {
     Tunnel(SocketAddr),
 }
 
-fn run(listener: TcpListener, talk: ServeMode, tls: Option<Tls>) -> io::Result<Running> {
+fn run(listener: TcpListener, serve_mode: ServeMode, tls: Option<Tls>) -> io::Result<Running> {
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -134,7 +134,7 @@ fn run(listener: TcpListener, talk: ServeMode, tls: Option<Tls>) -> io::Result<R
     };
     let (end, ends) = watch::channel(());
     let thread = thread::Builder::new().name("web".to_owned()).spawn(move || {
-        runtime.block_on(serve(listener, talk, tls, ends));
+        runtime.block_on(serve(listener, serve_mode, tls, ends));
         runtime.shutdown_background();
     })?;
     Ok(Running { address, end: Some(end), thread: Some(thread) })
@@ -142,7 +142,7 @@ fn run(listener: TcpListener, talk: ServeMode, tls: Option<Tls>) -> io::Result<R
 
 async fn serve(
     listener: tokio::net::TcpListener,
-    talk: ServeMode,
+    serve_mode: ServeMode,
     tls: Option<Tls>,
     mut ends: watch::Receiver<()>,
 ) {
@@ -162,17 +162,17 @@ async fn serve(
                 }
             },
         };
-        let (talk, tls, ends) = (talk.clone(), tls.clone(), ends.clone());
+        let (serve_mode, tls, ends) = (serve_mode.clone(), tls.clone(), ends.clone());
         tokio::spawn(async move {
             // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
             // broken, a later call reports it.
             stream.set_nodelay(true).ok();
             match tls {
-                None => talk.with(stream, ends).await,
+                None => serve_mode.with(stream, ends).await,
                 // Drop clients that stay silent or fail the TLS handshake.
                 Some(Tls(tls)) => {
                     if let Ok(Ok(stream)) = timeout(HEADER_TIME_MAX, tls.accept(stream)).await {
-                        talk.with(stream, ends).await;
+                        serve_mode.with(stream, ends).await;
                     }
                 }
             }

@@ -86,7 +86,7 @@ pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> 
             Settings::NO_FAULT_INTERVAL => {
                 let usual = schedule::events(settings, seed, &talk.words);
                 match &talk.leader {
-                    Some(sign) => leaders::strike_leaders(settings, seed, sign, usual),
+                    Some(sign) => leaders::add_leader_faults(settings, seed, sign, usual),
                     None => usual,
                 }
             }
@@ -271,13 +271,13 @@ fn keep_power(settings: &Settings, event: &mut EventPlan) {
 /// This applies to half of all kills, and half of those become a cluster-wide power loss.
 fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(2) == 0 {
-        strike_all(settings, event);
+        make_global_power_loss(settings, event);
     }
     wait_for_promise(settings, event, random);
 }
 
 /// Turns a kill into a power loss on all nodes.
-fn strike_all(settings: &Settings, event: &mut EventPlan) {
+fn make_global_power_loss(settings: &Settings, event: &mut EventPlan) {
     let words = json!({ "kind": "all", "nodes": settings.nodes, "power": true });
     event.words.extend(words.as_object().cloned().into_iter().flatten());
 }

@@ -62,7 +62,7 @@ pub(crate) fn struck(plan: &Plan, recorded: &[Recorded], in_force: &[FaultSpan])
 }
 
 /// Returns the effect of a fault, given the name of its start event in a history.
-pub(crate) fn trouble_of(begin: &str) -> Option<Trouble> {
+pub(crate) fn effect_of_fault(begin: &str) -> Option<Trouble> {
     let fault = FAULTS.iter().find(|fault| fault.ops.0 == begin)?;
     Some(match fault.name {
         "partition" | "partition-one-way" | "partition-ring" | "partition-bridge" => {
@@ -131,7 +131,10 @@ pub fn is_impossible(plan: &Plan, fault: &str) -> bool {
 }
 
 /// Returns a `not exercised` outcome if the plan has faults but none of them took effect.
-pub(crate) fn in_vain(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Outcome> {
+pub(crate) fn not_exercised_outcome(
+    plan: &Plan,
+    counts: &BTreeMap<String, u64>,
+) -> Option<Outcome> {
     if plan.events.is_empty() || !counts.is_empty() {
         return None;
     }
@@ -185,7 +188,7 @@ mod tests {
                 },
                 Act::Disk { .. } | Act::Skew { .. } => None,
             };
-            assert_eq!(trouble_of(fault.ops.0), trouble, "{}", fault.name);
+            assert_eq!(effect_of_fault(fault.ops.0), trouble, "{}", fault.name);
         }
     }
 }

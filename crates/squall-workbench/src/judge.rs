@@ -100,7 +100,7 @@ impl Judged {
         let has_struck =
             |event: &&Event| self.struck.iter().any(|fault| fault.span.begin_ns == event.time);
         let before = events.filter(|event| event.time <= end_ns).filter(has_struck);
-        let troubles = before.filter_map(|event| in_force::trouble_of(&event.f));
+        let troubles = before.filter_map(|event| in_force::effect_of_fault(&event.f));
         // Nodes that send no messages cannot lose any, but a restart still erases their memory.
         let troubles = troubles.filter(|it| about_messages.is_none() || *it == Trouble::Restart);
         let advice = troubles.filter_map(|trouble| Advice::of(anomaly.class, trouble));
@@ -112,7 +112,7 @@ impl Judged {
     pub fn advice_for(&self, outcome: &Outcome, needed: &Needed) -> Vec<Advice> {
         let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
         let of_fault = |fault: &faults::Fault| {
-            in_force::trouble_of(fault.ops.0).and_then(|it| Advice::of(anomaly.class, it))
+            in_force::effect_of_fault(fault.ops.0).and_then(|it| Advice::of(anomaly.class, it))
         };
         let is_needed =
             |fault: &faults::Fault| needed.plan.events.iter().any(|it| it.what == fault.name);
@@ -370,7 +370,8 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> CheckResults {
     }
     others.push(("availability", availability));
     let has_begun = history.events.iter().any(|event| event.process.is_client());
-    if let Some(outcome) = in_force::in_vain(plan, &run.struck).filter(|_| has_begun) {
+    if let Some(outcome) = in_force::not_exercised_outcome(plan, &run.struck).filter(|_| has_begun)
+    {
         promises.push((FAULTS_TAKE_EFFECT, outcome));
     }
     others.push(("exceptions", statistics::exceptions(history)));

@@ -181,11 +181,11 @@ fn check_trigger(plan: &Plan, event: &EventPlan) -> Result<(), RunError> {
     let is_inside = when.note.is_some() || when.write.is_some();
     let named = [&when.node, &when.sync_start, &when.sync_end].into_iter().flatten().next();
     let are_all_programs = || plan.nodes.iter().all(|node| is_program(plan, node));
-    let in_vain = match named {
+    let not_exercised_outcome = match named {
         Some(node) => is_program(plan, node),
         None => is_inside && are_all_programs(),
     };
-    if !in_vain {
+    if !not_exercised_outcome {
         return Ok(());
     }
     let (id, who) = (event.id, named.map_or("every node", String::as_str));

@@ -255,9 +255,9 @@ pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Pro
         let log = File::create(logs.join(format!("{name}.log")))?;
         Ok(if shows_stderr { Box::new(TeeLog::new(log, name)) } else { Box::new(log) })
     };
-    let residence =
+    let process_context =
         ProcessContext { processes: &processes, data: &data, env: &env, log: &log, kept: None };
-    let world = settle_programs(build, plan, &residence)?;
+    let world = settle_programs(build, plan, &process_context)?;
     Ok((world, processes))
 }
 
@@ -278,10 +278,10 @@ pub(crate) struct ProcessContext<'a> {
 pub(crate) fn settle_programs(
     mut build: Build,
     plan: &Arc<Plan>,
-    residence: &ProcessContext<'_>,
+    process_context: &ProcessContext<'_>,
 ) -> Result<World, RunError> {
     for (at, name) in plan.nodes.iter().enumerate() {
-        let Some(spec) = spec_of(plan, name, residence) else {
+        let Some(spec) = spec_of(plan, name, process_context) else {
             build.settle_embedded(at)?;
             continue;
         };
@@ -291,7 +291,7 @@ pub(crate) fn settle_programs(
                 why.what, why.help
             )));
         }
-        let log = (residence.log)(name);
+        let log = (process_context.log)(name);
         let log = log.map_err(|error| RunError::Environment(error.to_string()))?;
         let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
         let world = &mut build.world;
@@ -301,11 +301,11 @@ pub(crate) fn settle_programs(
             doorbell: world.doorbell(),
             place: world.next_place(),
         };
-        let mut host = residence.processes.host(spec, place, log);
+        let mut host = process_context.processes.host(spec, place, log);
         if plan.clock == ClockKind::Virtual {
             host = host.in_turns(!is_vouched_for(plan));
         }
-        if let Some(kept) = &residence.kept {
+        if let Some(kept) = &process_context.kept {
             host = host.keeping(Arc::clone(kept));
         }
         world.settle(actor, Box::new(host));
@@ -314,14 +314,14 @@ pub(crate) fn settle_programs(
 }
 
 /// Returns the process specification of a node, or `None` for a built-in node.
-fn spec_of(plan: &Plan, name: &str, residence: &ProcessContext<'_>) -> Option<ProcessSpec> {
+fn spec_of(plan: &Plan, name: &str, process_context: &ProcessContext<'_>) -> Option<ProcessSpec> {
     Some(ProcessSpec {
         program: program_of(plan, name)?.into(),
         args: args(plan).into_iter().map(Into::into).collect(),
         directory: plan.text_knob("node_cwd").map(PathBuf::from),
-        data: residence.data.join(name),
+        data: process_context.data.join(name),
         seed: plan.seed,
-        env: residence.env.iter().cloned().chain([timer_is_here()]).collect(),
+        env: process_context.env.iter().cloned().chain([timer_is_here()]).collect(),
     })
 }
 

@@ -76,7 +76,7 @@ pub struct Longer {
 
 /// A message as it leaves its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Leaving<'a> {
+pub(crate) struct OutgoingMessage<'a> {
     pub(crate) from: &'a str,
     pub(crate) to: &'a str,
     pub(crate) name: &'a str,
@@ -85,13 +85,13 @@ pub(crate) struct Leaving<'a> {
 
 impl Edit {
     /// Returns `true` if this edit refers to `message`.
-    pub(crate) fn is_about(&self, message: Leaving<'_>) -> bool {
+    pub(crate) fn is_about(&self, message: OutgoingMessage<'_>) -> bool {
         self.named() == message
     }
 
     /// Checks that the message's sender and recipient can exist.
     pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
-        let Leaving { from, to, .. } = self.named();
+        let OutgoingMessage { from, to, .. } = self.named();
         check_actor(from, nodes)?;
         check_actor(to, nodes)
     }
@@ -107,13 +107,13 @@ impl Edit {
         }
     }
 
-    fn named(&self) -> Leaving<'_> {
+    fn named(&self) -> OutgoingMessage<'_> {
         let (Self::Drop(Which { from, to, name, k })
         | Self::Delay(Longer { from, to, name, k, by_us: _ })
         | Self::Hold(Touched { from, to, name, k, at_us: _ })
         | Self::Deliver(Touched { from, to, name, k, at_us: _ })
         | Self::Repeat(Touched { from, to, name, k, at_us: _ })
         | Self::Lose(Touched { from, to, name, k, at_us: _ })) = self;
-        Leaving { from, to, name, k: *k }
+        OutgoingMessage { from, to, name, k: *k }
     }
 }

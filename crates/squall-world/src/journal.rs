@@ -36,7 +36,7 @@ impl Journal {
     }
 
     /// Continues the trace in another sink, starting with the next line.
-    pub(crate) fn go_on(&mut self, sink: Box<dyn Write>) {
+    pub(crate) fn switch_sink(&mut self, sink: Box<dyn Write>) {
         self.sink = Some(sink);
     }
 

@@ -45,7 +45,7 @@ impl Wakeup {
 
 impl Doorbell {
     /// Returns a doorbell that is not connected to any event loop.
-    pub(crate) fn deaf() -> Self {
+    pub(crate) fn disconnected() -> Self {
         Self(channel().0)
     }
 
@@ -76,7 +76,7 @@ pub(crate) struct Clock {
     start: Option<time::Instant>,
     /// The wall-clock time at the start of the run, in ns since 1970.
     epoch_ns: u64,
-    visitors: Receiver<Wakeup>,
+    wakeups: Receiver<Wakeup>,
     doorbell: Sender<Wakeup>,
     asked: u32,
     due_in_a_row: u32,
@@ -91,7 +91,7 @@ const DUE_IN_A_ROW_MAX: u32 = 4_096;
 impl Clock {
     #[allow(clippy::disallowed_methods, reason = "this is the one place where wall time is read")]
     pub(crate) fn new(kind: ClockKind) -> Self {
-        let (doorbell, visitors) = channel();
+        let (doorbell, wakeups) = channel();
         let (start, epoch_ns) = match kind {
             ClockKind::Virtual => (None, VIRTUAL_EPOCH_NS),
             ClockKind::Wall => {
@@ -100,7 +100,7 @@ impl Clock {
                 (Some(time::Instant::now()), u64::try_from(epoch_ns).unwrap_or(u64::MAX))
             }
         };
-        Self { start, epoch_ns, visitors, doorbell, asked: 0, due_in_a_row: 0 }
+        Self { start, epoch_ns, wakeups, doorbell, asked: 0, due_in_a_row: 0 }
     }
 
     pub(crate) fn doorbell(&self) -> Doorbell {
@@ -121,7 +121,7 @@ impl Clock {
                 return WakeReason::Due(now);
             }
             self.due_in_a_row = 0;
-            match self.visitors.try_recv() {
+            match self.wakeups.try_recv() {
                 Ok(visitor) => return visitor.ring(elapsed_ns(start)),
                 Err(TryRecvError::Empty | TryRecvError::Disconnected) => {}
             }
@@ -130,7 +130,7 @@ impl Clock {
                 Some(due) => time::Duration::from_nanos(due - now),
                 None => time::Duration::from_secs(3600),
             };
-            match self.visitors.recv_timeout(wait) {
+            match self.wakeups.recv_timeout(wait) {
                 Ok(visitor) => return visitor.ring(elapsed_ns(start)),
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
             }
@@ -146,7 +146,7 @@ impl Clock {
     #[inline(always)]
     pub(crate) fn is_stopped(&mut self) -> bool {
         self.asked = self.asked.wrapping_add(1);
-        self.asked.is_multiple_of(1024) && matches!(self.visitors.try_recv(), Ok(Wakeup::Stop))
+        self.asked.is_multiple_of(1024) && matches!(self.wakeups.try_recv(), Ok(Wakeup::Stop))
     }
 
     fn jump(&mut self, now: u64, due: Option<u64>) -> WakeReason {

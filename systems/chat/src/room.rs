@@ -75,8 +75,8 @@ impl Room {
 
     /// Appends a message and returns its sequence number. `others` is the message count of the
     /// other rooms if they share a counter, and 0 otherwise.
-    pub(crate) fn say(&mut self, say: &Say, others: u64, manner: Behavior) -> u64 {
-        let (key, without) = (manner.key(&say.user, &say.id), manner.without);
+    pub(crate) fn say(&mut self, say: &Say, others: u64, behavior: Behavior) -> u64 {
+        let (key, without) = (behavior.key(&say.user, &say.id), behavior.without);
         if !say.id.is_empty()
             && without != Some(Rule::Ids)
             && let Some((_, sequence)) = self.ids.get(&key[..])
@@ -113,7 +113,7 @@ impl Room {
         self.keep(message.sequence, Arc::new(message));
         let most = if without == Some(Rule::Keep) { 5 } else { HISTORY_MAX };
         while self.last - self.oldest >= most {
-            self.drop_oldest(manner);
+            self.drop_oldest(behavior);
         }
         self.last
     }
@@ -125,26 +125,26 @@ impl Room {
         }
     }
 
-    fn drop_oldest(&mut self, manner: Behavior) {
+    fn drop_oldest(&mut self, behavior: Behavior) {
         if let Some((_, message)) = self.messages.remove(&self.oldest) {
             self.bytes -= weight(&message.content, &message.id);
-            self.ids.remove(&manner.key(&message.user, &message.id)[..]);
+            self.ids.remove(&behavior.key(&message.user, &message.id)[..]);
         }
         self.oldest += 1;
     }
 
     /// Evicts the oldest messages until the rest fit in `bytes`.
-    pub(crate) fn shrink(&mut self, bytes: u64, manner: Behavior) {
+    pub(crate) fn shrink(&mut self, bytes: u64, behavior: Behavior) {
         while self.bytes > bytes && self.oldest <= self.last {
-            self.drop_oldest(manner);
+            self.drop_oldest(behavior);
         }
     }
 
-    /// Rebuilds the deduplication index with the key format of `manner`.
-    pub(crate) fn rebuild_ids(&mut self, manner: Behavior) {
+    /// Rebuilds the deduplication index with the key format of `behavior`.
+    pub(crate) fn rebuild_ids(&mut self, behavior: Behavior) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
-            self.ids.insert(manner.key(&message.user, &message.id).into(), message.sequence);
+            self.ids.insert(behavior.key(&message.user, &message.id).into(), message.sequence);
         }
     }
 
@@ -281,7 +281,7 @@ impl RoomSnapshot {
         }
     }
 
-    pub(crate) fn room(self, manner: Behavior) -> (Arc<str>, Room) {
+    pub(crate) fn room(self, behavior: Behavior) -> (Arc<str>, Room) {
         let Self { name, oldest, last, messages, people, typing, changes, seen, founder } = self;
         let mut room = Room { oldest, last, people, typing, changes, founder, ..Room::default() };
         for (user, at_ms) in seen {
@@ -290,7 +290,7 @@ impl RoomSnapshot {
         for message in messages {
             room.keep(message.sequence, message);
         }
-        room.rebuild_ids(manner);
+        room.rebuild_ids(behavior);
         (name, room)
     }
 }

@@ -54,7 +54,7 @@ pub struct Chat {
     servers: BTreeMap<Arc<str>, Server>,
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
-    manner: Behavior,
+    behavior: Behavior,
     /// The message counter shared by all rooms when [`Rule::OwnCount`] is disabled.
     count: u64,
     /// Total number of messages posted.
@@ -97,14 +97,14 @@ impl Chat {
     /// Creates an empty chat at the latest edition.
     #[must_use]
     pub fn newest() -> Self {
-        let manner = Behavior { edition: EDITION, without: None };
-        Self { manner, ..Self::default() }
+        let behavior = Behavior { edition: EDITION, without: None };
+        Self { behavior, ..Self::default() }
     }
 
     /// Creates an empty chat with one rule disabled.
     pub(crate) fn without(rule: Rule) -> Self {
-        let manner = Behavior { edition: EDITION, without: Some(rule) };
-        Self { manner, ..Self::default() }
+        let behavior = Behavior { edition: EDITION, without: Some(rule) };
+        Self { behavior, ..Self::default() }
     }
 
     /// Applies `change` to a room, creating the room if necessary and removing it if it ends up
@@ -121,7 +121,7 @@ impl Chat {
         self.bytes -= room.bytes;
         let done = change(Arc::make_mut(&mut room));
         self.bytes += room.bytes;
-        if self.manner.edition > 0 && room.is_over() {
+        if self.behavior.edition > 0 && room.is_over() {
             self.ended = self.ended.max(room.changes);
         } else {
             self.rooms.insert(name, room);
@@ -131,7 +131,7 @@ impl Chat {
 
     /// Evicts unoccupied rooms to make space for new ones. Private rooms are evicted last.
     fn end_rooms(&mut self) {
-        if self.manner.edition < 2 {
+        if self.behavior.edition < 2 {
             return;
         }
         let empty = self.rooms.iter().filter(|(_, room)| room.people.is_empty());
@@ -154,19 +154,19 @@ impl Chat {
         let size = announced().map(|it| it >> GROUP_SIZE_SHIFT).max().unwrap_or(0);
         let is_complete = announced().count() as u64 >= size;
         let known = if is_complete { known } else { known.min(DIGEST_EDITION - 1) };
-        let before = self.manner.edition;
+        let before = self.behavior.edition;
         if known.min(EDITION) <= before {
             return;
         }
-        self.manner.edition = known.min(EDITION);
-        let manner = self.manner;
+        self.behavior.edition = known.min(EDITION);
+        let behavior = self.behavior;
         let rooms: Vec<_> = self.rooms.iter().map(|(name, _)| Arc::clone(name)).collect();
         for name in rooms {
             let adopt = |room: &mut Room| {
                 if before == 0 {
                     room.founder = room.messages.get(&1).map(|(_, first)| Arc::clone(&first.user));
                 }
-                room.rebuild_ids(manner);
+                room.rebuild_ids(behavior);
             };
             self.with(&name, adopt).expect("the room exists");
         }
@@ -181,33 +181,33 @@ impl Chat {
 
     /// Evicts old messages if there is no space for a new one.
     fn make_space(&mut self, bytes: u64) {
-        if self.manner.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
+        if self.behavior.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
             return;
         }
         let kept = HISTORY_BYTES_KEPT.saturating_sub(bytes);
         let most = share(self.rooms.iter().map(|(_, room)| room.bytes).collect(), kept);
         let large = self.rooms.iter().filter(|(_, room)| room.bytes > most);
         let large: Vec<_> = large.map(|(name, _)| Arc::clone(name)).collect();
-        let manner = self.manner;
+        let behavior = self.behavior;
         for name in large {
-            self.with(&name, |room| room.shrink(most, manner)).expect("the room exists");
+            self.with(&name, |room| room.shrink(most, behavior)).expect("the room exists");
         }
     }
 
     fn say(&mut self, say: &Say) -> Result<Answer, Refusal> {
-        let manner = self.manner;
+        let behavior = self.behavior;
         let receiver = say.room.strip_prefix(PRIVATE);
-        if manner.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
+        if behavior.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
             return Err(refused(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
         self.make_space(weight(&say.content, &say.id));
-        let others = if manner.without == Some(Rule::OwnCount) { self.count } else { 0 };
+        let others = if behavior.without == Some(Rule::OwnCount) { self.count } else { 0 };
         let (sequence, is_new) = self.with(&say.room, |room| {
             let before = room.last;
-            if manner.edition > 0 && room.oldest == 0 {
+            if behavior.edition > 0 && room.oldest == 0 {
                 room.founder = Some(say.user.as_str().into());
             }
-            (room.say(say, others, manner), room.last > before)
+            (room.say(say, others, behavior), room.last > before)
         })?;
         self.said += u64::from(is_new);
         self.count = self.count.max(sequence);
@@ -222,10 +222,10 @@ impl Chat {
         secret: u64,
         is_return: bool,
     ) -> Result<Answer, Refusal> {
-        let digested = user.rsplit_once(DIGEST).filter(|_| self.manner.edition >= DIGEST_EDITION);
+        let digested = user.rsplit_once(DIGEST).filter(|_| self.behavior.edition >= DIGEST_EDITION);
         let is_granted = match digested {
             Some((name, digest)) => self.names.claim_with_digest(name, digest, secret, is_return),
-            None if secret == HAS_DIGEST && self.manner.edition >= DIGEST_EDITION => false,
+            None if secret == HAS_DIGEST && self.behavior.edition >= DIGEST_EDITION => false,
             None => self.names.claim(user, secret, is_return),
         };
         if !is_granted {
@@ -233,7 +233,7 @@ impl Chat {
             return Err(refused(code::PRECONDITION_FAILED, text));
         }
         let user: Arc<str> = digested.map_or(user, |(name, _)| name).into();
-        if self.manner.edition > 0 && user.starts_with(GUEST) {
+        if self.behavior.edition > 0 && user.starts_with(GUEST) {
             self.names.meet(&user, at.time_ms);
         }
         Ok(Answer::Done)
@@ -388,10 +388,10 @@ impl State for Chat {
         match query {
             Query::Since { room, after, changes, most } => {
                 let mut part = match view.rooms.get(&room[..]) {
-                    Some((_, room)) => room.part(*after, *most, *changes, view.manner.without),
+                    Some((_, room)) => room.part(*after, *most, *changes, view.behavior.without),
                     None => Part::default(),
                 };
-                part.edition = view.manner.edition;
+                part.edition = view.behavior.edition;
                 let is_news =
                     !part.messages.is_empty() || part.changes != *changes || after.is_none();
                 if is_news { Ok(Answer::Part(part)) } else { Err(not_yet()) }
@@ -430,7 +430,7 @@ impl State for Chat {
                 names: view.names.secrets.iter().cloned().collect(),
                 servers: view.servers.clone(),
                 said: view.said,
-                edition: view.manner.edition,
+                edition: view.behavior.edition,
                 guests: view.names.guests.iter().cloned().collect(),
                 look_ms: view.names.look_ms,
                 ended: view.ended,
@@ -444,10 +444,10 @@ impl State for Chat {
             return None;
         };
         let mut kept = RoomSnapshot::new(name, room);
-        if view.manner.without == Some(Rule::KeepLast) {
+        if view.behavior.without == Some(Rule::KeepLast) {
             kept.messages.pop();
         }
-        if view.manner.without == Some(Rule::KeepCount) {
+        if view.behavior.without == Some(Rule::KeepCount) {
             kept.last = kept.last.saturating_sub(3);
         }
         write(&kept, sink);
@@ -471,13 +471,13 @@ impl State for Chat {
                 state.names.guests.insert(name, seen_ms);
             }
             (state.servers, state.said) = (head.servers, head.said);
-            (state.manner.edition, state.ended) = (head.edition, head.ended);
+            (state.behavior.edition, state.ended) = (head.edition, head.ended);
             (state.names.look_ms, state.ended_last) = (head.look_ms, head.ended_last);
         } else if piece.is_empty() {
             return Ok(None);
         } else {
             let kept: RoomSnapshot = serde_json::from_slice(&piece).map_err(malformed)?;
-            let (name, room) = kept.room(state.manner);
+            let (name, room) = kept.room(state.behavior);
             for (user, server) in seats(&room) {
                 state.count_in(&user, &server, true);
             }

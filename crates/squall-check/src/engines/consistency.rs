@@ -102,15 +102,19 @@ const MODELS: &[Row] = &[
 ];
 
 /// A phenomenon that a model forbids but no checker detects specifically.
-struct Unsought {
+struct UncheckedPhenomenon {
     model: &'static str,
     what: &'static str,
     /// A broader, detectable class that includes every instance of the phenomenon.
     within: &'static str,
 }
 
-const fn unsought(model: &'static str, what: &'static str, within: &'static str) -> Unsought {
-    Unsought { model, what, within }
+const fn unchecked(
+    model: &'static str,
+    what: &'static str,
+    within: &'static str,
+) -> UncheckedPhenomenon {
+    UncheckedPhenomenon { model, what, within }
 }
 
 /// Models that forbid phenomena that are not detected specifically. Such a model holds if the
@@ -121,27 +125,27 @@ const fn unsought(model: &'static str, what: &'static str, within: &'static str)
 /// cycles. Snapshot isolation requires transaction start times, which are not recorded, but
 /// suitable times exist if every cycle has two adjacent rw edges (Cerone and Gotsman, *Analysing
 /// Snapshot Isolation*, 2018). The strong variants add one more kind of edge.
-const UNSOUGHT: &[Unsought] = &[
+const UNCHECKED: &[UncheckedPhenomenon] = &[
     // A single-key cycle with one rw edge, detected only for transactions that read before writing.
-    unsought("PL-CS", "updates lost to a blind write (G-cursor)", "G-single"),
+    unchecked("PL-CS", "updates lost to a blind write (G-cursor)", "G-single"),
     // A cycle with one rw edge, from a read that follows the point at which the cycle re-enters its
     // transaction.
-    unsought("PL-2L", "non-monotonic reads (G-monotonic)", "G-single"),
-    unsought("monotonic-atomic-view", "fractured reads", "G-single"),
-    unsought("read-atomic", "fractured reads", "G-single"),
-    unsought("update-atomic", "fractured reads", "G-single"),
+    unchecked("PL-2L", "non-monotonic reads (G-monotonic)", "G-single"),
+    unchecked("monotonic-atomic-view", "fractured reads", "G-single"),
+    unchecked("read-atomic", "fractured reads", "G-single"),
+    unchecked("update-atomic", "fractured reads", "G-single"),
     // A transaction that sees a write must see all that its writer saw; a violation has one rw
     // edge.
-    unsought("causal-cerone", "causality violations", "G-single"),
+    unchecked("causal-cerone", "causality violations", "G-single"),
     // According to Cerone and Gotsman, this is any cycle with one rw edge, but Jepsen's table omits
     // it.
-    unsought("parallel-snapshot-isolation", "causality violations", "G-single"),
+    unchecked("parallel-snapshot-isolation", "causality violations", "G-single"),
     // Snapshot isolation implies these models, but they may allow anomalies that it forbids.
-    unsought("prefix", "long forks", "G-nonadjacent"),
-    unsought("PL-MSR", "non-monotonic snapshots (G-MSR)", "G-nonadjacent"),
-    unsought("PL-FCV", "snapshots that miss earlier commits (G-SIb)", "G-nonadjacent"),
+    unchecked("prefix", "long forks", "G-nonadjacent"),
+    unchecked("PL-MSR", "non-monotonic snapshots (G-MSR)", "G-nonadjacent"),
+    unchecked("PL-FCV", "snapshots that miss earlier commits (G-SIb)", "G-nonadjacent"),
     // Serializability, except for read-only transactions.
-    unsought("PL-3U", "cycles among update transactions (G-update)", "G2"),
+    unchecked("PL-3U", "cycles among update transactions (G-update)", "G2"),
 ];
 
 /// Alternative names of models.
@@ -251,11 +255,11 @@ impl Model {
 
     /// Returns whether every anomaly that this model forbids can be detected.
     pub(crate) fn is_decided(self) -> bool {
-        has_rules(self) && self.unsought().is_none()
+        has_rules(self) && self.unchecked().is_none()
     }
 
-    fn unsought(self) -> Option<&'static Unsought> {
-        UNSOUGHT.iter().find(|row| row.model == self.canonical())
+    fn unchecked(self) -> Option<&'static UncheckedPhenomenon> {
+        UNCHECKED.iter().find(|row| row.model == self.canonical())
     }
 
     fn row(self) -> &'static Row {
@@ -369,9 +373,9 @@ pub(crate) fn doubt<'n>(
     model: Model,
     anomalies: impl IntoIterator<Item = &'n str>,
 ) -> Option<(&'static str, &'n str)> {
-    let unsought = model.unsought()?;
-    let may_be = |name: &&str| implied([*name]).contains(unsought.within);
-    anomalies.into_iter().find(may_be).map(|name| (unsought.what, name))
+    let unchecked = model.unchecked()?;
+    let may_be = |name: &&str| implied([*name]).contains(unchecked.within);
+    anomalies.into_iter().find(may_be).map(|name| (unchecked.what, name))
 }
 
 /// Returns the closest decidable models: the weakest stronger one and the strongest weaker one.

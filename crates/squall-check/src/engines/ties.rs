@@ -6,17 +6,17 @@ use squall_history::{Kind, Operation, Value};
 
 use crate::base::intern::FixedMap;
 use crate::base::micro_operation::{Function, MicroOperation};
-use crate::engines::linear::met_no_key;
+use crate::engines::linear::failed_on_missing_key;
 
-/// The values that an operation produces (`puts`) and observes (`meets`). Removing an operation
+/// The values that an operation produces (`puts`) and observes (`observes`). Removing an operation
 /// also removes all those that observe its values.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     puts: Vec<Value>,
-    meets: Vec<Value>,
+    observes: Vec<Value>,
     /// The values that the operation is a possible source of; `needs` lists those that require a
     /// source. Removing the last source of a value removes all operations that need it.
-    vouches: Vec<Value>,
+    supplies: Vec<Value>,
     needs: Vec<Value>,
     /// The rows that the operation belongs to. See [`Place`].
     rows: Vec<(Value, Place)>,
@@ -43,25 +43,25 @@ impl Traffic {
         self.puts.push(Value::list([key.clone(), value.clone()]));
     }
 
-    pub(crate) fn meet(&mut self, key: &Value, value: &Value) {
-        self.meets.push(Value::list([key.clone(), value.clone()]));
+    pub(crate) fn observe(&mut self, key: &Value, value: &Value) {
+        self.observes.push(Value::list([key.clone(), value.clone()]));
     }
 
     /// Ties the operation to all others that share this value, so that they are removed together.
     pub(crate) fn share(&mut self, key: &Value, value: &Value) {
         self.put(key, value);
-        self.meet(key, value);
+        self.observe(key, value);
     }
 
-    pub(crate) fn vouch(&mut self, key: &Value, value: &Value) {
-        self.vouches.push(Value::list([key.clone(), value.clone()]));
+    pub(crate) fn supply(&mut self, key: &Value, value: &Value) {
+        self.supplies.push(Value::list([key.clone(), value.clone()]));
     }
 
     pub(crate) fn need(&mut self, key: &Value, value: &Value) {
         self.needs.push(Value::list([key.clone(), value.clone()]));
     }
 
-    pub(crate) fn stand_in(&mut self, row: Value, place: Place) {
+    pub(crate) fn add_to_row(&mut self, row: Value, place: Place) {
         self.rows.push((row, place));
     }
 }
@@ -71,12 +71,12 @@ impl Traffic {
 pub(crate) struct Ties {
     /// For each operation, the names that it puts, meets and vouches for.
     puts: Vec<Vec<usize>>,
-    meets: Vec<Vec<usize>>,
-    vouches: Vec<Vec<usize>>,
+    observes: Vec<Vec<usize>>,
+    supplies: Vec<Vec<usize>>,
     /// For each name, the operations that put it, meet it (sorted by end) and need it.
-    putters: Vec<Vec<usize>>,
-    meeters: Vec<Vec<usize>>,
-    needers: Vec<Vec<usize>>,
+    producers: Vec<Vec<usize>>,
+    observers: Vec<Vec<usize>>,
+    dependents: Vec<Vec<usize>>,
     rows: Vec<Vec<(usize, Place)>>,
     keys: Vec<Value>,
     is_reset: Vec<bool>,
@@ -114,10 +114,10 @@ impl Ties {
         let (mut names, mut vouched, mut rows) =
             (Names::default(), Names::default(), Names::default());
         for (op, traffic) in all.into_iter().enumerate() {
-            ties.puts.push(names.note(op, traffic.puts, &mut ties.putters));
-            ties.meets.push(names.note(op, traffic.meets, &mut ties.meeters));
-            ties.vouches.push(vouched.numbers(traffic.vouches));
-            vouched.note(op, traffic.needs, &mut ties.needers);
+            ties.puts.push(names.note(op, traffic.puts, &mut ties.producers));
+            ties.observes.push(names.note(op, traffic.observes, &mut ties.observers));
+            ties.supplies.push(vouched.numbers(traffic.supplies));
+            vouched.note(op, traffic.needs, &mut ties.dependents);
             for (row, place) in traffic.rows {
                 let row = rows.number(row);
                 ties.rows.resize(rows.0.len(), Vec::new());
@@ -127,11 +127,11 @@ impl Ties {
             ties.is_reset.push(traffic.is_reset);
             ties.spans.push(traffic.span.unwrap_or((0, usize::MAX)));
         }
-        ties.putters.resize(names.0.len(), Vec::new());
-        ties.meeters.resize(names.0.len(), Vec::new());
+        ties.producers.resize(names.0.len(), Vec::new());
+        ties.observers.resize(names.0.len(), Vec::new());
         let spans = &ties.spans;
-        ties.meeters.iter_mut().for_each(|ops| ops.sort_by_key(|&op| spans[op].1));
-        ties.needers.resize(vouched.0.len(), Vec::new());
+        ties.observers.iter_mut().for_each(|ops| ops.sort_by_key(|&op| spans[op].1));
+        ties.dependents.resize(vouched.0.len(), Vec::new());
         ties
     }
 
@@ -141,10 +141,10 @@ impl Ties {
         kept.iter().for_each(|&op| is_in[op] = true);
         // For each name, the number of observers not yet removed. These are the ones that end
         // earliest.
-        let mut left: Vec<usize> = self.meeters.iter().map(Vec::len).collect();
+        let mut left: Vec<usize> = self.observers.iter().map(Vec::len).collect();
         // For each name, the number of remaining operations that vouch for it.
-        let mut vouchers: Vec<usize> = vec![0; self.needers.len()];
-        kept.iter().flat_map(|&op| &self.vouches[op]).for_each(|&name| vouchers[name] += 1);
+        let mut vouchers: Vec<usize> = vec![0; self.dependents.len()];
+        kept.iter().flat_map(|&op| &self.supplies[op]).for_each(|&name| vouchers[name] += 1);
         let mut work = leaving.to_vec();
         while !work.is_empty() {
             work.iter().for_each(|&op| is_in[op] = false);
@@ -154,15 +154,15 @@ impl Ties {
                 for &name in &self.puts[op] {
                     // An operation that ended before the value was produced cannot have observed
                     // it.
-                    let ops = &self.meeters[name][..left[name]];
+                    let ops = &self.observers[name][..left[name]];
                     let first = ops.partition_point(|&op| self.spans[op].1 < begin);
                     met.extend_from_slice(&ops[first..]);
                     left[name] = first;
                 }
-                for &name in &self.vouches[op] {
+                for &name in &self.supplies[op] {
                     vouchers[name] -= 1;
                     if vouchers[name] == 0 {
-                        met.extend_from_slice(&self.needers[name]);
+                        met.extend_from_slice(&self.dependents[name]);
                     }
                 }
                 for other in met {
@@ -224,13 +224,13 @@ impl Ties {
         let mut is_kept = vec![false; self.puts.len()];
         kept.iter().for_each(|&op| is_kept[op] = true);
         gone.iter().for_each(|&op| is_kept[op] = false);
-        let mut is_vouched = vec![false; self.needers.len()];
+        let mut is_vouched = vec![false; self.dependents.len()];
         let kept = kept.iter().filter(|&&op| is_kept[op]);
-        kept.flat_map(|&op| &self.vouches[op]).for_each(|&name| is_vouched[name] = true);
+        kept.flat_map(|&op| &self.supplies[op]).for_each(|&name| is_vouched[name] = true);
         let mut last = Vec::new();
         for &op in gone.iter().rev() {
-            for &name in &self.vouches[op] {
-                let is_needed = self.needers[name].iter().any(|&needer| is_kept[needer]);
+            for &name in &self.supplies[op] {
+                let is_needed = self.dependents[name].iter().any(|&needer| is_kept[needer]);
                 if is_needed && !std::mem::replace(&mut is_vouched[name], true) {
                     last.push(op);
                 }
@@ -253,23 +253,23 @@ impl Ties {
     pub(crate) fn with_dependencies(&self, ops: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
         // For each name, the time up to which its putters have been added.
-        let mut reached = vec![0; self.putters.len()];
+        let mut reached = vec![0; self.producers.len()];
         let mut work = ops.to_vec();
         ops.iter().for_each(|&op| is_in[op] = true);
         while let Some(op) = work.pop() {
             let end = self.spans[op].1;
-            for &name in &self.meets[op] {
+            for &name in &self.observes[op] {
                 if reached[name] >= end {
                     continue;
                 }
                 reached[name] = end;
-                let putters = self.putters[name].iter().filter(|&&it| self.spans[it].0 < end);
-                work.extend(putters.filter(|&&it| !std::mem::replace(&mut is_in[it], true)));
+                let producers = self.producers[name].iter().filter(|&&it| self.spans[it].0 < end);
+                work.extend(producers.filter(|&&it| !std::mem::replace(&mut is_in[it], true)));
             }
         }
         let all: Vec<usize> = (0..is_in.len()).collect();
         let (kept, others): (Vec<usize>, Vec<usize>) = all.iter().partition(|&&op| is_in[op]);
-        let can_all_stay = self.needers.is_empty() && self.rows.is_empty();
+        let can_all_stay = self.dependents.is_empty() && self.rows.is_empty();
         if can_all_stay { kept } else { self.without(&all, &others) }
     }
 }
@@ -287,7 +287,7 @@ pub(crate) struct Rules {
 }
 
 /// A checker-specific function that computes the [`Traffic`] of each operation.
-pub(crate) type Traffics = fn(&[Operation<'_>], Rules) -> Vec<Traffic>;
+pub(crate) type TrafficFn = fn(&[Operation<'_>], Rules) -> Vec<Traffic>;
 
 /// No dependencies: any operation can be removed on its own.
 pub(crate) fn nothing(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
@@ -306,7 +306,7 @@ pub(crate) fn state(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
         let (key, _) = split(&operation.invocation.value, rules.is_keyed);
         let mut traffic = Traffic { span: span(operation), ..Traffic::default() };
         match operation.f() {
-            "read" | "get" => traffic.meet(key, &Value::Nil),
+            "read" | "get" => traffic.observe(key, &Value::Nil),
             _ if operation.outcome() == Kind::Fail => {}
             f => {
                 traffic.share(key, &Value::Nil);
@@ -326,7 +326,7 @@ pub(crate) fn store(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
         let (key, written) = split(&operation.invocation.value, rules.is_keyed);
         let mut traffic = Traffic { span: span(operation), key: key.clone(), ..Traffic::default() };
         match (operation.f(), operation.outcome()) {
-            ("read", Kind::Ok) => traffic.meet(key, split(operation.value(), rules.is_keyed).1),
+            ("read", Kind::Ok) => traffic.observe(key, split(operation.value(), rules.is_keyed).1),
             ("read", _) => {}
             ("delete", _) => traffic.put(key, &Value::Nil),
             _ => traffic.put(key, written),
@@ -367,7 +367,7 @@ pub(crate) fn texts(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
         let mut traffic = Traffic { span: span(operation), ..Traffic::default() };
         let (key, text) = parts(operation.value(), rules);
         if !appends && operation.f() == "get" {
-            traffic.meet(key, &text.into());
+            traffic.observe(key, &text.into());
             if operation.outcome() == Kind::Ok && !text.is_empty() {
                 traffic.need(key, &text.into());
             }
@@ -375,13 +375,13 @@ pub(crate) fn texts(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
             let starts = 0..text.len();
             let pieces = starts.flat_map(|start| lens.iter().map(move |len| start..start + len));
             let found = pieces.filter_map(|piece| words.get_key_value(text.get(piece)?));
-            found.for_each(|(&word, ())| traffic.meet(key, &word.into()));
+            found.for_each(|(&word, ())| traffic.observe(key, &word.into()));
         } else if operation.outcome() != Kind::Fail {
             let word = parts(&operation.invocation.value, rules).1.into();
             traffic.put(key, &word);
             traffic.is_reset = operation.f() == "put";
             if !appends {
-                traffic.vouch(key, &word);
+                traffic.supply(key, &word);
             }
         }
         traffic.key = key.clone();
@@ -412,7 +412,7 @@ pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffi
             _ => None,
         };
         if let Some(new) = new {
-            traffic.vouch(key, new);
+            traffic.supply(key, new);
             if outcome != Kind::Fail {
                 traffic.put(key, new);
                 // Any change of the value may explain a failed compare-and-set.
@@ -424,9 +424,9 @@ pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffi
                 traffic.is_reset = outcome != Kind::Fail;
                 None
             }
-            "read" | "cas" if met_no_key(operation) => Some(&Value::Nil),
+            "read" | "cas" if failed_on_missing_key(operation) => Some(&Value::Nil),
             "cas" if outcome == Kind::Fail => {
-                traffic.meets.extend(rules.has_refusals.then(|| key.clone()));
+                traffic.observes.extend(rules.has_refusals.then(|| key.clone()));
                 None
             }
             "cas" => argument.as_pair().map(|(expected, _)| expected),
@@ -434,7 +434,7 @@ pub(crate) fn register(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffi
             _ => None,
         };
         if let Some(found) = found {
-            traffic.meet(key, found);
+            traffic.observe(key, found);
             if outcome == Kind::Ok && !found.is_nil() {
                 traffic.need(key, found);
             }
@@ -453,12 +453,12 @@ pub(crate) fn queue(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
         let (key, value) = split(operation.value(), rules.is_keyed);
         match operation.f() {
             "enqueue" => traffic.share(key, value),
-            "peek" if outcome == Kind::Ok => traffic.meet(key, value),
+            "peek" if outcome == Kind::Ok => traffic.observe(key, value),
             "dequeue" if outcome == Kind::Ok && !value.is_nil() => traffic.share(key, value),
             "dequeue" if outcome == Kind::Info => traffic.puts.push(key.clone()),
             _ => {}
         }
-        traffic.meets.push(key.clone());
+        traffic.observes.push(key.clone());
         traffic
     };
     operations.iter().map(traffic).collect()
@@ -475,7 +475,7 @@ pub(crate) fn set(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
         match (operation.f(), value) {
             ("read", Value::List(found) | Value::Set(found)) if rules.is_about_sources => {
                 for element in found.iter() {
-                    traffic.meet(key, element);
+                    traffic.observe(key, element);
                     traffic.need(key, element);
                 }
             }
@@ -484,7 +484,7 @@ pub(crate) fn set(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
             }
             ("read", _) => {}
             _ if rules.is_about_sources => {
-                traffic.vouch(key, added());
+                traffic.supply(key, added());
                 if operation.outcome() != Kind::Fail {
                     traffic.put(key, added());
                 }
@@ -505,9 +505,9 @@ pub(crate) fn transactions(operations: &[Operation<'_>], _: Rules) -> Vec<Traffi
         for MicroOperation { function, key, value, .. } in steps {
             match (function, value) {
                 (Function::Read, Value::List(items) | Value::Set(items)) => {
-                    items.iter().for_each(|item| traffic.meet(key, item));
+                    items.iter().for_each(|item| traffic.observe(key, item));
                 }
-                (Function::Read, found) => traffic.meet(key, found),
+                (Function::Read, found) => traffic.observe(key, found),
                 (Function::Write | Function::Append, value) => traffic.put(key, value),
             }
         }

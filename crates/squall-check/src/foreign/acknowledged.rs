@@ -46,7 +46,7 @@ struct Numbers<'h> {
     /// Functions whose responses may be the new size or the number of items changed.
     count: BTreeSet<&'h str>,
     /// Functions for which some response explicitly reported success.
-    say_yes: BTreeSet<&'h str>,
+    reporting_success: BTreeSet<&'h str>,
 }
 
 /// A summary of one function's numeric responses.
@@ -95,17 +95,19 @@ impl<'h> Numbers<'h> {
             }
             if event.kind == Kind::Ok && event.f == "acquire" && inner.as_int().is_some() {
                 // A token is an explicit acknowledgement.
-                all.say_yes.insert(&event.f);
+                all.reporting_success.insert(&event.f);
             }
-            let Some(said) = said(event) else { continue };
-            has_words |= !matches!(said, Response::Nothing | Response::Count);
-            has_nothing |= said == Response::Nothing;
-            has_counts |= said == Response::Count;
-            if said == Response::Done && REFUSING.contains(&&*event.f) {
-                all.say_yes.insert(&event.f);
+            let Some(response_kind) = response_kind(event) else { continue };
+            has_words |= !matches!(response_kind, Response::Nothing | Response::Count);
+            has_nothing |= response_kind == Response::Nothing;
+            has_counts |= response_kind == Response::Count;
+            if response_kind == Response::Done && REFUSING.contains(&&*event.f) {
+                all.reporting_success.insert(&event.f);
             }
             let is_other = || asked.get(&event.process).is_some_and(|it| **it != event.value);
-            if let Some(counted) = counted.get_mut(&*event.f).filter(|_| said == Response::Count) {
+            if let Some(counted) =
+                counted.get_mut(&*event.f).filter(|_| response_kind == Response::Count)
+            {
                 let length = inner.as_int().unwrap_or(0);
                 counted.is_too_large |= !(1..=counted.max).contains(&length);
                 counted.differs |= is_other();
@@ -115,7 +117,7 @@ impl<'h> Numbers<'h> {
         counted.retain(|_, counted| counted.differs && !counted.is_too_large);
         all.count = counted.into_keys().collect();
         let are_no_values = all.asks_texts || !all.count.is_empty() || has_sum;
-        let has_tokens = has_nothing && !all.say_yes.is_empty();
+        let has_tokens = has_nothing && !all.reporting_success.is_empty();
         (has_words || has_tokens || has_counts && are_no_values).then_some(all)
     }
 }
@@ -123,11 +125,13 @@ impl<'h> Numbers<'h> {
 /// Removes response values that only indicate success, and marks rejected operations as failed.
 /// `is_sum` means that the object is a counter, whose adds may return the new total.
 pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
-    let Some(Numbers { asks_texts, count, say_yes }) = Numbers::of(history, is_sum) else {
+    let Some(Numbers { asks_texts, count, reporting_success }) = Numbers::of(history, is_sum)
+    else {
         return;
     };
     let own = |names: BTreeSet<&str>| names.into_iter().map(str::to_owned).collect();
-    let (count, say_yes): (BTreeSet<String>, BTreeSet<String>) = (own(count), own(say_yes));
+    let (count, reporting_success): (BTreeSet<String>, BTreeSet<String>) =
+        (own(count), own(reporting_success));
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
     // The number of ambiguous responses that each client has received so far.
     let mut lives: BTreeMap<Process, u32> = BTreeMap::new();
@@ -135,16 +139,19 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
         let process = event.process.clone();
         if event.kind == Kind::Invoke {
             asked.insert(process, event.value.clone());
-        } else if let (Some(said), Some(argument)) = (said(event), asked.get(&process)) {
+        } else if let (Some(response_kind), Some(argument)) =
+            (response_kind(event), asked.get(&process))
+        {
             let is_count = match &*event.f {
-                _ if said != Response::Count => true,
+                _ if response_kind != Response::Count => true,
                 "add" if is_sum => true,
                 f if count.contains(f) => true,
                 _ => asks_texts && inner(argument).as_text().is_some(),
             };
-            let is_told = said != Response::Nothing || say_yes.contains(&*event.f);
+            let is_told =
+                response_kind != Response::Nothing || reporting_success.contains(&*event.f);
             if is_count && is_told {
-                settle(event, said, argument);
+                settle(event, response_kind, argument);
             }
         }
         let lives = lives.entry(event.process.clone()).or_default();
@@ -162,24 +169,27 @@ fn unclear() -> Value {
 }
 
 /// Rewrites a completion's kind and value to match the meaning of its response.
-fn settle(event: &mut Event, said: Response, argument: &Value) {
-    let said = match (said, inner(argument).as_pair().or_else(|| argument.as_pair())) {
-        (Response::Met, Some((expected, _))) if inner(&event.value) == expected => Response::Done,
-        // The response could be either the old value or the new one.
-        (Response::Met, Some((_, new))) if inner(&event.value) == new => Response::Unclear,
-        (Response::Met, _) => Response::Refused,
-        _ => said,
-    };
-    let is_tried = event.f == "try-acquire" && said == Response::Done;
+fn settle(event: &mut Event, response_kind: Response, argument: &Value) {
+    let response_kind =
+        match (response_kind, inner(argument).as_pair().or_else(|| argument.as_pair())) {
+            (Response::Met, Some((expected, _))) if inner(&event.value) == expected => {
+                Response::Done
+            }
+            // The response could be either the old value or the new one.
+            (Response::Met, Some((_, new))) if inner(&event.value) == new => Response::Unclear,
+            (Response::Met, _) => Response::Refused,
+            _ => response_kind,
+        };
+    let is_tried = event.f == "try-acquire" && response_kind == Response::Done;
     let bare = if is_tried { Value::Bool(true) } else { Value::Nil };
     event.value = match (event.value.as_pair(), argument.as_pair()) {
         // The response echoes the argument.
-        _ if event.value == *argument && said != Response::Nothing => return,
+        _ if event.value == *argument && response_kind != Response::Nothing => return,
         (None, _) => bare,
         (Some((own, _)), Some((key, _))) if own == key => Value::list([key.clone(), bare]),
         (Some(_), _) => return,
     };
-    match said {
+    match response_kind {
         Response::Done | Response::Count | Response::Met => {}
         Response::Refused | Response::Nothing => event.kind = Kind::Fail,
         Response::Unclear => (event.kind, event.error) = (Kind::Info, Some(unclear())),
@@ -190,7 +200,7 @@ fn inner(value: &Value) -> &Value {
     value.as_pair().map_or(value, |(_, inner)| inner)
 }
 
-fn said(event: &Event) -> Option<Response> {
+fn response_kind(event: &Event) -> Option<Response> {
     let is_tried = REFUSING.contains(&&*event.f);
     if event.kind != Kind::Ok || !is_tried && !CHANGING.contains(&&*event.f) {
         return None;

@@ -13,7 +13,7 @@ use super::{independent, outcomes, spellings};
 use crate::base::verdict::Outcome;
 use crate::base::{micro_operation, parallel};
 use crate::engines::linear;
-use crate::engines::ties::Traffics;
+use crate::engines::ties::TrafficFn;
 
 /// A checker that can be selected by name.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub struct Checker {
     /// the result; see [`guess`](crate::checkers::guess).
     pub fits: fn(&Sight<'_>) -> bool,
     /// Computes the dependencies between operations, for history minimization.
-    pub(crate) traffic: Traffics,
+    pub(crate) traffic: TrafficFn,
     pub(crate) traits: Traits,
     /// Checks a history.
     pub check: fn(&History, &Reading) -> Outcome,

@@ -103,9 +103,9 @@ impl Checker {
         if !guessed.model || verdict != Verdict::Broken {
             return None;
         }
-        let rivals = self.traits.rivals.iter();
+        let lenient_alternatives = self.traits.lenient_alternatives.iter();
         let holds = |rival: &&Self| (rival.check)(history, reading).verdict == Verdict::Held;
-        let holding = rivals.filter_map(|name| registry::find(name)).find(holds);
+        let holding = lenient_alternatives.filter_map(|name| registry::find(name)).find(holds);
         holding.map(|rival| Doubt::Model(rival.name))
     }
 
@@ -323,11 +323,11 @@ struct Unwritten<'h> {
 impl<'h> Unwritten<'h> {
     fn first(mut self, history: &'h History) -> Option<Value> {
         let clients = history.events.iter().filter(|event| event.process.is_client());
-        clients.filter_map(|event| self.met(event)).next().cloned()
+        clients.filter_map(|event| self.unwritten_value(event)).next().cloned()
     }
 
     /// Returns a value that the event observed before it was written, if any.
-    fn met(&mut self, event: &'h Event) -> Option<&'h Value> {
+    fn unwritten_value(&mut self, event: &'h Event) -> Option<&'h Value> {
         let mut value = &event.value;
         if event.kind == Kind::Invoke {
             self.asked.insert(&event.process, value);

@@ -14,7 +14,7 @@
 use squall_history::{Event, History, Kind, Value};
 
 use crate::base::verdict::{Outcome, Verdict};
-use crate::engines::linear::{self, FailedCas, Options, says_precondition};
+use crate::engines::linear::{self, FailedCas, Options, reports_failed_precondition};
 use crate::foreign::reading::Reading;
 
 /// Divisor of the step budget for the search that can only add a note.
@@ -22,7 +22,7 @@ const SHARE: u64 = 100;
 
 /// Returns whether any failed compare-and-set is checked, even though they are ignored by default.
 pub(crate) fn are_judged(history: &History) -> bool {
-    !are_ignored(history) && history.events.iter().any(says_precondition)
+    !are_ignored(history) && history.events.iter().any(reports_failed_precondition)
 }
 
 fn are_ignored(history: &History) -> bool {
@@ -45,7 +45,7 @@ pub(crate) fn judged(
     let is_bare =
         |event: &Event| event.f == "cas" && event.kind == Kind::Fail && event.error.is_none();
     let initial = &reading.registers.initial;
-    if history.events.iter().any(says_precondition) {
+    if history.events.iter().any(reports_failed_precondition) {
         let judged = linear::check_refusals(history, options, initial);
         match judged.verdict {
             Verdict::Broken => return judged,

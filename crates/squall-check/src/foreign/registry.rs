@@ -301,7 +301,7 @@ pub static CHECKERS: &[Checker] = &[
             let locks = ["acquire", "release", "try-acquire"];
             sight.has_only(&locks) && sight.has_one(&["acquire", "try-acquire"])
         },
-        traits: Traits { rivals: &["mutex", "reentrant"], ..Traits::LOCK },
+        traits: Traits { lenient_alternatives: &["mutex", "reentrant"], ..Traits::LOCK },
         traffic: locks::owned,
         check: |history, reading| locks(lock::Kind::Owner, history, reading),
     },

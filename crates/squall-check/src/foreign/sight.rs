@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::engines::linear::says_no_key;
+use crate::engines::linear::reports_missing_key;
 use crate::foreign::spellings::{names_no_key, of_register};
 
 /// A summary of a history, used to choose a checker.
@@ -72,7 +72,8 @@ impl<'h> Sight<'h> {
                 None => &Value::Nil,
             };
             let found = event.value.as_pair().map_or(&event.value, |(_, found)| found);
-            let finds_nothing = event.kind == Kind::Ok && found.is_nil() || says_no_key(event);
+            let finds_nothing =
+                event.kind == Kind::Ok && found.is_nil() || reports_missing_key(event);
             let is_missing = event.f == "get" && finds_nothing;
             details.finds_nothing |= is_missing;
             details.finds_empty |=

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{Event, History, Kind, Process, Value, letters, returns_beside_argument};
 
 use crate::base::parallel;
-use crate::engines::linear::says_no_key;
+use crate::engines::linear::reports_missing_key;
 use crate::foreign::key_types::is_spelled_otherwise;
 
 /// Functions whose only argument is the key.
@@ -433,7 +433,7 @@ pub(crate) fn name_released(history: &mut History) {
 
 /// Converts each `get` that failed because its key does not exist into a successful read of nil.
 pub(crate) fn answer_for_missing_keys(history: &mut History) {
-    let is_empty = |event: &&mut Event| event.f == "get" && says_no_key(event);
+    let is_empty = |event: &&mut Event| event.f == "get" && reports_missing_key(event);
     for event in history.events.iter_mut().filter(is_empty) {
         (event.kind, event.value) = (Kind::Ok, Value::Nil);
     }

@@ -35,7 +35,7 @@ pub(crate) struct Traits {
     /// The anomalies that no unsupported operation could explain.
     pub(crate) certain: &'static [&'static Class],
     /// More lenient checkers whose histories look the same.
-    pub(crate) rivals: &'static [&'static str],
+    pub(crate) lenient_alternatives: &'static [&'static str],
     /// A stricter checker whose histories look the same.
     pub(crate) stricter: Option<&'static str>,
     /// The checker that applies if the fencing tokens turn out to be success flags.
@@ -67,7 +67,7 @@ impl Traits {
         has_unique_sources: false,
         needs_times: false,
         certain: CERTAIN,
-        rivals: &[],
+        lenient_alternatives: &[],
         stricter: None,
         without_tokens: None,
         with_results: None,

@@ -2,7 +2,7 @@
 //!
 //! | operation | value | additional fields in the `ok` value |
 //! |---|---|---|
-//! | `say` | `room`, `user`, `text`, `id` | `sequence` |
+//! | `record_send` | `room`, `user`, `text`, `id` | `sequence` |
 //! | `history` | `room`, `since`, `limit` | `messages`: each `[sequence, user, text]` |
 //!
 //! A message is identified by its room and text, so sending the same text again is a retry. Each
@@ -20,7 +20,7 @@
 //! | `unseen` | an acknowledged message is missing from a final read |
 //!
 //! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
-//! `:say-count` (acknowledged), `:room-count`, `:read-count` (messages).
+//! `:record_send-count` (acknowledged), `:room-count`, `:read-count` (messages).
 
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ fn judge(history: &History) -> Outcome {
     let (mut rooms, mut read_count) = (BTreeMap::<&Value, Room<'_>>::new(), 0_u64);
     for op in &operations.list {
         let is_read = match op.f() {
-            "say" => say(op, &mut rooms),
+            "say" => record_send(op, &mut rooms),
             "history" => read(op, &mut rooms, &mut read_count, &mut found),
             _ => Some(()),
         };
@@ -125,8 +125,8 @@ fn judge(history: &History) -> Outcome {
     outcome.capped_by(problems)
 }
 
-/// Records a `say` operation. Returns `None` if a required field is missing.
-fn say<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> Option<()> {
+/// Records a `record_send` operation. Returns `None` if a required field is missing.
+fn record_send<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> Option<()> {
     if op.outcome() == Kind::Fail {
         return Some(());
     }
@@ -379,7 +379,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
         let mut traffic = Traffic::default();
-        traffic.meet(&all, &all);
+        traffic.observe(&all, &all);
         if let Some(text) = op.value().get("text") {
             traffic.share(&all, &Value::list([text.clone()]));
         }

@@ -160,12 +160,12 @@ fn judge(history: &History) -> Outcome {
     let mut found = Anomalies::default();
     let undecided = world.letters(&mut found);
     let letter_count = world.causes(&mut found);
-    let pasts = world.pasts();
+    let causal_pasts = world.causal_pasts();
     // Otherwise there may be a causal path that the diaries do not show.
     if undecided == 0 {
-        world.vectors(&pasts, &mut found);
+        world.vectors(&causal_pasts, &mut found);
     }
-    let (concurrent_count, concurrent) = world.concurrent(&pasts);
+    let (concurrent_count, concurrent) = world.concurrent(&causal_pasts);
 
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
@@ -278,7 +278,7 @@ impl<'h> World<'h> {
     }
 
     /// Describes an event, such as `letter 7 left n2 at 5`.
-    fn told(&self, place: Place) -> String {
+    fn describe_event(&self, place: Place) -> String {
         let Entry { is_sent, letter, shown, .. } = self.entry(place);
         let what = if *is_sent { "left" } else { "reached" };
         let node = name(self.nodes[place.0]);
@@ -287,9 +287,9 @@ impl<'h> World<'h> {
 
     /// Describes a cause and its effect in one sentence.
     fn describe_pair(&self, cause: Place, effect: Place) -> String {
-        let before = self.told(cause);
+        let before = self.describe_event(cause);
         if cause.0 == effect.0 {
-            return format!("{before}, and then {}", self.told(effect));
+            return format!("{before}, and then {}", self.describe_event(effect));
         }
         let (node, shown) = (name(self.nodes[effect.0]), self.entry(effect).shown);
         format!("{before}, but reached {node} at {}", shown.to_json())
@@ -349,7 +349,7 @@ impl<'h> World<'h> {
             undecided += u64::from(!entry.is_sent && sent.is_none());
             if !asked.iter().any(is_known) {
                 found.add(&PHANTOM, || {
-                    let title = format!("{}, but was never sent there", self.told(place));
+                    let title = format!("{}, but was never sent there", self.describe_event(place));
                     self.about(&PHANTOM, title, &[place])
                 });
             }
@@ -380,15 +380,15 @@ impl<'h> World<'h> {
     /// Returns each event's causal past: how many events of each node happened before it, counting
     /// the event itself. Empty if the diaries contradict each other, in which case some stamp is
     /// wrong anyway.
-    fn pasts(&self) -> Vec<Vec<Vec<usize>>> {
+    fn causal_pasts(&self) -> Vec<Vec<Vec<usize>>> {
         let count = self.nodes.len();
-        let mut pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
+        let mut causal_pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
         let mut waiting: BTreeMap<Place, Vec<usize>> = BTreeMap::new();
         let mut ready: BTreeSet<usize> = (0..count).collect();
         while let Some(node) = ready.pop_first() {
-            while pasts[node].len() < self.diaries[node].entries.len() {
-                let place = (node, pasts[node].len());
-                let is_open = |cause: &Place| pasts[cause.0].len() <= cause.1;
+            while causal_pasts[node].len() < self.diaries[node].entries.len() {
+                let place = (node, causal_pasts[node].len());
+                let is_open = |cause: &Place| causal_pasts[cause.0].len() <= cause.1;
                 if let Some(cause) = self.direct(place).find(is_open) {
                     waiting.entry(cause).or_default().push(node);
                     break;
@@ -396,16 +396,16 @@ impl<'h> World<'h> {
                 let mut past = vec![0; count];
                 for (of, at) in self.direct(place) {
                     past.iter_mut()
-                        .zip(&pasts[of][at])
+                        .zip(&causal_pasts[of][at])
                         .for_each(|(mine, it)| *mine = *it.max(mine));
                 }
                 past[node] = place.1 + 1;
-                pasts[node].push(past);
+                causal_pasts[node].push(past);
                 ready.extend(waiting.remove(&place).unwrap_or_default());
             }
         }
         let is_whole = |(past, diary): (&Vec<_>, &Diary<'_>)| past.len() == diary.entries.len();
-        if pasts.iter().zip(&self.diaries).all(is_whole) { pasts } else { Vec::new() }
+        if causal_pasts.iter().zip(&self.diaries).all(is_whole) { causal_pasts } else { Vec::new() }
     }
 
     fn are_vectors(&self) -> bool {
@@ -421,19 +421,19 @@ impl<'h> World<'h> {
 
     /// Finds vectors that imply a nonexistent causal order. A node's stamps increase, so it
     /// suffices to check each node's first event outside the causal past.
-    fn vectors(&self, pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
+    fn vectors(&self, causal_pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
         if !self.are_vectors() {
             return;
         }
         for place in self.places() {
-            let Some(past) = pasts.get(place.0).map(|all| &all[place.1]) else { return };
+            let Some(past) = causal_pasts.get(place.0).map(|all| &all[place.1]) else { return };
             let is_before = |stranger: &Place| {
                 stranger.0 != place.0
                     && self.entry(*stranger).stamp.is_less(&self.entry(place).stamp)
             };
             for stranger in self.first_outside_past(past).filter(is_before) {
                 found.add(&FALSE_ORDER, || {
-                    let (one, other) = (self.told(stranger), self.told(place));
+                    let (one, other) = (self.describe_event(stranger), self.describe_event(place));
                     let title = format!(
                         "{one}, and {other}: the timestamps imply a causal order that does \
                              not exist"
@@ -446,17 +446,17 @@ impl<'h> World<'h> {
 
     /// Returns the number of pairs of concurrent events, and a sample of letters that were sent
     /// concurrently.
-    fn concurrent(&self, pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
-        if !self.are_vectors() || pasts.is_empty() {
+    fn concurrent(&self, causal_pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
+        if !self.are_vectors() || causal_pasts.is_empty() {
             return (0, Vec::new());
         }
-        let all: Vec<&Vec<usize>> = pasts.iter().flatten().collect();
+        let all: Vec<&Vec<usize>> = causal_pasts.iter().flatten().collect();
         let ordered: usize = all.iter().map(|past| past.iter().sum::<usize>() - 1).sum();
         let pairs = all.len() * all.len().saturating_sub(1) / 2;
         let mut shown = Vec::new();
         for place in self.places().into_iter().filter(|place| self.entry(*place).is_sent) {
-            for other in self.first_outside_past(&pasts[place.0][place.1]) {
-                let knows = pasts[other.0][other.1][place.0] > place.1;
+            for other in self.first_outside_past(&causal_pasts[place.0][place.1]) {
+                let knows = causal_pasts[other.0][other.1][place.0] > place.1;
                 if shown.len() < CONCURRENT_MAX && place.0 < other.0 && !knows {
                     let entry = self.entry(other);
                     let letters = [self.entry(place).letter, entry.letter].map(Clone::clone);
@@ -477,7 +477,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
         }
         for entry in op.value().as_list().unwrap_or_default() {
             if let Some([_, letter, _]) = entry.as_list() {
-                traffic.meet(&Value::Nil, letter);
+                traffic.observe(&Value::Nil, letter);
             }
         }
         traffic

@@ -108,7 +108,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         }
     }
     if options.is_grow_only {
-        fall(&adds, &reads, &mut anomalies);
+        find_non_monotonic_reads(&adds, &reads, &mut anomalies);
         for add in adds.iter().filter(|add| add.delta < 0) {
             problems.push(add.operation.misfit("a grow-only counter does not allow negative adds"));
         }
@@ -471,7 +471,7 @@ fn out_of_bounds<'r, 'h>(
 }
 
 /// Finds reads that return less than their session previously read or added itself.
-fn fall<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
+fn find_non_monotonic_reads<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
     let session =
         |operation: &'h Operation<'h>| (&operation.invocation.process, &operation.invocation.node);
     let mut steps: Vec<(usize, Result<&Add<'h>, &Read<'h>>)> = Vec::new();
@@ -488,7 +488,7 @@ fn fall<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies: &mut Anomalies) {
                 let (own, last) = known.entry(session(read.operation)).or_default();
                 match last {
                     Some(last) if read.value < last.value => {
-                        anomalies.add(&NON_MONOTONIC_READ, || fallen(last, read));
+                        anomalies.add(&NON_MONOTONIC_READ, || non_monotonic_read(last, read));
                     }
                     _ if read.value < *own => {
                         let own = *own;
@@ -554,7 +554,7 @@ fn out_of_time(read: &Read<'_>, allowed: &str) -> Anomaly {
     Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::of(read.operation)])
 }
 
-fn fallen(last: &Read<'_>, read: &Read<'_>) -> Anomaly {
+fn non_monotonic_read(last: &Read<'_>, read: &Read<'_>) -> Anomaly {
     let title = format!("{} read {} and later {}", client(read), last.value, read.value);
     let ops = [last, read].map(|read| OpRef::of(read.operation));
     Anomaly::new(&NON_MONOTONIC_READ, title, ops.to_vec())

@@ -73,7 +73,8 @@ pub(crate) const SHOWN: phrases::Shown = &[("alive", &["user"])];
 
 fn judge(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let (mut signs, mut problems) = (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
+    let (mut heartbeats, mut problems) =
+        (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
             problems.push(op.misfit(EXPECTED));
@@ -84,18 +85,24 @@ fn judge(history: &History, options: &Options) -> Outcome {
             Kind::Ok => Some(op.last_event().time),
             _ => None,
         };
-        signs.entry(user).or_default().push(Heartbeat { op, begin_ns: op.invocation.time, end_ns });
+        heartbeats.entry(user).or_default().push(Heartbeat {
+            op,
+            begin_ns: op.invocation.time,
+            end_ns,
+        });
     }
     let mut tally = Tally::default();
     let reads = operations.list.iter().filter(|op| op.f() == "online" && op.outcome() == Kind::Ok);
     for op in reads {
         match op.value().as_list() {
             Some(shown) => {
-                for (user, signs) in &signs {
-                    tally.look(op, shown.contains(user), (user, signs), options);
+                for (user, heartbeats) in &heartbeats {
+                    tally.look(op, shown.contains(user), (user, heartbeats), options);
                 }
                 let has_come = |user: &&Value| {
-                    signs.get(*user).is_some_and(|signs| Some(signs[0].op.start) < op.end)
+                    heartbeats
+                        .get(*user)
+                        .is_some_and(|heartbeats| Some(heartbeats[0].op.start) < op.end)
                 };
                 for user in shown.iter().filter(|user| !has_come(user)) {
                     tally.found.add(&GHOST, || {
@@ -147,11 +154,11 @@ impl Tally {
         &mut self,
         op: &'h Operation<'h>,
         is_shown: bool,
-        (user, signs): (&Value, &[Heartbeat<'h>]),
+        (user, heartbeats): (&Value, &[Heartbeat<'h>]),
         options: &Options,
     ) {
         let asked_ns = op.invocation.time;
-        if let Some(sign) = fresh(signs, op, options) {
+        if let Some(sign) = fresh(heartbeats, op, options) {
             self.shown_count += 1;
             if !is_shown {
                 self.found.add(&NOT_SHOWN, || {
@@ -163,9 +170,9 @@ impl Tally {
                     about(&NOT_SHOWN, title, user, [sign.op, op])
                 });
             }
-        } else if is_gone(signs, op, options) {
+        } else if is_gone(heartbeats, op, options) {
             self.gone_count += 1;
-            let last = signs.iter().rev().find(|sign| sign.begin_ns < asked_ns);
+            let last = heartbeats.iter().rev().find(|sign| sign.begin_ns < asked_ns);
             if let Some(last) = last.filter(|_| is_shown) {
                 self.found.add(&GHOST, || {
                     let (who, ago) = (name(user), seconds(asked_ns - last.begin_ns));
@@ -182,12 +189,12 @@ impl Tally {
 
 /// Returns the latest heartbeat that requires `read` to list the user, if any.
 fn fresh<'s, 'h>(
-    signs: &'s [Heartbeat<'h>],
+    heartbeats: &'s [Heartbeat<'h>],
     read: &Operation<'_>,
     options: &Options,
 ) -> Option<&'s Heartbeat<'h>> {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
-    signs.iter().rev().find(|sign| {
+    heartbeats.iter().rev().find(|sign| {
         let is_known = sign.end_ns.is_some_and(|end_ns| end_ns + options.spread_ns <= asked_ns);
         is_known
             && sign.begin_ns + ONLINE_NS >= told_ns
@@ -196,14 +203,14 @@ fn fresh<'s, 'h>(
 }
 
 /// Returns whether the user has been inactive for so long that `read` must not list them.
-fn is_gone(signs: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options) -> bool {
+fn is_gone(heartbeats: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options) -> bool {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
     let Some(since_ns) = asked_ns.checked_sub(OFFLINE_NS) else { return false };
     let is_over = |sign: &Heartbeat<'_>| match sign.end_ns {
         Some(end_ns) => end_ns <= since_ns || sign.begin_ns > told_ns,
         None => sign.begin_ns + LATE_NS <= since_ns || sign.begin_ns > told_ns,
     };
-    signs.iter().all(is_over) && !in_force(&options.faults, since_ns, told_ns)
+    heartbeats.iter().all(is_over) && !in_force(&options.faults, since_ns, told_ns)
 }
 
 /// Formats nanoseconds as seconds with one decimal place.
@@ -230,7 +237,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
             Some(user) => traffic.share(&Value::Nil, user),
             None => {
                 let shown = op.value().as_list().unwrap_or_default();
-                shown.iter().for_each(|user| traffic.meet(&Value::Nil, user));
+                shown.iter().for_each(|user| traffic.observe(&Value::Nil, user));
             }
         }
         traffic

@@ -21,7 +21,7 @@ use squall_terminal::stop;
 /// A page that has not polled for this long is considered closed.
 const WATCHED_FOR: Duration = Duration::from_secs(1);
 /// How often members are polled for their status, with and without an open page.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The fields that are recorded even while no page is open. They identify the leader.
 const LEADER_FIELDS: [&str; 3] = ["role", "term", "leader"];
@@ -267,7 +267,7 @@ impl Cluster {
     }
 
     /// Returns whether any member is down unexpectedly.
-    pub(super) fn has_lost_one(&self) -> bool {
+    pub(super) fn has_failed_member(&self) -> bool {
         self.members.iter().any(Member::is_lost)
     }
 
@@ -347,7 +347,7 @@ impl Cluster {
     /// Polls the members for their status if due. Also truncates an overlong event log, whether or
     /// not a page is open.
     pub(super) fn maybe_ask(&mut self) {
-        let every = if self.is_watched() { LOOK_EVERY } else { IDLE_POLL_INTERVAL };
+        let every = if self.is_watched() { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
         if self.asked.is_some_and(|at| at.elapsed() < every) {
             return;
         }

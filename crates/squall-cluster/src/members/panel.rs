@@ -11,7 +11,7 @@ use super::lock;
 use crate::Panel;
 
 /// The polling interval while a page is open.
-const ASKED_EVERY: Duration = Duration::from_millis(150);
+const PANEL_POLL_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Keeps [`Cluster::panel`] up to date while a page is open.
 pub(super) fn follow(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
@@ -19,7 +19,7 @@ pub(super) fn follow(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
         let members = lock(&cluster).addresses();
         let mut client = Client::new(members.iter().map(|at| format!("http://{at}")).collect());
         loop {
-            thread::sleep(ASKED_EVERY);
+            thread::sleep(PANEL_POLL_INTERVAL);
             if lock(&cluster).is_watched()
                 && let Some(data) = (panel.fetch)(&mut client)
             {

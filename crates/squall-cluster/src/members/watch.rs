@@ -10,7 +10,7 @@ use squall_terminal::out::remark;
 use squall_terminal::stop;
 
 /// How often to check whether shutdown was requested.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Supervises the members until they exit.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl Watch {
         while begun.elapsed() < most && !stop::is_asked() {
             self.turn();
             let cluster = self.members.cluster();
-            if cluster.has_lost_one() {
+            if cluster.has_failed_member() {
                 let code = cluster.worst();
                 drop(cluster);
                 self.end();
@@ -85,7 +85,7 @@ impl Watch {
     /// Polls the members if due, and briefly handles their events.
     fn turn(&self) {
         self.members.cluster().maybe_ask();
-        match self.inbox.recv_timeout(LOOK_EVERY) {
+        match self.inbox.recv_timeout(POLL_INTERVAL) {
             Ok(event) => {
                 let mut cluster = self.members.cluster();
                 cluster.hear(event);

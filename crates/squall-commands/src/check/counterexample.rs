@@ -1,37 +1,17 @@
 //! Writes a minimal counterexample for `--core`, with the settings needed to check it again.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError, mpsc};
-use std::time::Duration;
+use std::fs::{self};
 
-use nix::sys::resource::{UsageWho, getrusage};
-use serde_json::json;
-use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
-use squall_check::consistency::Model;
-use squall_check::isolation::{Registers, ThinAir};
-use squall_check::linear::{self, FailedCas, NilRead};
-use squall_check::{Outcome, ReasonCode, Remedy, Verdict, text};
-use squall_history::formats::{self, FORMATS, Facts, Format};
-use squall_history::{
-    History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
-};
+use squall_check::checkers::{Checker, Reading};
+use squall_check::isolation::Registers;
+use squall_check::linear::FailedCas;
+use squall_check::{Outcome, Verdict};
+use squall_history::{History, Value, jsonl};
 
-use crate::cli::CheckArgs;
-use squall_terminal::exit::{DATA, Failure};
-use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{remark, shell_word};
 
-use super::flags::{
-    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
-    rule_named, version_orders,
-};
-use super::notes::{
-    answers_note, if_broken, initial_flag, key_question, notes, objects_note, of_workload,
-    order_note, other_verdicts, question, status_question, success_with_error, unknown_functions,
-    unread_transaction,
-};
+use super::flags::{FAILED_CASES, NIL_READS, THIN_AIRS, name_of};
 
 /// Returns the header settings that make a counterexample use the same options as the full history.
 /// `check` holds the settings from the full history's header.

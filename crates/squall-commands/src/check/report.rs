@@ -1,38 +1,14 @@
 //! Formats the result of `squall check` as text or JSON.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError, mpsc};
-use std::time::Duration;
-
 use nix::sys::resource::{UsageWho, getrusage};
 use serde_json::json;
-use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
-use squall_check::consistency::Model;
-use squall_check::isolation::{Registers, ThinAir};
-use squall_check::linear::{self, FailedCas, NilRead};
-use squall_check::{Outcome, ReasonCode, Remedy, Verdict, text};
-use squall_history::formats::{self, FORMATS, Facts, Format};
-use squall_history::{
-    History, Kind, Problem, ProblemCode, Value, by_other_field, by_usual_field, decoded, jsonl,
-};
+use squall_check::{ReasonCode, Remedy, Verdict, text};
+use squall_history::{Problem, ProblemCode, Value};
 
-use crate::cli::CheckArgs;
-use squall_terminal::exit::{DATA, Failure};
-use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
+use squall_terminal::out::{Paint, grouped, plain, shell_word};
 
-use super::flags::{
-    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, name_of, number, registers, rule,
-    rule_named, version_orders,
-};
-use super::notes::{
-    answers_note, if_broken, initial_flag, key_question, notes, objects_note, of_workload,
-    order_note, other_verdicts, question, status_question, success_with_error, unknown_functions,
-    unread_transaction,
-};
-use super::{Checked, Request, STDIN, count, counted, exit_of, has_reads, is_same_file};
+use super::notes::initial_flag;
+use super::{Checked, STDIN, counted, is_same_file};
 
 impl Checked {
     /// Returns the guarantee that was checked, with its consistency models if it has any.

@@ -49,7 +49,8 @@ impl CheckResult {
 
 /// Runs all checks and prints the results.
 pub fn run(args: &DoctorArgs) -> Result<u8, Failure> {
-    let mut all = vec![store(Path::new(&args.store)), homes(), open_files(), proc(), port()];
+    let mut all =
+        vec![store(Path::new(&args.store)), check_data_dirs(), open_files(), proc(), port()];
     all.extend([terminal(), letters()]);
     all.extend(languages::find());
     let is_able = all.iter().all(|found| found.state != State::Missing);
@@ -115,7 +116,7 @@ fn store(folder: &Path) -> CheckResult {
 }
 
 /// Checks that temporary data directories can be created for node processes.
-fn homes() -> CheckResult {
+fn check_data_dirs() -> CheckResult {
     let folder = env::temp_dir();
     match write_in(&folder) {
         Ok(()) => {

@@ -112,7 +112,7 @@ impl PlanEditor<'_> {
     }
 
     /// Returns the indices of the faults of kind `what` that currently affect `node`.
-    fn strikes(&self, what: &str, node: &str) -> Vec<usize> {
+    fn active_faults(&self, what: &str, node: &str) -> Vec<usize> {
         let is_struck = |event: &EventPlan| {
             let nodes = event.words.get("nodes").and_then(Value::as_array);
             event.what == what
@@ -129,7 +129,7 @@ impl PlanEditor<'_> {
     }
 
     fn end_all(&mut self, what: &str, node: &str, else_why: &str) -> Result<(), String> {
-        let events = self.strikes(what, node);
+        let events = self.active_faults(what, node);
         if events.is_empty() {
             return Err(format!("{node} {else_why}"));
         }
@@ -138,7 +138,7 @@ impl PlanEditor<'_> {
     }
 
     fn refuse_if_down(&self, node: &str) -> Result<(), String> {
-        if self.strikes("kill", node).is_empty() {
+        if self.active_faults("kill", node).is_empty() {
             return Ok(());
         }
         Err(format!("{node} is down; try: start {node}"))
@@ -157,7 +157,7 @@ impl PlanEditor<'_> {
 
     fn pause(&mut self, node: &str) -> Result<(), String> {
         self.refuse_if_down(node)?;
-        if !self.strikes("pause", node).is_empty() {
+        if !self.active_faults("pause", node).is_empty() {
             return Err(format!("{node} is paused; try: resume {node}"));
         }
         self.begin("pause", json!({ "kind": "one", "nodes": [node] }), None);

@@ -39,7 +39,7 @@ impl Play {
         actions::add(&mut plan, at_us, &deed)?;
         let fault = plan.events.get(faults).filter(|_| !matches!(deed, Action::Heal(_)));
         let edit = (plan.edits.len() > edits).then_some(PlanChange::Edit(edits));
-        let blow = fault.map(|event| PlanChange::Fault(event.id)).or(edit);
+        let plan_change = fault.map(|event| PlanChange::Fault(event.id)).or(edit);
         let plan = Arc::new(plan);
         if is_past || is_touched {
             let stage = self.again(&plan, at_ns, is_touched)?;
@@ -49,7 +49,7 @@ impl Play {
             self.stage.amend(&plan)?;
             self.stage.run(at_ns + 1);
         }
-        done.push(Done { at_us, deed, blow });
+        done.push(Done { at_us, deed, plan_change });
         self.done = done;
         self.is_over = false;
         let said = &self.stage.watch.said;
@@ -120,7 +120,7 @@ impl Play {
         self.branch += 1;
         self.stage = stage;
         self.verdict = RunningVerdict::default();
-        (self.is_over, self.is_unkept) = (false, false);
+        (self.is_over, self.save_failed) = (false, false);
         self.marks.retain(|mark| mark.known_ns <= at_ns);
     }
 

@@ -158,7 +158,7 @@ impl Live {
     }
 
     /// Collects the result if the run has ended on its own.
-    fn look_whether_over(&mut self) {
+    fn poll_finished(&mut self) {
         if self.thread.as_ref().is_some_and(JoinHandle::is_finished) {
             self.join();
         }
@@ -194,7 +194,7 @@ impl Source for Live {
     }
 
     fn look(&mut self, ask: Ask) -> Look {
-        self.look_whether_over();
+        self.poll_finished();
         self.watch.read();
         if self.verdict.is_due()
             && let Some((plan, so_far)) =
@@ -218,7 +218,7 @@ impl Source for Live {
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
         let deed = Action::parse(words, &self.base.nodes, &functions(&self.base))?;
-        self.look_whether_over();
+        self.poll_finished();
         self.watch.read();
         let from = self.watch.said.len();
         let over = || "this run is over".to_owned();
@@ -279,7 +279,7 @@ impl Source for Live {
     }
 
     fn outcome(&mut self) -> Option<String> {
-        self.look_whether_over();
+        self.poll_finished();
         self.watch.read();
         let Some(awaited) = &self.awaited else { return Some(String::new()) };
         let is_late = self.thread.is_none() || awaited.begun.elapsed() >= awaited.time;
@@ -295,7 +295,7 @@ impl Source for Live {
     }
 
     fn report(&mut self) -> Option<String> {
-        self.look_whether_over();
+        self.poll_finished();
         self.report.take()
     }
 

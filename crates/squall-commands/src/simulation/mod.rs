@@ -78,7 +78,7 @@ pub(crate) struct Play {
     report: Option<String>,
     is_over: bool,
     /// Whether the run has ended but could not be saved.
-    is_unkept: bool,
+    save_failed: bool,
     /// The exit code of the most recently finished run.
     exit: Option<u8>,
 }
@@ -90,7 +90,7 @@ struct Done {
     at_us: u64,
     deed: Action,
     /// The fault or edit that the action added to the plan, if any.
-    blow: Option<PlanChange>,
+    plan_change: Option<PlanChange>,
 }
 
 impl Play {
@@ -110,7 +110,7 @@ impl Play {
             shown: None,
             report: None,
             is_over: false,
-            is_unkept: false,
+            save_failed: false,
             exit: None,
         })
     }
@@ -163,17 +163,18 @@ impl Play {
         if self.is_over {
             return Err("this run is over".to_owned());
         }
-        let newest = |stage: &Stage| stage.watch.flying.keys().next_back().copied();
+        let newest = |stage: &Stage| stage.watch.in_flight.keys().next_back().copied();
         let (from, before) = (self.stage.watch.said.len(), newest(&self.stage));
         self.pass_until(|stage| (newest(stage) > before).then_some(()));
         let mut lines = vec![self.stage.watch.sentences(from, true)];
-        let flying = &self.stage.watch.flying;
-        lines.push(match flying.len() {
+        let in_flight = &self.stage.watch.in_flight;
+        lines.push(match in_flight.len() {
             0 => format!("No messages were in flight for {} s.", ANSWER_NS / 1_000_000_000),
             _ => "In flight; type hold, drop, double or deliver, followed by one of these:"
                 .to_owned(),
         });
-        lines.extend(flying.values().map(|message| format!("  {}", plain(&message.to_string()))));
+        lines
+            .extend(in_flight.values().map(|message| format!("  {}", plain(&message.to_string()))));
         Ok(lines.join("\n").trim_start_matches('\n').to_owned())
     }
 
@@ -237,7 +238,7 @@ impl Play {
     /// Ends all faults, runs the final phase, then saves and checks the run. If an earlier attempt
     /// to save it failed, only retries saving.
     fn finish(&mut self, at_ns: u64) -> Result<String, String> {
-        if !self.is_unkept {
+        if !self.save_failed {
             self.apply(at_ns, Action::Finish)?;
             self.stage.run_on();
         }
@@ -262,7 +263,8 @@ impl Play {
         if !self.verdict.is_unexplained() {
             return;
         }
-        let blows = self.done.iter().filter_map(|done| Some((done.deed.to_string(), done.blow?)));
+        let blows =
+            self.done.iter().filter_map(|done| Some((done.deed.to_string(), done.plan_change?)));
         let blows: Vec<_> = blows.collect();
         if !blows.is_empty() {
             let at_us = self.stage.plan_us(self.stage.known_ns);
@@ -274,7 +276,7 @@ impl Play {
     /// error.
     fn keep(&mut self) -> Result<String, String> {
         let ended = Ended::keep(&self.stage.plan, &self.store);
-        (self.is_over, self.is_unkept) = (true, ended.is_err());
+        (self.is_over, self.save_failed) = (true, ended.is_err());
         match ended {
             Ok(Ended { word, verdict, report, folder }) => {
                 self.verdict.end(verdict);

@@ -37,11 +37,12 @@ impl Search {
             let plan = Arc::new(plan);
             let judged = judge(&plan, run(&plan, None).ok()?);
             let needed = needed(&plan, &judged, Effort::FAULTS, &stops).ok()?;
-            let is_needed = |blow: PlanChange| match blow {
+            let is_needed = |plan_change: PlanChange| match plan_change {
                 PlanChange::Fault(id) => needed.kept().any(|fault: &NeededFault| fault.id == id),
                 PlanChange::Edit(place) => needed.edits.get(place) == Some(&true),
             };
-            let kept = deeds.iter().enumerate().filter(|(_, (_, blow))| is_needed(*blow));
+            let kept =
+                deeds.iter().enumerate().filter(|(_, (_, plan_change))| is_needed(*plan_change));
             let kept: Vec<_> = kept.map(|(place, _)| place).collect();
             let all: Vec<_> = deeds.iter().map(|(words, _)| words).collect();
             answer.send(json!({ "all": all, "kept": kept })).ok()

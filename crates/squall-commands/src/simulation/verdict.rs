@@ -22,7 +22,7 @@ pub(super) struct RunningVerdict {
     /// Whether the verdict can no longer change.
     is_final: bool,
     /// Whether the terminal has reported the violation.
-    is_told: bool,
+    is_reported: bool,
     /// The event count at the last check, when that check started, and how long it took.
     events: u64,
     judged: Option<(Instant, Duration)>,
@@ -33,7 +33,7 @@ pub(super) struct RunningVerdict {
 impl Default for RunningVerdict {
     fn default() -> Self {
         let verdict = json!({ "word": NOTHING, "promises": [] });
-        Self { verdict, is_final: false, is_told: false, events: 0, judged: None, needed: None }
+        Self { verdict, is_final: false, is_reported: false, events: 0, judged: None, needed: None }
     }
 }
 
@@ -66,7 +66,7 @@ impl RunningVerdict {
 
     /// Returns the description of the violation, the first time only.
     pub(super) fn news(&mut self) -> Option<String> {
-        let is_new = self.is_final && !std::mem::replace(&mut self.is_told, self.is_final);
+        let is_new = self.is_final && !std::mem::replace(&mut self.is_reported, self.is_final);
         let text = self.verdict["text"].as_str().filter(|_| is_new)?;
         Some(plain(text).into_owned())
     }

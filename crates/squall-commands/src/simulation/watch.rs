@@ -62,7 +62,7 @@ pub(super) struct Watch {
     pub(super) scene: Scene,
     pub(super) said: Vec<Sentence>,
     /// Messages in flight between nodes, keyed by the trace line of their send event.
-    pub(super) flying: BTreeMap<u64, MessageId>,
+    pub(super) in_flight: BTreeMap<u64, MessageId>,
     nodes: Vec<String>,
     /// The view of each node.
     views: BTreeMap<String, Map<String, Value>>,
@@ -76,7 +76,7 @@ impl Watch {
             inbox: Inbox::default(),
             scene: Scene::new(header).with_wording(crate::about::wording(header)),
             said: Vec::new(),
-            flying: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             nodes: nodes.to_vec(),
             views: BTreeMap::new(),
             away: BTreeMap::new(),
@@ -100,7 +100,7 @@ impl Watch {
             Kind::View => self.view(line),
             Kind::Life => self.life(line),
             Kind::Send => self.send(line),
-            Kind::Recv | Kind::Lost => drop(line.of.and_then(|of| self.flying.remove(&of))),
+            Kind::Recv | Kind::Lost => drop(line.of.and_then(|of| self.in_flight.remove(&of))),
             _ => {}
         }
         let process = line.process.filter(|_| line.k == Kind::Op);
@@ -117,7 +117,7 @@ impl Watch {
     fn send(&mut self, line: &Line<'_>) {
         let is_node = |name: &str| self.nodes.iter().any(|node| node == name);
         if line.due.is_some() && is_node(&line.a) && line.to.as_deref().is_some_and(is_node) {
-            self.flying.insert(line.e, MessageId::of(line));
+            self.in_flight.insert(line.e, MessageId::of(line));
         }
     }
 

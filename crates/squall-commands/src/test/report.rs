@@ -15,8 +15,8 @@ use squall_world::{ClockKind, End, Finding, Plan};
 use super::clock::Timing;
 use super::next::{Aim, Next};
 use crate::story::found;
+use crate::story::render_first_anomaly;
 use crate::story::told;
-use crate::story::told_alone;
 use squall_terminal::exit::INTERRUPTED;
 use squall_terminal::out::{COLUMNS, Paint, grouped, paragraph, plain, shell_word};
 use squall_terminal::stop;
@@ -121,7 +121,7 @@ pub fn reasons(shown: &Shown<'_>) -> String {
         findings(shown, paint, &mut text);
     }
     for (_, outcome) in shown.judged.promises.iter().filter(|(_, it)| is_told(it)) {
-        told_alone(outcome, shown.judged, paint, &mut text);
+        render_first_anomaly(outcome, shown.judged, paint, &mut text);
     }
     let is_false = |it: &Asserted| it.verdict == Verdict::Broken;
     if text.is_empty() && !shown.judged.asserted.iter().any(is_false) {

@@ -28,7 +28,7 @@ pub(crate) struct Log {
     name: String,
     group: u32,
     /// Whether checksums are ignored when reading.
-    trusts: bool,
+    ignores_checksums: bool,
     state: State,
     entries: VecDeque<Entry>,
     chain: Vec<Segment>,
@@ -183,7 +183,7 @@ impl Log {
         index: u64,
         sink: &mut dyn FnMut(Record<'_>),
     ) -> Result<(), DiskError> {
-        let parsed = record::parse(bytes, epoch, self.group, self.trusts);
+        let parsed = record::parse(bytes, epoch, self.group, self.ignores_checksums);
         let parsed = parsed.filter(|it| (it.header.what, it.header.index) == (What::Entry, index));
         let Some((header, payload)) = parsed.and_then(|it| Some((it.header, it.payload?))) else {
             return Err(self.damaged(index));

@@ -75,12 +75,17 @@ pub(super) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
 }
 
 /// Parses the record at the start of `bytes`, if its header is intact and matches `epoch` and
-/// `group`. Checksums are ignored if `trusts` is set.
-pub(super) fn parse(bytes: &[u8], epoch: u32, group: u32, trusts: bool) -> Option<Parsed<'_>> {
+/// `group`. Checksums are ignored if `ignores_checksums` is set.
+pub(super) fn parse(
+    bytes: &[u8],
+    epoch: u32,
+    group: u32,
+    ignores_checksums: bool,
+) -> Option<Parsed<'_>> {
     let head = bytes.first_chunk::<HEADER_BYTES>()?;
     let word = |at: usize| head[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
     let long = |at: usize| head[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
-    let is_whole = || trusts || word(42) == header_checksum(head);
+    let is_whole = || ignores_checksums || word(42) == header_checksum(head);
     if (word(8), word(12)) != (epoch, group) || !is_whole() {
         return None;
     }
@@ -95,7 +100,7 @@ pub(super) fn parse(bytes: &[u8], epoch: u32, group: u32, trusts: bool) -> Optio
     let length = usize::try_from(word(0)).ok()?;
     let crc = |payload: &[u8]| crc32c::crc32c_append(crc32c::crc32c(&head[8..]), payload);
     let payload = bytes[HEADER_BYTES..].get(..length);
-    let payload = payload.filter(|payload| trusts || crc(payload) == word(4));
+    let payload = payload.filter(|payload| ignores_checksums || crc(payload) == word(4));
     Some(Parsed { header, payload, size: size_of(length) })
 }
 

@@ -25,7 +25,7 @@ impl Log {
         device: &mut D,
         name: &str,
         trust: Trust,
-        trusts: bool,
+        ignores_checksums: bool,
     ) -> Result<Self, DiskError> {
         let group = group_of(name);
         let mut found = Found::new();
@@ -38,7 +38,7 @@ impl Log {
             found.insert(epoch, Piece { file, bytes, header });
         }
         let epoch_max = found.last_key_value().map_or(0, |(&epoch, _)| epoch);
-        let empty = Self { trusts, ..Self::empty(name, group, epoch_max) };
+        let empty = Self { ignores_checksums, ..Self::empty(name, group, epoch_max) };
         let mut log = empty.clone();
         // A segment is not part of the log if the segment that it continues was lost.
         for last in found.values().rev().filter_map(|piece| piece.header) {
@@ -65,7 +65,7 @@ impl Log {
         Self {
             name: name.to_owned(),
             group,
-            trusts: false,
+            ignores_checksums: false,
             state: State { first: 1, next: 1, sequence: 1, durable: 0 },
             entries: VecDeque::new(),
             chain: Vec::new(),
@@ -114,8 +114,8 @@ impl Log {
     /// Replays the intact records that continue the log, and returns the offset where they end.
     fn replay_segment(&mut self, epoch: u32, bytes: &[u8]) -> usize {
         let mut at = segment::HEADER_BYTES;
-        let (group, trusts) = (self.group, self.trusts);
-        let parse = |at: usize| record::parse(bytes.get(at..)?, epoch, group, trusts);
+        let (group, ignores_checksums) = (self.group, self.ignores_checksums);
+        let parse = |at: usize| record::parse(bytes.get(at..)?, epoch, group, ignores_checksums);
         while let Some(parsed) = parse(at) {
             let header = parsed.header;
             let is_next = match header.what {

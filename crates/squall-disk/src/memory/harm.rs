@@ -44,7 +44,7 @@ impl Harm {
     }
 }
 
-const DOMAIN_HARM: u64 = 0x6861_726d_0000_0001;
+const DOMAIN_DISK_FAULT: u64 = 0x6861_726d_0000_0001;
 /// Maximum length of a short read.
 const SHORT_BYTES_MAX: usize = 100;
 
@@ -98,7 +98,7 @@ impl Faults {
 
     /// Applies any corruption to bytes that were read.
     #[inline]
-    pub(super) fn spoil(
+    pub(super) fn apply_corruption(
         &self,
         file: FileId,
         offset: u64,
@@ -162,14 +162,14 @@ impl MemoryDevice {
     /// Injects a fault that lasts until [`MemoryDevice::heal`]. `key` selects the location of any
     /// corruption. Returns `false` if there was no data to corrupt.
     pub fn harm(&mut self, harm: Harm, key: u64) -> bool {
-        let ills = &mut self.ills;
+        let faults = &mut self.faults;
         match harm {
-            Harm::FailingReads => ills.reads_fail = true,
-            Harm::FailingWrites => ills.writes_fail = true,
-            Harm::FailingSyncs => ills.syncs_fail = true,
-            Harm::ShortReads => ills.reads_are_short = true,
-            Harm::LyingSyncs => ills.syncs_lie = true,
-            Harm::Full(left) => ills.capacity = Some(self.used + left),
+            Harm::FailingReads => faults.reads_fail = true,
+            Harm::FailingWrites => faults.writes_fail = true,
+            Harm::FailingSyncs => faults.syncs_fail = true,
+            Harm::ShortReads => faults.reads_are_short = true,
+            Harm::LyingSyncs => faults.syncs_lie = true,
+            Harm::Full(left) => faults.capacity = Some(self.used + left),
             Harm::Unreadable | Harm::Rotten | Harm::Misdirected | Harm::Headless => {
                 return self.damage_sector(harm, key);
             }
@@ -179,7 +179,7 @@ impl MemoryDevice {
 
     /// Ends all faults. Data lost by a failed sync stays lost.
     pub fn heal(&mut self) {
-        self.ills = Faults { has_failed: self.ills.has_failed, ..Faults::default() };
+        self.faults = Faults { has_failed: self.faults.has_failed, ..Faults::default() };
     }
 
     /// Corrupts a sector that holds durable data. The choice of sector depends on `key` and the
@@ -192,7 +192,7 @@ impl MemoryDevice {
             let count = most.div_ceil(SECTOR_BYTES);
             sectors.extend((0..count).map(|sector| (file, sector)));
         }
-        let draw = |lane: u64| word(draw_key(key, DOMAIN_HARM, 0, 0), 0, lane);
+        let draw = |lane: u64| word(draw_key(key, DOMAIN_DISK_FAULT, 0, 0), 0, lane);
         let Some(at) = draw(0).checked_rem(sectors.len() as u64) else { return false };
         let (file, sector) = sectors[usize::try_from(at).expect("the index fits in a usize")];
         let mut shown = self.sector(file, sector);
@@ -206,7 +206,7 @@ impl MemoryDevice {
                 if other != sector {
                     let room = self.sector(file, other).len();
                     let strayed = shown[..shown.len().min(room)].into();
-                    self.ills.damage.insert((file, other), Damage::Shows(strayed));
+                    self.faults.damage.insert((file, other), Damage::Shows(strayed));
                 }
                 Damage::Shows(vec![0; shown.len()].into())
             }
@@ -217,7 +217,7 @@ impl MemoryDevice {
                 Damage::Shows(shown.into())
             }
         };
-        self.ills.damage.insert((file, sector), damage);
+        self.faults.damage.insert((file, sector), damage);
         true
     }
 

@@ -31,7 +31,7 @@ pub struct MemoryDevice {
     used: u64,
     capacity: Option<u64>,
     /// The active faults.
-    ills: Faults,
+    faults: Faults,
     /// See [`MemoryDevice::cache_lost`].
     caches_lost: bool,
     /// Whether the process has restarted and no sync has succeeded since.
@@ -84,7 +84,7 @@ impl MemoryDevice {
 
     /// Drops the changes that a failed sync covered, which the cache had treated as written.
     fn forget_unsynced(&mut self) {
-        if self.caches_lost || !std::mem::take(&mut self.ills.has_failed) {
+        if self.caches_lost || !std::mem::take(&mut self.faults.has_failed) {
             return;
         }
         self.names.clone_from(&self.durable_names);
@@ -127,7 +127,7 @@ impl MemoryDevice {
             }
             file.visible.clone_from(&file.durable);
         }
-        self.ills.has_failed = false;
+        self.faults.has_failed = false;
         self.count_used();
     }
 
@@ -246,21 +246,21 @@ impl Device for MemoryDevice {
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        let into = self.ills.shorten(into)?;
+        let into = self.faults.shorten(into)?;
         let visible = &self.files[file.index()].visible;
         let from = visible.len().min(usize::try_from(offset).unwrap_or(usize::MAX));
         let length = into.len().min(visible.len() - from);
         into[..length].copy_from_slice(&visible[from..from + length]);
-        self.ills.spoil(file, offset, &mut into[..length])?;
+        self.faults.apply_corruption(file, offset, &mut into[..length])?;
         Ok(length)
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        self.ills.write(file, offset, bytes.len())?;
+        self.faults.write(file, offset, bytes.len())?;
         let image = &mut self.files[file.index()];
         let end = offset + bytes.len() as u64;
         let grows = end.saturating_sub(image.visible.len() as u64);
-        let capacities = [self.capacity, self.ills.capacity];
+        let capacities = [self.capacity, self.faults.capacity];
         if grows > 0 && capacities.iter().flatten().any(|&most| self.used + grows > most) {
             return Err(DiskError::Full);
         }
@@ -286,7 +286,7 @@ impl Device for MemoryDevice {
         let applied = self.issued - self.pending.len() as u64;
         let covered = usize::try_from(mark.0.saturating_sub(applied)).unwrap_or(usize::MAX);
         let covered = covered.min(self.pending.len());
-        let outcome = self.ills.sync();
+        let outcome = self.faults.sync();
         self.is_inherited &= outcome.is_err();
         if outcome == Ok(harm::Synced::Not) {
             return Ok(());

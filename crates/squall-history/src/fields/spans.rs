@@ -246,7 +246,7 @@ impl Spans {
             let (begin, end) = span.map_err(|hint| refused(place, event, &hint))?;
             spans.push(Span { begin, end, place });
         }
-        if let Some(hint) = self.names.complaint(&spans) {
+        if let Some(hint) = self.names.unit_mismatch_hint(&spans) {
             return Err(refused(0, &history.events[0], &hint));
         }
         self.followed = vec![false; spans.len()];
@@ -372,7 +372,7 @@ impl Names {
 
     /// Returns a hint if all end times are orders of magnitude larger than all start times, which
     /// suggests different units.
-    fn complaint(&self, spans: &[Span]) -> Option<String> {
+    fn unit_mismatch_hint(&self, spans: &[Span]) -> Option<String> {
         /// Start times below this value are too small to judge.
         const LARGE: i64 = 1_000_000;
         /// The ratio that counts as suspicious. Time units differ by at least 1,000.

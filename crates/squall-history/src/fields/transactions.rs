@@ -59,7 +59,7 @@ impl Step {
     }
 
     /// Returns whether `read` returned the value that this step wrote.
-    fn is_met_by(&self, read: &Self) -> bool {
+    fn is_observed_by(&self, read: &Self) -> bool {
         let met = read.value.as_ref().map(|value| match (self.f, value.as_list()) {
             ("append", Some(list)) => list.last(),
             _ => Some(value),
@@ -282,7 +282,7 @@ fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     }
     // Reorder only reads that came from objects, since lists are already ordered.
     let is_own = |step: &Step| {
-        step.is_name && step.reads() && answered.iter().any(|other| other.is_met_by(step))
+        step.is_name && step.reads() && answered.iter().any(|other| other.is_observed_by(step))
     };
     let own: Vec<bool> = answered.iter().map(is_own).collect();
     for steps in [asked, answered] {

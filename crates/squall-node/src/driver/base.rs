@@ -21,7 +21,7 @@ use crate::{
 
 /// The release condition of a message that does not wait for all writes up to the end of its step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Gate {
+pub(crate) enum SendCondition {
     /// Send immediately.
     Now,
     /// Send once the writes up to this position are durable.
@@ -66,13 +66,13 @@ pub(crate) struct Base {
     /// The index of the first effect of this step that may have to wait for a sync.
     first: usize,
     /// The indices and gates of the messages that do not wait for all writes.
-    gated: Vec<(usize, Gate)>,
+    conditional: Vec<(usize, SendCondition)>,
 
     pub(crate) written: Position,
     pub(crate) durable: Position,
     syncing: Option<Position>,
-    tell: bool,
-    told_at: Vec<Position>,
+    wants_durable_notice: bool,
+    notify_at: Vec<Position>,
     pub(super) held: Vec<Held>,
 
     pub(super) tokens: u64,
@@ -90,7 +90,7 @@ pub(crate) struct Base {
     pub(super) finished: Vec<(CallId, QuorumResult)>,
     scratch: Vec<u8>,
     /// Whether the previous message was too large for a recycled buffer.
-    said_much: bool,
+    was_last_message_large: bool,
 }
 
 /// The source of a step's random number generators. Each request from the node gets a new one.
@@ -156,12 +156,12 @@ impl Base {
             goals: BTreeSet::new(),
             said: Vec::new(),
             first: 0,
-            gated: Vec::new(),
+            conditional: Vec::new(),
             written: Position(0),
             durable: Position(0),
             syncing: None,
-            tell: false,
-            told_at: Vec::new(),
+            wants_durable_notice: false,
+            notify_at: Vec::new(),
             held: Vec::new(),
             tokens: 0,
             call_timers: Rows::new(),
@@ -174,7 +174,7 @@ impl Base {
             fresh: Vec::new(),
             finished: Vec::new(),
             scratch: Vec::new(),
-            said_much: false,
+            was_last_message_large: false,
         }
     }
 
@@ -182,7 +182,7 @@ impl Base {
     #[inline]
     pub(super) fn begin(&mut self, at: Moment, first: usize) {
         debug_assert!(
-            self.gated.is_empty(),
+            self.conditional.is_empty(),
             "the previous step left messages neither sent nor held"
         );
         (self.at, self.first) = (at, first);
@@ -228,7 +228,7 @@ impl Base {
     }
 
     pub(crate) fn tell_when_durable(&mut self) {
-        self.tell = true;
+        self.wants_durable_notice = true;
     }
 
     /// Ends a step: messages that must wait for a sync are held, and the rest stay in `fx`.
@@ -237,28 +237,28 @@ impl Base {
         if self.written > self.durable {
             self.hold(fx);
         }
-        self.gated.clear();
-        self.tell = false;
+        self.conditional.clear();
+        self.wants_durable_notice = false;
     }
 
     fn hold(&mut self, fx: &mut Effects) {
-        if self.tell {
-            self.told_at.push(self.written);
+        if self.wants_durable_notice {
+            self.notify_at.push(self.written);
         }
         if self.rules.release_before_sync {
             return;
         }
         let (written, durable, since) = (self.written, self.durable, self.at.now);
         let first = self.first.min(fx.list.len());
-        let mut gates = self.gated.drain(..).peekable();
+        let mut gates = self.conditional.drain(..).peekable();
         let (mut place, position) = (first, Cell::new(Position(0)));
         let waits = |effect: &mut Effect| {
-            let gate = gates.next_if(|&(gated, _)| gated == place);
+            let condition = gates.next_if(|&(conditional, _)| conditional == place);
             place += 1;
-            position.set(match gate {
+            position.set(match condition {
                 None => written,
-                Some((_, Gate::Now)) => Position(0),
-                Some((_, Gate::After(position))) => position.min(written),
+                Some((_, SendCondition::Now)) => Position(0),
+                Some((_, SendCondition::After(position))) => position.min(written),
             });
             matches!(effect, Effect::Send(_)) && position.get() > durable
         };
@@ -271,7 +271,7 @@ impl Base {
     /// Discards all messages that have not been sent yet.
     fn silence(&mut self) {
         self.held.clear();
-        self.gated.clear();
+        self.conditional.clear();
     }
 
     /// Halts the node, discarding both held messages and the messages of this step.
@@ -325,20 +325,20 @@ impl Base {
             fx.list.push(Effect::Send(message));
         }
         self.first = fx.list.len();
-        let asked = self.told_at.len();
-        self.told_at.retain(|&position| position > self.durable);
+        let asked = self.notify_at.len();
+        self.notify_at.retain(|&position| position > self.durable);
         self.count_self();
-        self.told_at.len() < asked
+        self.notify_at.len() < asked
     }
 
     // ---- sending messages ----
 
-    pub(crate) fn say(
+    pub(crate) fn send_message(
         &mut self,
         to: ActorId,
         in_reply_to: Option<u64>,
         message: &impl Wire,
-        gate: Option<Gate>,
+        condition: Option<SendCondition>,
         fx: &mut Effects,
     ) {
         let (ids, form) = ((None, in_reply_to), message.form());
@@ -346,22 +346,22 @@ impl Base {
         // Encode into the scratch buffer and copy if ids must be spliced in, or if a small buffer
         // would otherwise have to grow repeatedly.
         let has_ids = form == Form::Json && in_reply_to.is_some();
-        if has_ids || self.said_much || body.capacity() == 0 {
+        if has_ids || self.was_last_message_large || body.capacity() == 0 {
             self.scratch.clear();
             message.encode(&mut self.scratch);
             with_ids(&self.scratch, form, ids, &mut body);
         } else {
             message.encode(&mut body);
         }
-        self.said_much = body.len() > SPARE_BYTES_MAX;
-        self.leave((to, gate), ids, (name_of(message), form), body, fx);
+        self.was_last_message_large = body.len() > SPARE_BYTES_MAX;
+        self.leave((to, condition), ids, (name_of(message), form), body, fx);
     }
 
     pub(crate) fn refuse(
         &mut self,
         to: Sender,
         refusal: &Refusal,
-        gate: Option<Gate>,
+        condition: Option<SendCondition>,
         fx: &mut Effects,
     ) {
         self.scratch.clear();
@@ -369,21 +369,21 @@ impl Base {
         let (ids, form) = ((None, to.msg_id), Form::Json);
         let mut body = fx.buffer();
         with_ids(&self.scratch, form, ids, &mut body);
-        self.leave((to.actor, gate), ids, ("error".into(), form), body, fx);
+        self.leave((to.actor, condition), ids, ("error".into(), form), body, fx);
     }
 
     /// Adds a message to the effects. A JSON body must already contain the ids.
     #[inline(always)]
     pub(super) fn leave(
         &mut self,
-        (to, gate): (ActorId, Option<Gate>),
+        (to, condition): (ActorId, Option<SendCondition>),
         (msg_id, in_reply_to): (Option<u64>, Option<u64>),
         (name, form): (Cow<'static, str>, Form),
         body: Vec<u8>,
         fx: &mut Effects,
     ) {
-        if let Some(gate) = gate {
-            self.gated.push((fx.list.len(), gate));
+        if let Some(condition) = condition {
+            self.conditional.push((fx.list.len(), condition));
         }
         let name_hash = self.names.hash(&name);
         let lineage = self.descend(to, name_hash);
@@ -397,7 +397,7 @@ impl Base {
 
     /// Sends an inner node's message immediately and unchanged.
     pub(super) fn pass_on(&mut self, mut message: Outgoing, fx: &mut Effects) {
-        self.gated.push((fx.list.len(), Gate::Now));
+        self.conditional.push((fx.list.len(), SendCondition::Now));
         let name_hash = self.names.hash(&message.name);
         message.cause = self.at.event;
         message.lineage = self.descend(message.to, name_hash);

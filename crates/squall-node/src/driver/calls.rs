@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::Token;
-use super::base::{Base, Draft, Gate, with_ids};
+use super::base::{Base, Draft, SendCondition, with_ids};
 use crate::{ActorId, Duration, Effects, Need, Policy, Position, Quorum, QuorumResult};
 
 /// The id of a call, unique within one incarnation.
@@ -26,7 +26,7 @@ pub(super) struct Call {
     msg_ids: Vec<u64>,
     timer: Option<Token>,
     hedge: Option<Token>,
-    whom: Recipients,
+    recipients: Recipients,
 }
 
 /// The recipients of a call.
@@ -86,7 +86,7 @@ impl Base {
 
     /// Whether a quorum call is still waiting for a response from this peer.
     pub(super) fn awaits(&mut self, id: CallId, peer: ActorId) -> bool {
-        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
+        let Some(Call { recipients: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
             return false;
         };
         round.peers.contains(&peer) && !round.quorum.has_heard(peer)
@@ -94,7 +94,7 @@ impl Base {
 
     /// Counts a peer's response to a quorum call.
     pub(super) fn count(&mut self, id: CallId, peer: ActorId, is_yes: bool) {
-        let Some(Call { whom: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
+        let Some(Call { recipients: Recipients::Many(round), .. }) = self.calls.get_mut(&id) else {
             return;
         };
         if is_yes {
@@ -145,7 +145,13 @@ impl Base {
         token
     }
 
-    fn open(&mut self, whom: Recipients, draft: Draft, policy: Policy, fx: &mut Effects) -> CallId {
+    fn open(
+        &mut self,
+        recipients: Recipients,
+        draft: Draft,
+        policy: Policy,
+        fx: &mut Effects,
+    ) -> CallId {
         self.call_ids += 1;
         let id = CallId(self.call_ids);
         let call = Call {
@@ -156,9 +162,9 @@ impl Base {
             msg_ids: Vec::new(),
             timer: None,
             hedge: None,
-            whom,
+            recipients,
         };
-        if matches!(call.whom, Recipients::Many(_)) {
+        if matches!(call.recipients, Recipients::Many(_)) {
             self.quorums.insert(id);
         }
         self.calls.push(id, call);
@@ -187,8 +193,8 @@ impl Base {
     /// Sends the request with fresh ids.
     fn copy(&mut self, id: CallId, fx: &mut Effects) {
         let Some(call) = self.calls.get_mut(&id) else { return };
-        let gate = call.position.map(Gate::After);
-        let to: Vec<ActorId> = match &call.whom {
+        let condition = call.position.map(SendCondition::After);
+        let to: Vec<ActorId> = match &call.recipients {
             Recipients::One(to) => [*to].into(),
             Recipients::Many(round) => {
                 let silent = |peer: &&ActorId| !round.quorum.has_heard(**peer);
@@ -206,7 +212,7 @@ impl Base {
             let ids = (Some(msg_id), None);
             let mut copy = fx.buffer();
             with_ids(&draft.body, draft.form, ids, &mut copy);
-            self.leave((to, gate), ids, (draft.name.clone(), draft.form), copy, fx);
+            self.leave((to, condition), ids, (draft.name.clone(), draft.form), copy, fx);
         }
         for msg_id in forgotten {
             self.by_msg.remove(&msg_id);
@@ -256,7 +262,7 @@ impl Base {
         for &id in &self.quorums {
             let Some(call) = self.calls.get_mut(&id) else { continue };
             let is_durable = call.position.is_some_and(|position| position <= durable);
-            let Recipients::Many(round) = &mut call.whom else { continue };
+            let Recipients::Many(round) = &mut call.recipients else { continue };
             if is_durable {
                 if core::mem::take(&mut round.awaits_self) {
                     round.quorum.yes(me);
@@ -272,7 +278,7 @@ impl Base {
     /// Ends a quorum call if its outcome is decided.
     fn judge(&mut self, id: CallId) {
         let Some(call) = self.calls.get_mut(&id) else { return };
-        let Recipients::Many(round) = &call.whom else { return };
+        let Recipients::Many(round) = &call.recipients else { return };
         if round.quorum.is_reached() {
             self.finish(id, QuorumResult::Reached);
         } else if round.quorum.is_impossible() {

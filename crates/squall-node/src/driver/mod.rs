@@ -17,7 +17,7 @@ use ::core::fmt;
 use alloc::string::String;
 use alloc::sync::Arc;
 
-pub(crate) use self::base::{Base, Draws, Gate};
+pub(crate) use self::base::{Base, Draws, SendCondition};
 pub(crate) use self::core::Core;
 pub use self::erased::{Drive, Launcher};
 pub use self::nested::{Nested, Nests};
@@ -160,7 +160,7 @@ impl<N: Node> Driver<N> {
     }
 
     /// Like `step`, but for a message that needs no decoding.
-    fn hear(
+    fn step_decoded(
         &mut self,
         at: Moment,
         (from, body): (Sender, N::Message),

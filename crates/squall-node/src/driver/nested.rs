@@ -95,7 +95,9 @@ impl<O: Nests> Ctx<'_, O> {
 
     /// Passes a request to an inner node, which replies directly to the sender.
     pub fn ask_inner<N: Node>(&mut self, inner: &mut Nested<N>, from: Sender, body: N::Message) {
-        self.run_inner(inner, |driver, at, disk, fx| driver.hear(at, (from, body), disk, fx));
+        self.run_inner(inner, |driver, at, disk, fx| {
+            driver.step_decoded(at, (from, body), disk, fx)
+        });
     }
 
     /// Fires a timer of an inner node.

@@ -11,7 +11,7 @@ use squall_raft::Term;
 use super::versions::{self, Exchange};
 use super::{Level, Places};
 use crate::message::ANYWAY;
-use crate::record::{put_word, word};
+use crate::record::{put_named_message, word};
 
 /// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,10 +131,10 @@ impl<M: Wire> Wire for Message<M> {
                 out.push(u8::from(word.form == Form::Json));
                 put_bytes(out, &word.body);
             }
-            Self::Anyway(question) => put_word(out, question),
+            Self::Anyway(question) => put_named_message(out, question),
             Self::At(level, request) => {
                 put_bytes(out, level.to_string().as_bytes());
-                put_word(out, request);
+                put_named_message(out, request);
             }
             Self::Exchange { number, step } => {
                 put_u64(out, *number);

@@ -187,7 +187,7 @@ pub struct Groups<S: Spread> {
     /// The interval at which members leave and rejoin (see [`Options::shuffle`]), and when this
     /// member last considered doing so.
     stir: Option<Duration>,
-    stirred: Instant,
+    last_churn: Instant,
 }
 
 impl<S: Spread> Groups<S> {
@@ -221,7 +221,7 @@ impl<S: Spread> Groups<S> {
             mistake: None,
             asked: 0,
             stir: None,
-            stirred: Instant(0),
+            last_churn: Instant(0),
         }
     }
 
@@ -309,7 +309,7 @@ impl<S: Spread> Groups<S> {
             return ctx.ask_inner(kept, from, word);
         }
         let Word::Client(request) = word else {
-            return self.relay_word(ctx, from, group, (&word, level == Level::Async));
+            return self.relay_message(ctx, from, group, (&word, level == Level::Async));
         };
         // Blocking requests are not relayed: the other member would not notice if the client
         // disconnected.
@@ -379,7 +379,7 @@ impl<S: Spread> Groups<S> {
         self.contact.hear(from, now);
         self.others.insert(from, Other { address: news.address, since, heard: now });
         for (group, term, leader) in news.leaders {
-            self.hear_leader(group, term, leader);
+            self.record_leader(group, term, leader);
         }
         if self.places.learn(&news.places) {
             self.settle(ctx);
@@ -397,7 +397,7 @@ impl<S: Spread> Groups<S> {
         if self.votes_in(group) { self.kept.get_mut(&group) } else { None }
     }
 
-    fn hear_leader(&mut self, group: u16, term: Term, leader: ActorId) {
+    fn record_leader(&mut self, group: u16, term: Term, leader: ActorId) {
         let known = self.leaders.entry(group).or_insert((term, leader));
         if term > known.0 {
             *known = (term, leader);
@@ -449,7 +449,7 @@ impl<S: Spread> Groups<S> {
         let led =
             self.kept.iter().filter_map(|(group, kept)| Some((*group, kept.node().leader()?)));
         for (group, (term, leader)) in led.collect::<Vec<_>>() {
-            self.hear_leader(group, term, leader);
+            self.record_leader(group, term, leader);
         }
         let mut is_news = false;
         for (group, kept) in &self.kept {
@@ -634,7 +634,7 @@ where
             mistake: self.mistake,
             asked: self.asked,
             stir: self.stir,
-            stirred: self.stirred,
+            last_churn: self.last_churn,
         }
     }
 }

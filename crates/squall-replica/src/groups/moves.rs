@@ -9,7 +9,7 @@ use squall_node::binary::Reader;
 use squall_node::{ActorId, Ctx, DiskError, Duration, Identity, Nested, Sender, code};
 use squall_raft::Members;
 
-use super::places::next_heir;
+use super::places::next_transfer_target;
 use super::{Groups, Message, Move, Places, Spread, is_led_by};
 use crate::message::{Message as Word, Wish};
 use crate::node::{Replicated, SHUFFLES};
@@ -167,7 +167,7 @@ impl<S: Spread> Groups<S> {
         let next = self.kept.iter().filter(|(group, kept)| is_led_by(kept, me) && is_due(group));
         let next = next.filter_map(|(group, _)| {
             let voters = &self.places.members(*group)?.voters;
-            Some((*group, next_heir(me, voters, &led, is_settled)?))
+            Some((*group, next_transfer_target(me, voters, &led, is_settled)?))
         });
         let Some((group, heir)) = next.min() else { return };
         self.handed.insert(group, now);
@@ -209,10 +209,10 @@ impl<S: Spread> Groups<S> {
         let Some(every) = self.stir else { return };
         let (now, me) = (ctx.now(), ctx.me());
         let is_over = now.0 >= every.times(SHUFFLES).0;
-        if now.since(self.stirred) < every && !is_over {
+        if now.since(self.last_churn) < every && !is_over {
             return;
         }
-        self.stirred = now;
+        self.last_churn = now;
         let is_present = self.places.is_present(me);
         // Every member rejoins when the shuffling ends.
         let changes = if is_over { !is_present } else { ctx.random().below(2) == 0 };

@@ -61,7 +61,7 @@ struct Write {
     offset: u64,
     /// When the write arrived or was last submitted to its group.
     handed: Instant,
-    is_handed: bool,
+    is_submitted: bool,
 }
 
 impl Write {
@@ -72,7 +72,7 @@ impl Write {
     /// Returns whether the write should be submitted now. A write in flight gets an extra
     /// microsecond per byte.
     fn is_due(&self, now: Instant) -> bool {
-        let more = Duration(if self.is_handed { self.bytes() * 1_000 } else { 0 });
+        let more = Duration(if self.is_submitted { self.bytes() * 1_000 } else { 0 });
         now.since(self.handed + more) >= HAND_OVER_EVERY
     }
 }
@@ -100,7 +100,7 @@ impl Pending {
     }
 
     fn add(&mut self, (place, new): (Place, Versioned), (index, size): (u64, usize), now: Instant) {
-        let write = Write { new, index, offset: self.bytes, handed: now, is_handed: false };
+        let write = Write { new, index, offset: self.bytes, handed: now, is_submitted: false };
         self.writes.insert(place, write);
         self.last = index;
         self.bytes += size as u64 + OVERHEAD_BYTES;
@@ -185,7 +185,7 @@ impl<S: Spread> Groups<S> {
             state.is_none_or(|state| S::version(state, &place.key) < write.new.version)
         });
         let now = ctx.now();
-        let under_way = writes.values().filter(|write| write.is_handed && !write.is_due(now));
+        let under_way = writes.values().filter(|write| write.is_submitted && !write.is_due(now));
         let mut bytes: u64 = under_way.map(Write::bytes).sum();
         let due = writes.iter().filter(|(place, it)| it.is_due(now) && self.may_merge(place.group));
         let due = due.take(SUBMIT_MAX).take_while(|(_, write)| {
@@ -207,7 +207,7 @@ impl<S: Spread> Groups<S> {
     /// Submits a pending write to its group.
     fn merge(&mut self, ctx: &mut Ctx<'_, Self>, place: &Place) {
         let Some(write) = self.pending.writes.get_mut(place) else { return };
-        (write.handed, write.is_handed) = (ctx.now(), true);
+        (write.handed, write.is_submitted) = (ctx.now(), true);
         let mut new = write.new.clone();
         if self.makes(Mistake::NoHandOver) || new.value.is_none() && self.makes(Mistake::NoRemovals)
         {

@@ -198,7 +198,7 @@ impl Places {
 
 /// Returns the member that should replace `leader` to even out leadership, if any. `led` lists the
 /// leader of each group.
-pub(super) fn next_heir(
+pub(super) fn next_transfer_target(
     leader: ActorId,
     voters: &[ActorId],
     led: &[ActorId],

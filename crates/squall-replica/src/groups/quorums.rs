@@ -140,10 +140,10 @@ impl<S: Spread> Groups<S> {
         };
         let mut silent = self.copies_of(group);
         silent.retain(|member| !self.quorums.open[&number].answered.contains_key(member));
-        self.tell_copies(ctx, &silent, number, step);
+        self.send_to_replicas(ctx, &silent, number, step);
     }
 
-    fn tell_copies(
+    fn send_to_replicas(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         copies: &[ActorId],
@@ -251,7 +251,7 @@ impl<S: Spread> Groups<S> {
         if !behind.is_empty() && writes_back {
             ctx.reached("groups: a read repairs a replica");
             let repair = Exchange::Keep(operation.place.clone(), operation.newest.clone());
-            self.tell_copies(ctx, &behind, NO_RESPONSE, repair);
+            self.send_to_replicas(ctx, &behind, NO_RESPONSE, repair);
         }
         self.end_operation(ctx, number, None);
     }

@@ -63,11 +63,11 @@ impl<S: Spread> Groups<S> {
         request: Forward<S::Message>,
     ) {
         let changes = !matches!(S::ask(&request.request), Ok(Ask::Read(_)));
-        self.relay_word(ctx, from, group, (&Word::Proxy(request), changes));
+        self.relay_message(ctx, from, group, (&Word::Proxy(request), changes));
     }
 
     /// Relays an arbitrary message to the replicas of a group.
-    pub(super) fn relay_word(
+    pub(super) fn relay_message(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
@@ -85,7 +85,7 @@ impl<S: Spread> Groups<S> {
         if from.actor != self.me {
             self.lanes.open((from.actor, group), changes);
         }
-        self.hand_on(ctx, &mut new);
+        self.send_to_next_target(ctx, &mut new);
         self.relayed.insert(self.asked, new);
     }
 
@@ -99,7 +99,7 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Sends a request to the next target.
-    fn hand_on(&mut self, ctx: &mut Ctx<'_, Self>, it: &mut Relayed) {
+    fn send_to_next_target(&mut self, ctx: &mut Ctx<'_, Self>, it: &mut Relayed) {
         let now = ctx.now();
         let places = self.relay_targets(it.group, now);
         it.said = now;
@@ -127,7 +127,7 @@ impl<S: Spread> Groups<S> {
                 over.push(*number);
             } else if is_due && !self.lanes.forbids_retry((it.from.actor, it.group)) {
                 ctx.reached("groups: a request is retried at another member");
-                self.hand_on(ctx, it);
+                self.send_to_next_target(ctx, it);
             } else if is_lost
                 || is_due && it.to != self.relay_targets(it.group, now).first().copied()
             {

@@ -28,7 +28,7 @@ pub(super) struct Clients {
     /// notified.
     leaving: BTreeMap<Owner, (u64, Option<Instant>)>,
     /// When the leader was last notified of a new era.
-    told_era: Option<Instant>,
+    era_announced_at: Option<Instant>,
     /// When this member last heard from each of the others. Used only while it leads.
     heard: BTreeMap<ActorId, Instant>,
     /// The time of the last check for silent members.
@@ -54,7 +54,7 @@ impl Clients {
             era: (incarnation as u64) << 32,
             there: BTreeMap::new(),
             leaving: BTreeMap::new(),
-            told_era: None,
+            era_announced_at: None,
             heard: BTreeMap::new(),
             looked: now,
         }
@@ -116,8 +116,8 @@ impl<S: Service> Group<S> {
         let Some(leader) = self.leader(me) else { return };
         let is_due = |told: Option<Instant>| told.is_none_or(|at| now.since(at) >= REPEAT_AFTER);
         let mut departures = Vec::new();
-        if first < self.clients.era && is_due(self.clients.told_era) {
-            self.clients.told_era = Some(now);
+        if first < self.clients.era && is_due(self.clients.era_announced_at) {
+            self.clients.era_announced_at = Some(now);
             departures.push(Departure::Era { member: me, era: self.clients.era - 1 });
         }
         for (owner, (last, told)) in &mut self.clients.leaving {

@@ -65,7 +65,7 @@ pub(super) struct Clock {
 }
 
 /// Interval at which the leader announces the time while a deadline is pending.
-const TELL_EVERY: Duration = Duration::from_millis(500);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Clock {
     pub(super) const fn new(now: Instant, has_deadlines: bool) -> Self {
@@ -99,7 +99,7 @@ impl Clock {
     }
 
     /// Records that the timer has fired.
-    pub(super) const fn has_rung(&mut self) {
+    pub(super) const fn mark_fired(&mut self) {
         self.alarm = None;
     }
 
@@ -166,7 +166,7 @@ impl<S: Service> Group<S> {
             self.probe_space(ctx);
         }
         let (now, time_ms) = (ctx.now(), self.time_ms(ctx.now()));
-        if now.since(self.clock.told) >= TELL_EVERY {
+        if now.since(self.clock.told) >= ANNOUNCE_INTERVAL {
             self.clock.told = now;
             let term = self.raft.status().term;
             let me = ctx.me();

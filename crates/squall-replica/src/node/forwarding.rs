@@ -84,7 +84,7 @@ impl<S: Service> Group<S> {
             if is_there {
                 self.raft.learn_commit(index);
             }
-            self.ripe.insert((index, number));
+            self.ready_reads.insert((index, number));
         } else if let Some(reading) = self.take_reading(number) {
             let outcome = match outcome {
                 Err(CallError::Timeout) => Err(CallError::Refused(try_again(NO_ANSWER))),
@@ -171,7 +171,7 @@ impl<S: Service> Group<S> {
         for Waiting { from, .. } in core::mem::take(&mut self.handed).into_values() {
             self.answer(ctx, from, Err(unknown("contact with the leader was lost")));
         }
-        self.ripe.clear();
+        self.ready_reads.clear();
         let numbers: Vec<u64> = self.reads.keys().copied().collect();
         for number in numbers {
             let Some(Reading { from, is_handed: true, .. }) = self.reads.get(&number) else {
@@ -189,7 +189,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Returns whether this member has no leader but is still waiting for one.
-    pub(super) fn may_hear_soon(&self, now: Instant) -> bool {
+    pub(super) fn is_awaiting_leader(&self, now: Instant) -> bool {
         self.leaderless.is_some_and(|until| now < until)
     }
 

@@ -148,11 +148,11 @@ struct Group<S: Service> {
     /// The last uncommitted command of each client, by hash of its name. The client's next read
     /// must see that command.
     latest: BTreeMap<u64, Index>,
-    /// Reads by number and by client. Once its read index is known, a read is added to `ripe` and
+    /// Reads by number and by client. Once its read index is known, a read is added to `ready_reads` and
     /// waits for that entry to be applied.
     reads: BTreeMap<u64, Reading<S>>,
     reads_of: BTreeSet<(u64, u64, u64)>,
-    ripe: BTreeSet<(Index, u64)>,
+    ready_reads: BTreeSet<(Index, u64)>,
     handed: BTreeMap<u64, Waiting<S>>,
     asked: Option<ActorId>,
     /// When the connection to the leader broke. The leader counts as reachable again after its next
@@ -165,7 +165,7 @@ struct Group<S: Service> {
     leaderless: Option<Instant>,
     waiting: BTreeMap<u64, Waiting<S>>,
     /// Whether requests are also queued during a leadership transfer.
-    waits_for_heirs: bool,
+    queues_during_transfer: bool,
     /// This member's name.
     name: String,
     /// The leader and its name, for display.
@@ -318,14 +318,14 @@ impl<S: Service> Replicated<S> {
             latest: BTreeMap::new(),
             reads: BTreeMap::new(),
             reads_of: BTreeSet::new(),
-            ripe: BTreeSet::new(),
+            ready_reads: BTreeSet::new(),
             handed: BTreeMap::new(),
             asked: None,
             cut: None,
             count: 0,
             leaderless: Some(ctx.now() + self.options.wait),
             waiting: BTreeMap::new(),
-            waits_for_heirs: self.options.wait > Duration(0),
+            queues_during_transfer: self.options.wait > Duration(0),
             name: ctx.name(me).unwrap_or_default().into(),
             shown: (None, String::new()),
             keeping: Snapshots::new(ctx.now()),
@@ -368,7 +368,7 @@ impl<S: Service> Node for Replicated<S> {
         match input {
             // Client requests, received directly or through another member.
             Input::Message { from, body: Message::Client(request) } => {
-                let forward = group.hear_client(ctx, from, request);
+                let forward = group.record_client_request(ctx, from, request);
                 let asked = Waiting::new(from, forward, ctx.now());
                 group.request(ctx, asked, Some(self.options.patience));
             }
@@ -402,7 +402,7 @@ impl<S: Service> Node for Replicated<S> {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
             }
             // `end_step` handles whatever is due.
-            Input::Timer(Alarm::Due) => group.clock.has_rung(),
+            Input::Timer(Alarm::Due) => group.clock.mark_fired(),
             Input::Synced(upto) => {
                 group.raft.step(ctx, squall_raft::Input::Synced(upto));
             }
@@ -449,7 +449,7 @@ impl<S: Service> Node for Replicated<S> {
 
 impl<S: Service> Group<S> {
     /// Records a client's request and tags it with the client's identity.
-    fn hear_client(
+    fn record_client_request(
         &mut self,
         ctx: &Ctx<'_, Replicated<S>>,
         from: Sender,
@@ -570,7 +570,7 @@ impl<S: Service> Group<S> {
         self.serve_waits(ctx, options);
         for (token, index) in self.raft.take_confirmed() {
             if let Some(reading) = self.reads.get(&token) {
-                self.ripe.insert((index.max(reading.after), token));
+                self.ready_reads.insert((index.max(reading.after), token));
             }
         }
         self.answer_reads(ctx);
@@ -587,7 +587,7 @@ impl<S: Service> Group<S> {
         } else {
             self.leaderless.get_or_insert(ctx.now() + options.wait);
         }
-        if !self.may_hear_soon(ctx.now()) && !self.raft.is_handing_over() {
+        if !self.is_awaiting_leader(ctx.now()) && !self.raft.is_handing_over() {
             if leader.is_none() && self.asked.is_some() {
                 self.lose_leader(ctx);
             }
@@ -741,14 +741,14 @@ where
             latest: self.latest.clone(),
             reads: self.reads.clone(),
             reads_of: self.reads_of.clone(),
-            ripe: self.ripe.clone(),
+            ready_reads: self.ready_reads.clone(),
             handed: self.handed.clone(),
             asked: self.asked,
             cut: self.cut,
             count: self.count,
             leaderless: self.leaderless,
             waiting: self.waiting.clone(),
-            waits_for_heirs: self.waits_for_heirs,
+            queues_during_transfer: self.queues_during_transfer,
             name: self.name.clone(),
             shown: self.shown.clone(),
             keeping: self.keeping.clone(),

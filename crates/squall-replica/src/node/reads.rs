@@ -105,7 +105,7 @@ impl<S: Service> Group<S> {
                 let until = reading.since + patience;
                 self.ask(ctx, leader, reading.forward.clone(), until).0
             }
-            (None, Some(_)) if self.may_hear_soon(ctx.now()) => {
+            (None, Some(_)) if self.is_awaiting_leader(ctx.now()) => {
                 self.count += 1;
                 let Reading { from, forward, since, .. } = reading;
                 self.waiting.insert(self.count, Waiting::new(from, forward, since));
@@ -181,9 +181,9 @@ impl<S: Service> Group<S> {
     /// may be large. It is also sent back if a later command from the same client has been applied
     /// here, since the follower can still read the state before that command.
     pub(super) fn answer_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        let later = self.ripe.split_off(&(self.applied.next(), 0));
+        let later = self.ready_reads.split_off(&(self.applied.next(), 0));
         let mut own = Vec::new();
-        for (index, number) in core::mem::replace(&mut self.ripe, later) {
+        for (index, number) in core::mem::replace(&mut self.ready_reads, later) {
             let Some(reading) = self.reads.get(&number).filter(|it| it.is_handed) else {
                 own.push(number);
                 continue;

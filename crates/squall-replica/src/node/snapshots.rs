@@ -8,7 +8,7 @@ use squall_node::{Bytes, Ctx, Duration, Instant, WireError};
 use squall_raft::{Draft, Index, Raft};
 
 use super::clock::Alarm;
-use super::space::RELIEF_EVERY;
+use super::space::RECLAIM_INTERVAL;
 use super::{Group, Options, Replicated};
 use crate::service::Service;
 use crate::sessions::Sessions;
@@ -27,7 +27,7 @@ pub(super) struct Snapshots<S: Service> {
     /// Size of the last snapshot.
     kept_bytes: u64,
     /// The time of the last attempt to free disk space with a snapshot.
-    relieved: Instant,
+    last_reclaim: Instant,
     /// The snapshot that is being written.
     writing: Option<Writing<S>>,
     /// The snapshot that is being restored.
@@ -59,7 +59,7 @@ struct Reading<S: Service> {
 impl<S: Service> Snapshots<S> {
     pub(super) const fn new(now: Instant) -> Self {
         let (writing, reading) = (None, None);
-        Self { fresh_bytes: 0, kept_bytes: 0, relieved: now, writing, reading, is_lost: false }
+        Self { fresh_bytes: 0, kept_bytes: 0, last_reclaim: now, writing, reading, is_lost: false }
     }
 
     /// Returns whether a snapshot is being restored. No entries can be applied in the meantime.
@@ -80,7 +80,7 @@ impl<S: Service> Group<S> {
         }
         let since = self.applied.0.saturating_sub(self.raft.snapshot().last.index.0);
         let is_due = if self.raft.is_full() {
-            since > 0 && ctx.now().since(self.keeping.relieved) >= RELIEF_EVERY
+            since > 0 && ctx.now().since(self.keeping.last_reclaim) >= RECLAIM_INTERVAL
         } else {
             // Stagger the members' snapshots, since they may share a disk.
             let members = ctx.members();
@@ -94,7 +94,7 @@ impl<S: Service> Group<S> {
         if !is_due {
             return;
         }
-        self.keeping.relieved = ctx.now();
+        self.keeping.last_reclaim = ctx.now();
         if !self.raft.begin_snapshot(ctx, self.applied) {
             return;
         }
@@ -246,9 +246,9 @@ where
     S::State: Clone,
 {
     fn clone(&self) -> Self {
-        let Self { fresh_bytes, kept_bytes, relieved, is_lost, .. } = *self;
+        let Self { fresh_bytes, kept_bytes, last_reclaim, is_lost, .. } = *self;
         let (writing, reading) = (self.writing.clone(), self.reading.clone());
-        Self { fresh_bytes, kept_bytes, relieved, writing, reading, is_lost }
+        Self { fresh_bytes, kept_bytes, last_reclaim, writing, reading, is_lost }
     }
 }
 

@@ -10,7 +10,7 @@ use crate::service::{Service, Urgency};
 
 /// Interval between attempts to free space on a full disk. A leader that fails for twice as long
 /// transfers leadership.
-pub(super) const RELIEF_EVERY: Duration = Duration::from_secs(1);
+pub(super) const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum size of a command that is attempted when a majority has only reserve space left.
 const SHORT_BYTES: usize = 4 << 10;
 
@@ -63,7 +63,7 @@ impl<S: Service> Group<S> {
             }
             Urgency::Deferrable | Urgency::Normal => {}
         }
-        if !is_scarce || ctx.now().since(self.tried) >= RELIEF_EVERY {
+        if !is_scarce || ctx.now().since(self.tried) >= RECLAIM_INTERVAL {
             self.tried = if is_scarce { ctx.now() } else { self.tried };
             return None;
         }
@@ -76,7 +76,7 @@ impl<S: Service> Group<S> {
 
     /// Occasionally writes a tick, since only a write shows that there is space again.
     pub(super) fn probe_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        if self.raft.room() != Room::None && ctx.now().since(self.probed) >= RELIEF_EVERY {
+        if self.raft.room() != Room::None && ctx.now().since(self.probed) >= RECLAIM_INTERVAL {
             self.probed = ctx.now();
             if self.tick(ctx, self.time_ms(ctx.now())).is_none() {
                 self.has_no_space(ctx);
@@ -88,7 +88,7 @@ impl<S: Service> Group<S> {
     /// any in time.
     pub(super) fn has_no_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let since = *self.full_since.get_or_insert(ctx.now());
-        if ctx.now().since(since) >= RELIEF_EVERY.times(2) {
+        if ctx.now().since(since) >= RECLAIM_INTERVAL.times(2) {
             ctx.reached("replica: a leader with a full disk transfers leadership");
             self.full_since = None;
             // If no other member can lead, this one continues.
@@ -102,7 +102,7 @@ impl<S: Service> Group<S> {
         if self.writes.is_empty() || self.raft.room() != Room::None {
             return;
         }
-        let Some(last) = self.give_up_writes(ctx, RELIEF_EVERY, OTHER_DISKS) else { return };
+        let Some(last) = self.give_up_writes(ctx, RECLAIM_INTERVAL, OTHER_DISKS) else { return };
         // Requeue the reads behind these commands, so that they stop waiting for them.
         let behind = self.reads.iter().filter(|(_, it)| Index::ZERO < it.after && it.after <= last);
         let behind: Vec<u64> = behind.map(|(&number, _)| number).collect();

@@ -68,13 +68,13 @@ impl<S: Service> Group<S> {
                     self.handed.insert(number, Waiting { from, forward, since, written });
                     return;
                 }
-                (_, Some(_)) if self.may_hear_soon(ctx.now()) => {
+                (_, Some(_)) if self.is_awaiting_leader(ctx.now()) => {
                     return self.wait_for_leader(Waiting::new(from, forward, since));
                 }
                 (_, Some(_)) => NO_LEADER,
                 (_, None) => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },
-            Err(Denied::Transferring) if self.waits_for_heirs => match patience {
+            Err(Denied::Transferring) if self.queues_during_transfer => match patience {
                 Some(_) => return self.wait_for_leader(Waiting::new(from, forward, since)),
                 None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },

@@ -5,7 +5,7 @@ fn member(me: usize, number: u64) -> Directory {
     let mut disks = vec![0; 3];
     disks[me] = number;
     let names = ["a", "b", "c"].map(str::to_owned).to_vec();
-    let (replaced, newcomers) = (Vec::new(), BTreeSet::new());
+    let (replaced, ungrouped_members) = (Vec::new(), BTreeSet::new());
     let (lives, heard, incarnation) = (vec![100 * number], vec![(0, 0); 3], 0);
     Directory {
         names,
@@ -16,7 +16,7 @@ fn member(me: usize, number: u64) -> Directory {
         group: 0,
         disks,
         replaced,
-        newcomers,
+        ungrouped_members,
         lives,
         heard,
         incarnation,

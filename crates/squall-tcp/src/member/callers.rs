@@ -12,7 +12,7 @@ use crate::requests::{Call, Mailbox};
 /// The receiving end of a member's typed handles.
 #[derive(Debug)]
 pub(super) struct Callers {
-    pub(super) desk: Arc<Mailbox>,
+    pub(super) mailbox: Arc<Mailbox>,
     /// Requests not yet delivered to the node.
     waiting: VecDeque<Call>,
     /// Requests that the node has not answered yet.
@@ -27,8 +27,8 @@ struct Open {
 }
 
 impl Callers {
-    pub(super) fn new(desk: Arc<Mailbox>) -> Self {
-        Self { desk, waiting: VecDeque::new(), open: BTreeMap::new() }
+    pub(super) fn new(mailbox: Arc<Mailbox>) -> Self {
+        Self { mailbox, waiting: VecDeque::new(), open: BTreeMap::new() }
     }
 
     /// Returns the number of outstanding requests, each of which counts as a client.
@@ -37,21 +37,21 @@ impl Callers {
     }
 
     /// Returns whether all accepted requests have been delivered to the node.
-    pub(super) fn is_heard(&self) -> bool {
+    pub(super) fn all_delivered(&self) -> bool {
         self.waiting.is_empty()
     }
 }
 
 impl Drop for Callers {
     fn drop(&mut self) {
-        self.desk.end();
+        self.mailbox.end();
     }
 }
 
 impl Runtime<'_> {
     /// Delivers requests from other threads for up to one time slice, skipping canceled ones.
-    pub(super) fn hear_callers(&mut self) {
-        let (calls, looks) = self.callers.desk.take();
+    pub(super) fn deliver_calls(&mut self) {
+        let (calls, looks) = self.callers.mailbox.take();
         self.callers.waiting.extend(calls);
         for answer in looks {
             // The caller may have stopped waiting.
@@ -61,17 +61,17 @@ impl Runtime<'_> {
         while self.now().since(begun) < CLIENTS_TURN {
             let Some(call) = self.callers.waiting.pop_front() else { break };
             if call.answer.is_canceled() {
-                self.callers.desk.close(call.body.len());
+                self.callers.mailbox.close(call.body.len());
             } else {
-                self.hear_call(call);
+                self.deliver_call(call);
             }
         }
-        if self.callers.desk.has_left() {
-            self.dismiss_callers();
+        if self.callers.mailbox.has_left() {
+            self.release_canceled_calls();
         }
     }
 
-    fn hear_call(&mut self, Call { name, form, body, answer }: Call) {
+    fn deliver_call(&mut self, Call { name, form, body, answer }: Call) {
         let (actor, asked) = self.client();
         let (id, size) = (asked + 1, body.len());
         self.callers.open.insert(actor, Open { id, size, answer });
@@ -86,7 +86,7 @@ impl Runtime<'_> {
         if !self.callers.open.get(&message.to).is_some_and(is_answer) {
             return false;
         }
-        if let Some(open) = self.take_leave(message.to) {
+        if let Some(open) = self.remove_caller(message.to) {
             // The caller may have just canceled the request.
             open.answer.send(message.clone()).ok();
         }
@@ -94,19 +94,19 @@ impl Runtime<'_> {
     }
 
     /// Notifies the node of canceled requests, and frees their client names for reuse.
-    fn dismiss_callers(&mut self) {
+    fn release_canceled_calls(&mut self) {
         let all = self.callers.open.iter();
         let gone: Vec<_> =
             all.filter(|(_, open)| open.answer.is_canceled()).map(|(actor, _)| *actor).collect();
         for peer in gone {
-            self.take_leave(peer);
+            self.remove_caller(peer);
             self.step(DriverInput::PeerGone { peer, hint: PeerHint::Left });
         }
     }
 
-    fn take_leave(&mut self, actor: ActorId) -> Option<Open> {
+    fn remove_caller(&mut self, actor: ActorId) -> Option<Open> {
         let open = self.callers.open.remove(&actor)?;
-        self.callers.desk.close(open.size);
+        self.callers.mailbox.close(open.size);
         self.inbound.free.push((actor, open.id));
         Some(open)
     }

@@ -45,7 +45,7 @@ impl Runtime<'_> {
         }
     }
 
-    pub(super) fn hear_syncer(&mut self) {
+    pub(super) fn poll_syncer(&mut self) {
         if let Some(outcome) = self.disk.syncer.outcome() {
             self.sync_ended(outcome);
         }
@@ -57,7 +57,7 @@ impl Runtime<'_> {
         self.disk.store.device_mut().done(outcome);
         match self.disk.store.end_sync_first(mark) {
             Ok(()) => {
-                self.disk.owes_remark = true;
+                self.disk.needs_sync_record = true;
                 self.step(DriverInput::Synced(upto));
             }
             Err(error) => {
@@ -71,7 +71,7 @@ impl Runtime<'_> {
 
     /// Returns whether this thread can block on a short sync without delaying anyone else.
     fn has_one_client_only(&self) -> bool {
-        let is_alone = self.options.members.len() == 1 && self.callers.is_heard();
+        let is_alone = self.options.members.len() == 1 && self.callers.all_delivered();
         is_alone && self.inbound.guests.len() + self.callers.len() <= 1
     }
 }

@@ -59,7 +59,11 @@ impl Runtime<'_> {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 // No new event will report the pending connection, so retry in the next turn.
                 Err(_) => {
-                    return self.inbound.knocking.push(if is_client { CLIENTS } else { MEMBERS });
+                    return self.inbound.ready_listeners.push(if is_client {
+                        CLIENTS
+                    } else {
+                        MEMBERS
+                    });
                 }
             };
             let clients = self.inbound.by_actor.len();
@@ -156,10 +160,10 @@ impl Runtime<'_> {
                 self.inbound.unread.insert(token);
             }
             match client.stage {
-                Stage::HasEnded if !has_more && client.has_heard_all(&guest.connection) => {
+                Stage::HasEnded if !has_more && client.all_responses_sent(&guest.connection) => {
                     return self.leave(guest);
                 }
-                Stage::Leaves if client.has_heard_all(&guest.connection) => {
+                Stage::Leaves if client.all_responses_sent(&guest.connection) => {
                     client.stage = Stage::Drains;
                     if guest.connection.stream.shutdown(Shutdown::Write).is_err() {
                         return self.leave(guest);
@@ -182,7 +186,7 @@ impl Runtime<'_> {
     /// Releases the resources of a closed connection.
     fn leave(&mut self, guest: Inbound) {
         if let Role::Client(mut client) = guest.role {
-            self.say_gone(&mut client);
+            self.notify_disconnected(&mut client);
             self.inbound.open_bytes -= client.asking();
             self.inbound.by_actor.remove(&client.actor);
             self.door.reset(client.actor);
@@ -192,7 +196,7 @@ impl Runtime<'_> {
 
     /// Notifies the node, once, that a client will send no more requests. Its blocking requests are
     /// canceled, and those in progress are still answered.
-    fn say_gone(&mut self, client: &mut Client) {
+    fn notify_disconnected(&mut self, client: &mut Client) {
         if !std::mem::replace(&mut client.is_gone, true) {
             let (peer, hint) = (client.actor, PeerHint::Disconnected);
             self.step(DriverInput::PeerGone { peer, hint });
@@ -305,7 +309,7 @@ impl Runtime<'_> {
         match standing {
             Admission::Refused(why) => return Err(why),
             Admission::Mistaken(why) => {
-                self.mistake = Some(why);
+                self.operator_error = Some(why);
                 return Err(String::new());
             }
             Admission::Waits => return Ok(Role::Waits),
@@ -392,7 +396,7 @@ impl Runtime<'_> {
                 // The client may be gone, so nothing may block on its behalf.
                 self.door.half_close(client.actor);
                 let last = client.asked();
-                if std::mem::replace(&mut client.hurried, last) != last {
+                if std::mem::replace(&mut client.last_nonblocking, last) != last {
                     self.step(DriverInput::PeerGone {
                         peer: client.actor,
                         hint: PeerHint::Refused,
@@ -410,7 +414,7 @@ impl Runtime<'_> {
                 Step::More if has_more => has_more = self.read(client, connection)?,
                 Step::More => {
                     if client.stage == Stage::HasEnded && !self.door.half_close(client.actor) {
-                        self.say_gone(client);
+                        self.notify_disconnected(client);
                     }
                     return Ok(());
                 }

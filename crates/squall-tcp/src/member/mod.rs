@@ -67,14 +67,14 @@ struct Runtime<'a> {
     /// The client listener, or `None` if the door is closed.
     clients: Option<TcpListener>,
     /// When each log message was last emitted, for rate limiting.
-    remarked: BTreeMap<String, Instant>,
+    last_logged: BTreeMap<String, Instant>,
     reported: Reported,
     handles: Handles,
     callers: Callers,
     directory: Directory,
     has_started: bool,
     /// An operator error that requires this member to stop.
-    mistake: Option<String>,
+    operator_error: Option<String>,
     halted: Option<String>,
 }
 
@@ -87,7 +87,7 @@ struct DiskState {
     /// The result of the current sync, if this thread performed it inline.
     synced: Option<Result<(), DiskError>>,
     /// Whether the store has yet to record what the last sync made durable.
-    owes_remark: bool,
+    needs_sync_record: bool,
     /// The time of the last write not yet recorded as durable; `remembered` is the time of the last
     /// such record.
     written: Option<Instant>,
@@ -117,7 +117,7 @@ struct Connections {
     /// Names of departed clients, available for reuse, each with its last request ID.
     free: Vec<(ActorId, u64)>,
     /// Listeners that may still have pending connections.
-    knocking: Vec<Token>,
+    ready_listeners: Vec<Token>,
     /// Member connections with unread input.
     unheard: BTreeSet<Token>,
     /// Client connections with unread input; `served` is the one that was served last.
@@ -173,14 +173,16 @@ impl Runtime<'_> {
                     self.inbound.unheard.insert(token);
                 }
             }
-            let knocking = std::mem::take(&mut self.inbound.knocking);
-            for token in knocking.into_iter().chain(std::mem::take(&mut self.inbound.unheard)) {
+            let ready_listeners = std::mem::take(&mut self.inbound.ready_listeners);
+            for token in
+                ready_listeners.into_iter().chain(std::mem::take(&mut self.inbound.unheard))
+            {
                 self.event(token);
             }
-            self.hear_in_turn();
-            self.relieve_stalled(now);
-            self.hear_callers();
-            self.hear_syncer();
+            self.serve_round_robin();
+            self.read_stalled_clients(now);
+            self.deliver_calls();
+            self.poll_syncer();
             // Fire only the timers that were due before this input was read, so that a busy member
             // does not mistake its peers for silent.
             while let Some(token) = self.time.timers.pop(now) {
@@ -254,7 +256,7 @@ impl Runtime<'_> {
     }
 
     /// Serves clients with unread input in round-robin order, for up to one time slice.
-    fn hear_in_turn(&mut self) {
+    fn serve_round_robin(&mut self) {
         let begun = self.now();
         while self.now().since(begun) < CLIENTS_TURN {
             let next = self
@@ -281,7 +283,7 @@ impl Runtime<'_> {
         // Effects requested after the end of the last turn are pending work too.
         let is_over = self.inbound.unread.is_empty()
             && self.inbound.unheard.is_empty()
-            && self.callers.is_heard();
+            && self.callers.all_delivered();
         if !is_over || !self.fx.list.is_empty() {
             return Some(StdDuration::ZERO);
         }
@@ -360,10 +362,10 @@ impl Runtime<'_> {
 
     /// Ends the turn by executing the node's effects and flushing all output.
     fn end_turn(&mut self) -> Result<(), ServeError> {
-        self.carry_out();
+        self.apply_effects();
         while let Some(outcome) = self.disk.synced.take() {
             self.sync_ended(outcome);
-            self.carry_out();
+            self.apply_effects();
         }
         let now = self.now();
         self.ask_instead();
@@ -377,14 +379,14 @@ impl Runtime<'_> {
             self.gone(at, PeerHint::Refused);
         }
         // Do this last, because no response depends on it.
-        if std::mem::take(&mut self.disk.owes_remark) {
+        if std::mem::take(&mut self.disk.needs_sync_record) {
             self.disk.store.vouch();
         }
         if let Some(Err(error)) = self.recorder.as_mut().map(Recorder::flush) {
             (self.options.remark)(&format!("stopped writing the trace: {error}"));
             (self.recorder, self.fx.observing) = (None, false);
         }
-        if let Some(why) = self.mistake.take() {
+        if let Some(why) = self.operator_error.take() {
             return Err(ServeError::Foreign(why));
         }
         match self.halted.take() {
@@ -396,7 +398,7 @@ impl Runtime<'_> {
         }
     }
 
-    fn carry_out(&mut self) {
+    fn apply_effects(&mut self) {
         if self.disk.syncing.is_none() {
             self.driver.flush(&mut self.fx);
         }

@@ -215,7 +215,7 @@ impl Resources {
             syncer: Syncer::new(self.waker),
             syncing: None,
             synced: None,
-            owes_remark: false,
+            needs_sync_record: false,
             written: None,
             remembered: Instant(0),
         };
@@ -235,10 +235,10 @@ impl Resources {
             handles: self.handles,
             callers: self.callers,
             directory: self.directory,
-            remarked: BTreeMap::new(),
+            last_logged: BTreeMap::new(),
             reported: Reported::default(),
             has_started: false,
-            mistake: None,
+            operator_error: None,
             halted: None,
         };
         runtime.run(stop)
@@ -282,7 +282,7 @@ impl Connections {
             by_actor: BTreeMap::new(),
             instead: Vec::new(),
             free: Vec::new(),
-            knocking: Vec::new(),
+            ready_listeners: Vec::new(),
             unheard: BTreeSet::new(),
             unread: BTreeSet::new(),
             served: CLIENTS,

@@ -6,15 +6,15 @@ use super::Runtime;
 use crate::links::Reachability;
 
 /// Interval between checks for changes to report.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const REPORT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay after startup before the node's state is reported, so that it can find the leader first.
 const SETTLED_AFTER: Duration = Duration::from_millis(1_500);
 /// How long a previously full disk must have free space before this is reported.
 const SPACE_AFTER: Duration = Duration::from_secs(10);
 /// Minimum interval between identical log messages.
-const REMARK_EVERY: Duration = Duration::from_secs(60);
+const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of messages tracked for rate limiting; at the limit, the table is cleared.
-const REMARKS_MAX: usize = 100;
+const RATE_LIMITED_LOGS_MAX: usize = 100;
 
 /// The most recently reported state.
 #[derive(Debug, Default)]
@@ -53,20 +53,20 @@ impl Runtime<'_> {
     /// Logs a message, unless the same one was logged recently.
     pub(super) fn remark(&mut self, text: String) {
         let now = self.now();
-        let is_known = |last: &Instant| now.since(*last) < REMARK_EVERY;
-        if self.remarked.get(&text).is_some_and(is_known) {
+        let is_known = |last: &Instant| now.since(*last) < LOG_REPEAT_INTERVAL;
+        if self.last_logged.get(&text).is_some_and(is_known) {
             return;
         }
         (self.options.remark)(&text);
-        if self.remarked.len() == REMARKS_MAX {
-            self.remarked.clear();
+        if self.last_logged.len() == RATE_LIMITED_LOGS_MAX {
+            self.last_logged.clear();
         }
-        self.remarked.insert(text, now);
+        self.last_logged.insert(text, now);
     }
 
     /// Logs any changes in leadership, connectivity and free disk space.
     pub(super) fn report(&mut self, now: Instant) {
-        if now.since(self.reported.looked) < LOOK_EVERY {
+        if now.since(self.reported.looked) < REPORT_CHECK_INTERVAL {
             return;
         }
         self.reported.looked = now;

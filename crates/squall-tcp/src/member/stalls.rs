@@ -38,7 +38,7 @@ impl Runtime<'_> {
     }
 
     /// Reads from the stalled clients.
-    pub(super) fn relieve_stalled(&mut self, now: Instant) {
+    pub(super) fn read_stalled_clients(&mut self, now: Instant) {
         let mut buffered: usize = self.inbound.stalls.values().map(|stall| stall.input).sum();
         for (token, mut stall) in std::mem::take(&mut self.inbound.stalls) {
             let Some(Inbound { connection, role: Role::Client(client) }) =

@@ -110,7 +110,7 @@ impl<'r> Diagram<'r> {
              <text x=\"12\" y=\"22\" style=\"font-size:15px\">{title}</text>"
         )?;
         self.remark(out)?;
-        self.lives(out)?;
+        self.lifelines(out)?;
         for fault in &self.run.faults {
             self.fault(fault, out)?;
         }
@@ -154,7 +154,7 @@ impl<'r> Diagram<'r> {
     }
 
     /// Draws the actors' lifelines, and repeats their names at intervals.
-    fn lives(&self, out: &mut String) -> fmt::Result {
+    fn lifelines(&self, out: &mut String) -> fmt::Result {
         let bottom = Px(self.y(self.rows.count));
         for (x, _) in &self.columns.heads {
             let (x, top) = (Px(*x), Px(HEAD));

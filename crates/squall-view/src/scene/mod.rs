@@ -67,7 +67,7 @@ pub struct Scene {
     actors_count: u32,
     names: HashMap<String, u32>,
     /// Messages in flight, each with its number and expected arrival time.
-    flying: HashMap<u64, (u32, Option<u64>)>,
+    in_flight: HashMap<u64, (u32, Option<u64>)>,
     messages_count: u32,
     /// Pending operations, by process.
     open: HashMap<i64, Open>,
@@ -190,7 +190,7 @@ impl Scene {
             Kind::Send => self.send(line),
             Kind::Recv => self.receive(line),
             Kind::Lost => {
-                let message = line.of.and_then(|of| self.flying.remove(&of));
+                let message = line.of.and_then(|of| self.in_flight.remove(&of));
                 if let Some((message, _)) = message {
                     self.lose(line.t, message, line.why.as_deref().unwrap_or("lost"));
                 }
@@ -202,7 +202,7 @@ impl Scene {
             Kind::Phase => {
                 let name = line.name.as_deref().unwrap_or_default();
                 self.row('p', line.t, |out| quote(name, out));
-                self.say_phase(line.t, name);
+                self.narrate_phase(line.t, name);
             }
             Kind::Line => self.line(line),
             Kind::Note if line.of.is_some() => self.touch(line),
@@ -304,13 +304,15 @@ impl Scene {
         match line.fate.as_deref() {
             Some(why) => self.lose(line.t, message, why),
             None => {
-                self.flying.insert(line.e, (message, line.due));
+                self.in_flight.insert(line.e, (message, line.due));
             }
         }
     }
 
     fn receive(&mut self, line: &Line<'_>) {
-        let Some((message, due)) = line.of.and_then(|of| self.flying.remove(&of)) else { return };
+        let Some((message, due)) = line.of.and_then(|of| self.in_flight.remove(&of)) else {
+            return;
+        };
         if due.map(us) != Some(us(line.t)) {
             self.row('r', line.t, |out| {
                 write!(out, "{message}").expect("writing to a string cannot fail");
@@ -327,13 +329,13 @@ impl Scene {
 
     /// Records a manual edit of a message in flight.
     fn touch(&mut self, line: &Line<'_>) {
-        let flying = line.of.and_then(|of| self.flying.get(&of));
-        let Some(message) = flying.map(|(message, _)| *message) else { return };
+        let in_flight = line.of.and_then(|of| self.in_flight.get(&of));
+        let Some(message) = in_flight.map(|(message, _)| *message) else { return };
         self.row('w', line.t, |out| {
             write!(out, "{message},").expect("writing to a string cannot fail");
             quote(line.what_is_done.as_deref().unwrap_or_default(), out);
         });
-        self.say_touched(line);
+        self.narrate_edit(line);
     }
 
     fn operation(&mut self, line: &Line<'_>) {
@@ -369,7 +371,7 @@ impl Scene {
             write!(out, "{operation},\"{done}\",{value},{error},{index}")
                 .expect("writing to a string cannot fail");
         });
-        self.say_done(line, has_key);
+        self.narrate_completion(line, has_key);
     }
 
     fn view(&mut self, line: &Line<'_>) {
@@ -378,7 +380,7 @@ impl Scene {
         self.row('v', line.t, |out| {
             write!(out, "{node},{fields}").expect("writing to a string cannot fail");
         });
-        self.say_role(line.t, &line.a, fields);
+        self.narrate_role(line.t, &line.a, fields);
     }
 
     fn life(&mut self, line: &Line<'_>) {
@@ -388,7 +390,7 @@ impl Scene {
             write!(out, "{node},").expect("writing to a string cannot fail");
             quote(life, out);
         });
-        self.say_life(line);
+        self.narrate_lifecycle(line);
         if life != "resume" && life != "pause" {
             self.roles.remove(&*line.a);
         }
@@ -412,7 +414,7 @@ impl Scene {
             let list = serde_json::to_string(&numbers).unwrap_or_default();
             self.row('c', line.t, |out| out.push_str(&list));
         }
-        self.say_fault(line.t, what, targets, begins);
+        self.narrate_fault(line.t, what, targets, begins);
     }
 }
 

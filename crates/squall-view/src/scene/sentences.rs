@@ -65,7 +65,7 @@ impl Tone {
 }
 
 impl Scene {
-    pub(super) fn say_phase(&mut self, t: u64, name: &str) {
+    pub(super) fn narrate_phase(&mut self, t: u64, name: &str) {
         let text = match name {
             "main" => "Clients start sending requests.",
             "heal" => "All faults end.",
@@ -75,7 +75,7 @@ impl Scene {
         self.say(t, Tone::Phase, text);
     }
 
-    pub(super) fn say_life(&mut self, line: &Line<'_>) {
+    pub(super) fn narrate_lifecycle(&mut self, line: &Line<'_>) {
         let node = &line.a;
         let is_first = line.incarnation.unwrap_or(0) == 0;
         let (tone, text) = match line.what_is_done.as_deref().unwrap_or_default() {
@@ -96,7 +96,7 @@ impl Scene {
     }
 
     /// Describes a change of role or term in a node's view.
-    pub(super) fn say_role(&mut self, t: u64, node: &str, fields: &str) {
+    pub(super) fn narrate_role(&mut self, t: u64, node: &str, fields: &str) {
         if !fields.contains("\"role\"") && !fields.contains("\"term\"") {
             return;
         }
@@ -109,12 +109,12 @@ impl Scene {
         self.roles.insert(node.to_owned(), (role.clone(), term));
         match role.as_str() {
             "leader" if is_new => {
-                self.say_lost_votes(t, term);
+                self.narrate_split_vote(t, term);
                 self.votes = (term, None);
                 self.say(t, Tone::Leader, &format!("{node} leads in term {term}."));
             }
             "candidate" if is_new => {
-                self.say_lost_votes(t, term);
+                self.narrate_split_vote(t, term);
                 self.votes.1.iter_mut().for_each(|nodes| nodes.push(node.to_owned()));
                 self.say(t, Tone::Role, &format!("{node} requests votes in term {term}."));
             }
@@ -134,7 +134,7 @@ impl Scene {
     }
 
     /// Reports a split vote in the previous election once one starts in the newer `term`.
-    fn say_lost_votes(&mut self, t: u64, term: u64) {
+    fn narrate_split_vote(&mut self, t: u64, term: u64) {
         if term <= self.votes.0 {
             return;
         }
@@ -150,7 +150,7 @@ impl Scene {
         }
     }
 
-    pub(super) fn say_fault(&mut self, t: u64, what: &str, targets: &str, begins: bool) {
+    pub(super) fn narrate_fault(&mut self, t: u64, what: &str, targets: &str, begins: bool) {
         // Kills and pauses are already described by the node's lifecycle events.
         if matches!(what, "kill" | "pause") {
             return;
@@ -180,7 +180,7 @@ impl Scene {
     }
 
     /// Describes a manual edit of a message in flight.
-    pub(super) fn say_touched(&mut self, line: &Line<'_>) {
+    pub(super) fn narrate_edit(&mut self, line: &Line<'_>) {
         let (tone, done) = match line.what_is_done.as_deref().unwrap_or_default() {
             "hold" => (Tone::Fault, "was held"),
             "deliver" => (Tone::Heal, "was delivered"),
@@ -197,7 +197,7 @@ impl Scene {
     }
 
     /// Describes a completed operation. `has_key` is true if the request named a key.
-    pub(super) fn say_done(&mut self, line: &Line<'_>, has_key: bool) {
+    pub(super) fn narrate_completion(&mut self, line: &Line<'_>, has_key: bool) {
         let (client, was, does) = match line.process {
             Some(process) if process >= 0 => (format!("Client {process}"), "was", "does"),
             _ => ("You".to_owned(), "were", "do"),
@@ -307,14 +307,16 @@ fn describe_operation(f: &str, value: &Value, has_key: bool) -> String {
             cut(&steps.join(", "), TRANSACTION_CHARS_MAX).into_owned()
         }
         ("add", _) => format!("added {}", short(value)),
-        ("say", _) if value.get("room").is_some() => format!("said {}", said(value)),
+        ("say", _) if value.get("room").is_some() => {
+            format!("said {}", describe_chat_message(value))
+        }
         ("history", _) if value.get("room").is_some() => read_room(value),
         _ => format!("requested {f} and got {}", short(value)),
     }
 }
 
 /// Describes a chat message: `hello in lobby, as message 3`.
-fn said(message: &Value) -> String {
+fn describe_chat_message(message: &Value) -> String {
     let field = |name| message.get(name).filter(|it| !it.is_nil()).map(short);
     let text = field("text").unwrap_or_default();
     let room = field("room").map(|room| format!(" in {room}")).unwrap_or_default();
@@ -381,7 +383,9 @@ fn request(f: &str, value: &Value) -> String {
             }
             _ => format!("change {}", key_name(key)),
         },
-        ("say", _) if value.get("room").is_some() => format!("say {}", said(value)),
+        ("say", _) if value.get("room").is_some() => {
+            format!("say {}", describe_chat_message(value))
+        }
         _ if value.is_nil() => f.to_owned(),
         _ => format!("{f} {}", short(value)),
     }

@@ -176,8 +176,8 @@ impl Clients {
 
     /// Returns the process number for the next manual client.
     pub(super) fn next_manual_process(&mut self) -> i64 {
-        self.hands += 1;
-        -self.hands
+        self.manual_clients_count += 1;
+        -self.manual_clients_count
     }
 
     /// Applies a manual load change.

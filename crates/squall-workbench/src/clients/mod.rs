@@ -67,7 +67,7 @@ pub(crate) struct Clients {
     by_hand: ByHand,
     main_at: Instant,
     /// Number of manual clients so far. They are numbered downward from -1.
-    hands: i64,
+    manual_clients_count: i64,
 
     /// The first client, which exists in every run.
     first: ActorId,
@@ -231,7 +231,7 @@ impl Clients {
             phase: Phase::Init,
             by_hand: ByHand::of(plan).unwrap_or_default(),
             main_at: Instant(0),
-            hands: 0,
+            manual_clients_count: 0,
             first,
             next_actor: first.0,
             next_name: 0,
@@ -361,7 +361,7 @@ impl Host for Clients {
             phase: self.phase,
             by_hand: self.by_hand.clone(),
             main_at: self.main_at,
-            hands: self.hands,
+            manual_clients_count: self.manual_clients_count,
             first: self.first,
             next_actor: self.next_actor,
             next_name: self.next_name,

@@ -37,7 +37,7 @@ const HEARD_US: [u64; 2] = [1_000, 10_000];
 
 /// For half of all seeds, replaces the faults that `usual` has in the first half of the run with
 /// faults that target leaders.
-pub(super) fn strike_leaders(
+pub(super) fn add_leader_faults(
     settings: &Settings,
     seed: u64,
     sign: &LeaderSign,

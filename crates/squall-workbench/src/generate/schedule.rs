@@ -13,7 +13,9 @@ use squall_node::{Random, draw_key, hash_text};
 use squall_world::faults::{Act, Fault};
 use squall_world::{EventPlan, Trigger, node_id};
 
-use super::{DOMAIN_PLAN, DRAWS_MAX, keep_power, strike_all, targets, wait_for_promise};
+use super::{
+    DOMAIN_PLAN, DRAWS_MAX, keep_power, make_global_power_loss, targets, wait_for_promise,
+};
 use crate::settings::Settings;
 
 const DOMAIN_STORM: u64 = 0x7374_6f72_6d00_0001;
@@ -25,7 +27,7 @@ const BURST_PART: u64 = 5;
 /// Minimum and maximum length of a burst in ms, if the run is long enough.
 const BURST_MS: [u64; 2] = [250, 10_000];
 /// Minimum and maximum length of a calm period, in ms.
-const CALM_MS: [u64; 2] = [125, 5_000];
+const QUIET_PERIOD_MS: [u64; 2] = [125, 5_000];
 /// Minimum length of a burst in message latencies, since an election takes several messages.
 const BURST_MESSAGES: u64 = 10;
 /// Maximum length of a cluster-wide power loss in µs. Half of this is spent waiting for its
@@ -46,7 +48,7 @@ pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Ve
             aim(settings, &mut event, &mut random);
         }
         if !nodes_say.is_empty() && event.when.is_none() && random.below(4) > 0 {
-            wait_for_word(nodes_say, &mut event, &mut random);
+            trigger_on_message(nodes_say, &mut event, &mut random);
         }
         keep_power(settings, &mut event);
         events.push(event);
@@ -58,7 +60,7 @@ pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Ve
 /// become a cluster-wide power loss, the only fault that exposes data that is on no disk.
 fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(4) == 0 {
-        strike_all(settings, event);
+        make_global_power_loss(settings, event);
         event.for_us = event.for_us.min(BLACKOUT_US);
         wait_for_promise(settings, event, random);
     } else if random.below(3) == 0 {
@@ -68,7 +70,7 @@ fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
 
 /// Triggers a fault on a randomly chosen message type between nodes. A kill targets the sender or
 /// the receiver. Half of these kills restart the node at once, to test what it has forgotten.
-fn wait_for_word(words: &[String], event: &mut EventPlan, random: &mut Random) {
+fn trigger_on_message(words: &[String], event: &mut EventPlan, random: &mut Random) {
     let sent = random.pick(words).cloned();
     let struck: Vec<String> = targets(&event.words).map(str::to_owned).collect();
     let one = random.pick(&struck).cloned();
@@ -92,7 +94,7 @@ struct ScheduledFault {
 fn strikes(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
     let storm = Lengths::of(settings, BURST_PART, BURST_MS, BURST_MESSAGES);
-    let calm = Lengths::of(settings, 2 * BURST_PART, CALM_MS, BURST_MESSAGES / 2);
+    let calm = Lengths::of(settings, 2 * BURST_PART, QUIET_PERIOD_MS, BURST_MESSAGES / 2);
     let mut strikes: Vec<ScheduledFault> = Vec::new();
     let mut kinds = settings.faults.clone();
     let mut now_us = 0;

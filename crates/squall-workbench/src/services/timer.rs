@@ -26,7 +26,7 @@ const RANDOM_BYTES_MAX: usize = 1_024;
 pub(super) struct Timer {
     /// Whether time is virtual.
     is_virtual: bool,
-    asleep: BTreeSet<Sender>,
+    sleeping: BTreeSet<Sender>,
     seeds: BTreeMap<ActorId, u64>,
 }
 
@@ -107,13 +107,13 @@ impl Node for Timer {
                 }
             }
             // A sleep has elapsed, and was not canceled by a request or a kill.
-            Input::Timer(sleeper) if self.asleep.remove(&sleeper) => {
+            Input::Timer(sleeper) if self.sleeping.remove(&sleeper) => {
                 ctx.reply(sleeper, &Message::Told(Answer::SleepOk { now: now_ms(ctx) }));
             }
             // A node has stopped, so discard its seed and timers.
             Input::PeerGone { peer, hint: _ } => {
                 self.seeds.remove(&peer);
-                self.asleep.retain(|sleeper| sleeper.actor != peer);
+                self.sleeping.retain(|sleeper| sleeper.actor != peer);
             }
             _ => {}
         }
@@ -141,13 +141,13 @@ impl Timer {
                 return None;
             }
             Request::Sleep { ms } => {
-                self.asleep.insert(from);
+                self.sleeping.insert(from);
                 ctx.arm(Duration::from_millis(ms), from);
                 return None;
             }
             Request::Cancel { timer } => {
                 let sleeper = Sender { msg_id: Some(timer), ..from };
-                Answer::CancelOk { cancelled: self.asleep.remove(&sleeper) }
+                Answer::CancelOk { cancelled: self.sleeping.remove(&sleeper) }
             }
             Request::Now => Answer::NowOk { ms: now_ms(ctx), wall_ms: ctx.wall() / 1_000_000 },
             Request::Random { bytes: None } => {

@@ -18,47 +18,47 @@ pub(super) const DISK: Fault = Fault {
     words: &["kind", "nodes", "by_us", "bytes"],
     draw,
     load,
-    ..TROUBLE
+    ..DISK_DEFAULTS
 };
 
 pub(super) const LATENT: Fault = Fault {
     name: "disk-latent",
     help: "makes a disk sector unreadable on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Unreadable),
-    ..TROUBLE
+    ..DISK_DEFAULTS
 };
 
 pub(super) const ROT: Fault = Fault {
     name: "disk-rot",
     help: "flips a bit on the disks of a minority of nodes",
     load: |words, of| damage(words, of, Harm::Rotten),
-    ..TROUBLE
+    ..DISK_DEFAULTS
 };
 
 pub(super) const MISDIRECT: Fault = Fault {
     name: "disk-misdirect",
     help: "sends a write to the wrong sector on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Misdirected),
-    ..TROUBLE
+    ..DISK_DEFAULTS
 };
 
 pub(super) const META: Fault = Fault {
     name: "disk-meta",
     help: "erases the first sector of a file on a minority of nodes",
     load: |words, of| damage(words, of, Harm::Headless),
-    ..TROUBLE
+    ..DISK_DEFAULTS
 };
 
 impl Fault {
     /// Returns `true` if the fault affects simulated disks, which only built-in nodes have.
     #[must_use]
     pub fn needs_simulated_disk(&self) -> bool {
-        self.ops == TROUBLE.ops
+        self.ops == DISK_DEFAULTS.ops
     }
 }
 
 /// The defaults shared by all disk faults.
-const TROUBLE: Fault = Fault {
+const DISK_DEFAULTS: Fault = Fault {
     name: "",
     help: "",
     ops: ("start-disk", "stop-disk"),

@@ -39,7 +39,7 @@ impl World {
         let added = plan.events[known..].iter().map(|event| Planned::of(event, &of));
         let added = added.collect::<Result<Vec<_>, _>>()?;
         self.faults.extend(added);
-        self.edits_met.resize(plan.edits.len(), false);
+        self.edits_matched.resize(plan.edits.len(), false);
         let before = std::mem::replace(&mut self.plan, Arc::clone(plan));
         if self.phase == Some(Phase::Main) {
             for fault in 0..self.faults.len() {
@@ -71,13 +71,13 @@ impl World {
     /// Returns `true` if this edit of the plan has matched a message.
     #[must_use]
     pub fn has_edited(&self, edit: usize) -> bool {
-        self.edits_met.get(edit) == Some(&true)
+        self.edits_matched.get(edit) == Some(&true)
     }
 
     /// Makes a forked World write its trace to `sink`, continuing from the line that the original
     /// had reached.
     pub fn record_on(&mut self, sink: Box<dyn Write>) {
-        self.journal.go_on(sink);
+        self.journal.switch_sink(sink);
         self.out.effects.observing = true;
     }
 

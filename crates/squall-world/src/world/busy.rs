@@ -90,11 +90,11 @@ impl World {
         if let Event::Synced { cause, told, .. } = self.queue.event_mut(slot) {
             *told = Some(e);
             let cause = *cause;
-            self.tell_synced(id, upto, (e, cause));
+            self.trace_synced(id, upto, (e, cause));
         }
     }
 
-    pub(super) fn tell_synced(&mut self, id: ActorId, upto: Position, (e, cause): (u64, u64)) {
+    pub(super) fn trace_synced(&mut self, id: ActorId, upto: Position, (e, cause): (u64, u64)) {
         self.disk_line(id, cause, "synced", |line| line.position = Some(upto.0));
         if self.triggers.is_armed() {
             let node = &self.actors[id.index()].name;
@@ -115,7 +115,7 @@ impl World {
             return;
         }
         if told.is_none() {
-            self.tell_synced(id, upto, (e, cause));
+            self.trace_synced(id, upto, (e, cause));
         }
         self.fold(2, id, upto.0);
         self.interpret(e);

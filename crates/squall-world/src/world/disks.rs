@@ -9,7 +9,7 @@ use super::{Event, State, World};
 use crate::faults::DiskTrouble;
 use crate::queue::Slot;
 
-const DOMAIN_HARM: u64 = 0x6861_726d_0000_0001;
+const DOMAIN_DISK_FAULT: u64 = 0x6861_726d_0000_0001;
 const DOMAIN_SLOW: u64 = 0x736c_6f77_0000_0001;
 /// The fault index for a failure that lasts the whole run and belongs to no plan event.
 const WHOLE_RUN: usize = usize::MAX;
@@ -40,22 +40,22 @@ impl World {
     pub(super) fn start_disk_failure(
         &mut self,
         id: ActorId,
-        ill: (usize, DiskTrouble),
+        disk_fault: (usize, DiskTrouble),
         cause: u64,
     ) {
         if !self.has_disk(id) {
             return;
         }
-        self.actors[id.index()].ills.push(ill);
-        self.harm(id, ill);
-        if ill.1 == DiskTrouble::Stall {
-            self.tell_whether_held(id, cause);
+        self.actors[id.index()].disk_faults.push(disk_fault);
+        self.harm(id, disk_fault);
+        if disk_fault.1 == DiskTrouble::Stall {
+            self.notify_whether_held(id, cause);
         }
     }
 
     fn harm(&mut self, id: ActorId, (fault, trouble): (usize, DiskTrouble)) {
         let (DiskTrouble::Harm(harm), Some(host)) = (trouble, self.host_of(id)) else { return };
-        let key = draw_key(self.plan.seed, DOMAIN_HARM, fault as u64, u64::from(id.0));
+        let key = draw_key(self.plan.seed, DOMAIN_DISK_FAULT, fault as u64, u64::from(id.0));
         let strikes = self.hosts[host].harm(harm, key);
         self.hash.fold(key ^ u64::from(strikes));
         self.actors[id.index()].may_stop |= trouble.may_stop();
@@ -65,18 +65,18 @@ impl World {
     /// halted because of the failure is restarted.
     pub(super) fn end_disk_failure(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
-        let before = actor.ills.len();
-        actor.ills.retain(|(by, _)| *by != fault);
-        if actor.ills.len() == before {
+        let before = actor.disk_faults.len();
+        actor.disk_faults.retain(|(by, _)| *by != fault);
+        if actor.disk_faults.len() == before {
             return;
         }
-        let left = actor.ills.clone();
+        let left = actor.disk_faults.clone();
         if let Some(host) = self.host_of(id) {
             self.hosts[host].heal();
         }
-        left.into_iter().for_each(|ill| self.harm(id, ill));
+        left.into_iter().for_each(|disk_fault| self.harm(id, disk_fault));
         if !self.is_stalled(id) {
-            self.tell_whether_held(id, cause);
+            self.notify_whether_held(id, cause);
             for slot in std::mem::take(&mut self.actors[id.index()].stalled) {
                 let event = self.queue.event(&slot).clone();
                 self.queue.release(slot);
@@ -88,7 +88,10 @@ impl World {
 
     /// Returns `true` if the node's disk is stalled.
     pub(super) fn is_stalled(&self, id: ActorId) -> bool {
-        self.actors[id.index()].ills.iter().any(|(_, trouble)| *trouble == DiskTrouble::Stall)
+        self.actors[id.index()]
+            .disk_faults
+            .iter()
+            .any(|(_, trouble)| *trouble == DiskTrouble::Stall)
     }
 
     /// Defers the completion of a disk operation until the stall ends.
@@ -104,7 +107,7 @@ impl World {
             let key = draw_key(self.plan.seed, DOMAIN_SLOW, fault as u64, lineage.0);
             min + scale(word(key, 0, 0), max - min + 1)
         };
-        self.actors[id.index()].ills.iter().map(by).fold(0, u64::saturating_add)
+        self.actors[id.index()].disk_faults.iter().map(by).fold(0, u64::saturating_add)
     }
 
     /// Handles a node that halted itself. If a disk failure justified the halt, the node is
@@ -122,7 +125,7 @@ impl World {
     /// Restarts a node that halted because of its disk, unless something else keeps it down.
     pub(super) fn replace_node(&mut self, id: ActorId, cause: u64) {
         let actor = &mut self.actors[id.index()];
-        let is_well = !actor.ills.iter().any(|(_, trouble)| trouble.may_stop());
+        let is_well = !actor.disk_faults.iter().any(|(_, trouble)| trouble.may_stop());
         if !actor.waits_for_disk || !is_well || actor.state != State::Down || actor.downs > 0 {
             return;
         }

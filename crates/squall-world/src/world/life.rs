@@ -25,15 +25,15 @@ impl World {
         let actor = &mut self.actors[id.index()];
         (actor.state, actor.is_closed) = (State::Up, false);
         actor.waits_for_disk = false;
-        actor.may_stop = actor.ills.iter().any(|(_, trouble)| trouble.may_stop());
+        actor.may_stop = actor.disk_faults.iter().any(|(_, trouble)| trouble.may_stop());
         self.fold(5, id, 0);
         self.change(id, Life::Start { incarnation, key }, e, Lineage(key));
         // The node may have halted immediately.
         if cause.is_some() && self.actors[id.index()].state == State::Up {
             self.take_turn(id, Turn::Started);
-            self.tell(id, Notice::Started, e, Lineage(key));
+            self.notify(id, Notice::Started, e, Lineage(key));
             if self.is_stalled(id) {
-                self.tell_whether_held(id, e);
+                self.notify_whether_held(id, e);
             }
         }
     }
@@ -50,7 +50,7 @@ impl World {
         self.journal.line(&line);
         let lineage = self.clear(id, power, e);
         self.take_turn(id, Turn::Ended);
-        self.tell(id, Notice::Killed, e, lineage);
+        self.notify(id, Notice::Killed, e, lineage);
     }
 
     /// Discards all state of a node's current incarnation except its disk.

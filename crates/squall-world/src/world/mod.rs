@@ -187,7 +187,7 @@ enum Event {
         envelope: Envelope,
         sent: u64,
         /// The kind of route that the message takes.
-        way: Route,
+        route: Route,
         transit: Transit,
         link: LinkPlace,
         /// The line number in the sender's stdout, or 0 if the sender is not a process.
@@ -256,7 +256,7 @@ struct Actor {
     text: ActorText,
     role: Role,
     /// The category of the messages to and from this actor.
-    way: Route,
+    route: Route,
     /// The index of the actor's host.
     host: Option<usize>,
     incarnation: u32,
@@ -268,7 +268,7 @@ struct Actor {
     /// The faults that keep the actor paused.
     paused_by: Vec<usize>,
     /// The active disk failures, each with the index of the fault that caused it.
-    ills: Vec<(usize, DiskTrouble)>,
+    disk_faults: Vec<(usize, DiskTrouble)>,
     /// Disk operations that cannot complete while the disk is stalled.
     stalled: Vec<Slot>,
     /// Whether the node halted because of its disk, and restarts when the disk recovers.
@@ -322,7 +322,7 @@ pub struct World {
     faults: Vec<Planned>,
     triggers: Triggers,
     /// For each edit of the plan, whether it has matched a message.
-    edits_met: Vec<bool>,
+    edits_matched: Vec<bool>,
     journal: Journal,
     hash: Rolling,
     chain: Chain,
@@ -418,7 +418,7 @@ impl World {
         };
         let out = outputs_for(&plan);
         Ok(Self {
-            edits_met: vec![false; plan.edits.len()],
+            edits_matched: vec![false; plan.edits.len()],
             clock: Clock::new(plan.clock),
             now: 0,
             queue: Queue::new(),
@@ -474,7 +474,7 @@ impl World {
     /// service take no time, are never lost, and are not counted. The service is notified when a
     /// node's incarnation ends.
     pub fn settle_local(&mut self, service: ActorId, host: Box<dyn Host>) {
-        self.actors[service.index()].way = Route::Local;
+        self.actors[service.index()].route = Route::Local;
         self.settle(service, host);
     }
 
@@ -549,7 +549,7 @@ impl World {
             network: self.network.clone(),
             faults: self.faults.clone(),
             triggers: self.triggers.clone(),
-            edits_met: self.edits_met.clone(),
+            edits_matched: self.edits_matched.clone(),
             journal: self.journal.silent(),
             hash: self.hash.clone(),
             chain: self.chain.clone(),
@@ -761,7 +761,7 @@ impl World {
             Some(actor) => self.actors[actor.index()].inbox.push_back(slot),
             None => self.queue.release(slot),
         }
-        self.begin_what_was_met();
+        self.begin_triggered_faults();
         if self.events > before {
             self.link_chain();
         }
@@ -834,7 +834,7 @@ impl World {
         let at = self.moment(self.journal.next(), Lineage::default());
         self.hosts[host].collect(at, &mut self.out);
         self.interpret(UNSOLICITED);
-        self.begin_what_was_met();
+        self.begin_triggered_faults();
         // Unsolicited process output does not count as an event, but can still fill the queue.
         self.check_bounds();
     }
@@ -923,7 +923,7 @@ impl World {
         self.lose_the_rest();
         self.compare_replicas();
         self.end_hosts();
-        self.tell_refused();
+        self.report_refused();
         let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));
         Report {
             unmet: self.unmet(),
@@ -948,15 +948,15 @@ impl World {
     }
 
     /// Sends a notice to the clients only.
-    fn tell_clients(&mut self, node: ActorId, notice: Notice, e: u64) {
+    fn notify_clients(&mut self, node: ActorId, notice: Notice, e: u64) {
         if let Some(clients) = self.clients {
             self.step(clients, HostInput::Notice { node, notice }, e, Lineage::default());
         }
     }
 
     /// Sends a notice to the clients and to the local services.
-    fn tell(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
-        let is_local = |actor: &&Actor| actor.way == Route::Local;
+    fn notify(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
+        let is_local = |actor: &&Actor| actor.route == Route::Local;
         let local = self.actors.iter().filter(is_local).filter_map(|it| it.host);
         let local: Vec<usize> = local.collect();
         for host in self.clients.into_iter().chain(local) {
@@ -980,14 +980,14 @@ impl Actor {
             text: ActorText::new(&name),
             name,
             role,
-            way: if role == Role::Client { Route::Client } else { Route::Servers },
+            route: if role == Role::Client { Route::Client } else { Route::Servers },
             host: None,
             incarnation: 0,
             state: State::Up,
             is_reading: false,
             is_busy: false,
             paused_by: Vec::new(),
-            ills: Vec::new(),
+            disk_faults: Vec::new(),
             stalled: Vec::new(),
             waits_for_disk: false,
             may_stop: false,

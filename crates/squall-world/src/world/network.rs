@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Actor, End, Event, Recorded, RecordedWhat, State, World};
 use crate::Envelope;
-use crate::edit::{Edit, Leaving};
+use crate::edit::{Edit, OutgoingMessage};
 use crate::envelope::{Symbol, Symbols};
 use crate::faults::{Disturbance, Trouble};
 use crate::host::{Finding, HostInput, Output, Progress};
@@ -71,11 +71,11 @@ pub(super) struct Network {
     pub(super) late_ns: Vec<u64>,
     keeps_late: bool,
     /// The trace text for a recipient that does not exist.
-    nobody: ActorText,
+    unknown_recipient: ActorText,
     /// The stdout line numbers of the message being posted and the message being delivered; 0 if
     /// none.
     pub(super) posted_line: u32,
-    pub(super) heard_line: u32,
+    pub(super) delivered_line: u32,
 }
 
 /// The index of a link in the list of all links.
@@ -145,9 +145,9 @@ impl Network {
             copies: Vec::new(),
             late_ns: Vec::new(),
             keeps_late: false,
-            nobody: ActorText::new("?"),
+            unknown_recipient: ActorText::new("?"),
             posted_line: 0,
-            heard_line: 0,
+            delivered_line: 0,
         }
     }
 
@@ -225,8 +225,8 @@ impl Network {
 
     /// Returns the latency of a message in the absence of faults.
     #[inline(always)]
-    fn delay(&self, way: Route, lineage: Lineage) -> u64 {
-        if way == Route::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
+    fn delay(&self, route: Route, lineage: Lineage) -> u64 {
+        if route == Route::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
     }
 
     /// The delivery hook. Returns the reason for dropping a message that is due, if any: a cut or
@@ -255,8 +255,8 @@ impl Network {
         self.copies.clear();
     }
 
-    fn count(&mut self, way: Route, of: impl Fn(&mut Counts)) {
-        let counts = match way {
+    fn count(&mut self, route: Route, of: impl Fn(&mut Counts)) {
+        let counts = match route {
             Route::Client => &mut self.net.clients,
             Route::Servers => &mut self.net.servers,
             Route::Local => return,
@@ -288,12 +288,12 @@ impl World {
         let name = self.network.symbols.of(&message.name);
         let dest = message.to;
         let to = self.actors.get(dest.index());
-        let way = self.way(src, to);
+        let route = self.route(src, to);
         // The fault injector has no host, so it cannot receive messages.
         let is_known = to.is_some_and(|to| to.host.is_some() && to.state != State::Gone);
         let id = self.network.ids;
         self.network.ids += 1;
-        self.network.count(way, |counts| {
+        self.network.count(route, |counts| {
             counts.send += 1;
             counts.msg += 1;
         });
@@ -305,12 +305,12 @@ impl World {
         link.in_flight += u32::from(is_known && !is_full);
         let departure = || Departure { id, src, link: place, name, k, cause };
         let ends = u64::from(dest.0) << 32 | u64::from(src.0);
-        if way == Route::Servers {
+        if route == Route::Servers {
             self.watch_for_storm(src, name, k);
         }
         let (name_hash, body_hash) = (self.network.symbols.hash(name), xxh3_64(&message.body));
         self.hash.fold_all([ends, name_hash, body_hash]);
-        let (mut delay, mut is_dropped) = (self.network.delay(way, message.lineage), false);
+        let (mut delay, mut is_dropped) = (self.network.delay(route, message.lineage), false);
         let is_struck = !self.plan.edits.is_empty() || !self.network.disturbances.is_empty();
         if is_struck {
             (delay, is_dropped) = self.hook_send(departure(), message, delay);
@@ -330,12 +330,12 @@ impl World {
             self.lose((dest, id), sent, "queue");
         } else {
             if is_struck && !self.network.copies.is_empty() {
-                self.post_copies(departure(), message, way);
+                self.post_copies(departure(), message, route);
             }
             self.network.body_bytes += message.body.len();
             let line_no = self.network.posted_line;
             if is_struck && let Some(touches) = self.touches(departure(), message.to, (sent, due)) {
-                return self.send_touched(departure(), message, way, touches);
+                return self.send_touched(departure(), message, route, touches);
             }
             self.queue.push_with(due, || Event::Deliver {
                 envelope: Envelope {
@@ -350,7 +350,7 @@ impl World {
                     body: std::mem::take(&mut message.body),
                 },
                 sent,
-                way,
+                route,
                 transit: Transit::Flying,
                 link: place,
                 line_no,
@@ -361,7 +361,7 @@ impl World {
     /// Schedules the duplicates of a message. Each has its own lineage, so handling it yields
     /// different draws than the original.
     #[cold]
-    pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, way: Route) {
+    pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, route: Route) {
         let (src, dest) = (departure.src, message.to);
         for (copy, delay) in (1..).zip(std::mem::take(&mut self.network.copies)) {
             let due = self.now.saturating_add(delay);
@@ -383,7 +383,7 @@ impl World {
             };
             let line_no = self.network.posted_line;
             let transit = Transit::Flying;
-            let event = Event::Deliver { envelope, sent, way, transit, link, line_no };
+            let event = Event::Deliver { envelope, sent, route, transit, link, line_no };
             self.queue.push(due, event);
         }
     }
@@ -435,7 +435,7 @@ impl World {
     fn edited(&mut self, departure: Departure, to: ActorId, mut delay: u64) -> (u64, bool) {
         let name = self.network.symbols.text(departure.name);
         let (from, to) = (self.name(departure.src), self.name(to));
-        let leaving = Leaving { from, to, name, k: departure.k };
+        let leaving = OutgoingMessage { from, to, name, k: departure.k };
         let mut is_dropped = false;
         let (now, mut met) = (self.now, Vec::new());
         for (at, edit) in self.plan.edits.iter().enumerate() {
@@ -458,7 +458,7 @@ impl World {
             self.hash.fold_all([delay, u64::from(is_dropped), departure.id]);
         }
         for (at, until_ns) in met {
-            self.edits_met[at] = true;
+            self.edits_matched[at] = true;
             let what = RecordedWhat::Edited { until_ns };
             self.history.push(Recorded { time_ns: now, what });
         }
@@ -482,7 +482,8 @@ impl World {
     /// too busy to handle the message.
     #[inline(always)]
     pub(super) fn deliver(&mut self, slot: &Slot, due: u64) -> Option<ActorId> {
-        let Event::Deliver { envelope, sent, way, transit, link, line_no } = self.queue.event(slot)
+        let Event::Deliver { envelope, sent, route, transit, link, line_no } =
+            self.queue.event(slot)
         else {
             return None;
         };
@@ -510,7 +511,7 @@ impl World {
         }
         let host = receiver.host?;
         self.network.late(self.now.saturating_sub(due));
-        self.network.count(*way, |counts| counts.recv += 1);
+        self.network.count(*route, |counts| counts.recv += 1);
         let e = self.journal.next();
         self.out.clear();
         let at = self.moment(e, envelope.lineage);
@@ -546,9 +547,9 @@ impl World {
         }
         // A node's findings concern itself, not the message that it received.
         let is_node = self.actors[dest.index()].role == Role::Node;
-        self.network.heard_line = if is_node { 0 } else { line_no };
+        self.network.delivered_line = if is_node { 0 } else { line_no };
         self.interpret(e);
-        self.network.heard_line = 0;
+        self.network.delivered_line = 0;
         None
     }
 
@@ -622,7 +623,7 @@ impl World {
             t: self.now,
             src: &self.actors[departure.src.index()].text,
             cause: departure.cause,
-            dest: dest.map_or(&self.network.nobody, |actor| &actor.text),
+            dest: dest.map_or(&self.network.unknown_recipient, |actor| &actor.text),
             id: departure.id,
             link: departure.k,
             name: self.network.symbols.line(departure.name),
@@ -641,9 +642,9 @@ impl World {
     }
 
     #[inline(always)]
-    fn way(&self, src: ActorId, to: Option<&Actor>) -> Route {
-        let way = |actor: Option<&Actor>| actor.map_or(Route::Servers, |actor| actor.way);
-        way(self.actors.get(src.index())).max(way(to))
+    fn route(&self, src: ActorId, to: Option<&Actor>) -> Route {
+        let route = |actor: Option<&Actor>| actor.map_or(Route::Servers, |actor| actor.route);
+        route(self.actors.get(src.index())).max(route(to))
     }
 
     /// Stops the run if its trace can no longer be written.

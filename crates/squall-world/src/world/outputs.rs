@@ -143,7 +143,7 @@ impl World {
     fn close_input(&mut self, node: ActorId, e: u64) {
         let host = self.host_of(node);
         if host.is_some_and(|host| self.hosts[host].has_unread_input()) {
-            return self.tell_clients(node, Notice::NotReading, e);
+            return self.notify_clients(node, Notice::NotReading, e);
         }
         self.actors[node.index()].is_closed = true;
         self.change(node, host::Life::CloseInput, e, Lineage::default());
@@ -292,7 +292,7 @@ impl World {
     fn line(&mut self, said: host::Line, cause: u64) {
         if let Some(mut finding) = said.finding {
             // The actor that checks a message does not know its stdout line number, so add it here.
-            let heard = u64::from(self.network.heard_line);
+            let heard = u64::from(self.network.delivered_line);
             finding.line_no = finding.line_no.or(Some(heard).filter(|&line| line > 0));
             self.find(said.actor, finding, told(cause));
             return;
@@ -324,7 +324,7 @@ impl World {
         self.journal.line(&line);
         self.take_turn(id, Turn::Ended);
         let notice = if state == State::Down { Notice::Killed } else { Notice::Exited };
-        self.tell(id, notice, e, Lineage::default());
+        self.notify(id, notice, e, Lineage::default());
     }
 
     fn op(&mut self, op: Op, cause: u64) {

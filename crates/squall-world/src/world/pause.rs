@@ -20,7 +20,7 @@ impl World {
             self.life_line(id, "pause", cause);
             self.fold(8, id, 0);
             self.change(id, Life::Pause, cause, Lineage::default());
-            self.tell_whether_held(id, cause);
+            self.notify_whether_held(id, cause);
         }
     }
 
@@ -48,15 +48,15 @@ impl World {
         self.life_line(id, "resume", cause);
         self.fold(9, id, 0);
         self.change(id, Life::Resume, cause, Lineage::default());
-        self.tell_whether_held(id, cause);
+        self.notify_whether_held(id, cause);
         !self.actors[id.index()].is_busy
     }
 
     /// Notifies the clients whether a node is blocked by a pause or a stalled disk.
-    pub(super) fn tell_whether_held(&mut self, id: ActorId, cause: u64) {
+    pub(super) fn notify_whether_held(&mut self, id: ActorId, cause: u64) {
         let is_held = !self.actors[id.index()].paused_by.is_empty() || self.is_stalled(id);
         let notice = if is_held { Notice::Paused } else { Notice::Resumed };
-        self.tell(id, notice, cause, Lineage::default());
+        self.notify(id, notice, cause, Lineage::default());
     }
 
     fn life_line(&mut self, id: ActorId, what: &'static str, cause: u64) {

@@ -77,7 +77,7 @@ impl Error {
 }
 
 impl Requests {
-    fn hear(&mut self, spoken: &Spoken, from: ActorId, to: ActorId) {
+    fn track(&mut self, spoken: &Spoken, from: ActorId, to: ActorId) {
         if let Some(id) = spoken.in_reply_to {
             if let Some(request) = self.open.remove(&(to, from, id)) {
                 self.answer(request, spoken, from, to);
@@ -132,18 +132,18 @@ impl Requests {
 
 impl World {
     /// Tracks a message that a process sent, if it goes from one node to another.
-    pub(super) fn hear_request(&mut self, spoken: &Spoken, from: ActorId, to: ActorId) {
+    pub(super) fn track_request(&mut self, spoken: &Spoken, from: ActorId, to: ActorId) {
         let is_node = |id: ActorId| self.actors[id.index()].role == Role::Node;
         if from != to && is_node(from) && is_node(to) {
-            self.requests.hear(spoken, from, to);
+            self.requests.track(spoken, from, to);
         }
     }
 
     /// Reports a finding at the end of the run for each request type that nodes refused or never
     /// answered.
-    pub(super) fn tell_refused(&mut self) {
+    pub(super) fn report_refused(&mut self) {
         for (name, answers) in std::mem::take(&mut self.requests.types) {
-            self.tell_unanswered(&name, &answers);
+            self.report_unanswered(&name, &answers);
             let Some((error, request)) = &answers.first else { continue };
             let Some(&node) = answers.refused_by.first() else { continue };
             let finding = Finding {
@@ -159,7 +159,7 @@ impl World {
         }
     }
 
-    fn tell_unanswered(&mut self, name: &str, answers: &Answers) {
+    fn report_unanswered(&mut self, name: &str, answers: &Answers) {
         let Answers { served_by, refused_by, again_count, again, silent, .. } = answers;
         let Some(&node) = silent.first().filter(|_| *again_count > AGAIN_MAX) else { return };
         if !served_by.is_empty() || !refused_by.is_empty() {

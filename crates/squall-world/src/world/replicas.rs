@@ -23,7 +23,7 @@ impl World {
         }
         for (name, digests) in self.replicas() {
             if digests.len() > 1 {
-                self.tell_disagreement(name, &digests);
+                self.report_disagreement(name, &digests);
             }
         }
     }
@@ -52,7 +52,7 @@ impl World {
 
     /// Reports a mismatch. The finding blames a node in the smallest group, since the majority is
     /// less likely to be wrong.
-    fn tell_disagreement(&mut self, name: &str, digests: &Digests) {
+    fn report_disagreement(&mut self, name: &str, digests: &Digests) {
         let mut groups: Vec<_> = digests.iter().collect();
         groups.sort_by_key(|(_, nodes)| (usize::MAX - nodes.len(), nodes[0]));
         let names = |nodes: &[ActorId]| {

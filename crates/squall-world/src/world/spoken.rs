@@ -10,7 +10,7 @@ use super::outputs::UNSOLICITED;
 use super::{State, World};
 use crate::host::{Finding, Notice, Spoken};
 
-const DOMAIN_SPOKEN: u64 = 0x7370_6f6b_656e_0001;
+const DOMAIN_PRINTED: u64 = 0x7370_6f6b_656e_0001;
 /// Maximum number of actors suggested when a message has an unknown recipient.
 const NEAREST_MAX: usize = 5;
 
@@ -37,7 +37,7 @@ impl World {
         };
         let to = self.names.get(spoken.dest.as_str()).copied();
         if let Some(why) = self.misaddressed(&spoken, from, to) {
-            self.tell_misaddressed(&spoken, why);
+            self.report_misaddressed(&spoken, why);
             if why != Misaddressed::Foreign {
                 self.network.net.undeliverable += 1;
                 return;
@@ -61,15 +61,15 @@ impl World {
             let help = "a body is {\"type\":…,\"in_reply_to\":…} plus the workload's fields";
             return self.undeliverable(&spoken, what, help);
         }
-        self.hear_request(&spoken, from, to);
-        self.deliver_spoken(spoken, from, to);
+        self.track_request(&spoken, from, to);
+        self.deliver_printed(spoken, from, to);
     }
 
-    fn deliver_spoken(&mut self, spoken: Spoken, from: ActorId, to: ActorId) {
+    fn deliver_printed(&mut self, spoken: Spoken, from: ActorId, to: ActorId) {
         let Spoken { by, name, msg_id, in_reply_to, form, body, line_no, .. } = spoken;
         let actor = &mut self.actors[by.index()];
         actor.spoken += 1;
-        let lineage = draw_key(self.plan.seed, DOMAIN_SPOKEN, u64::from(by.0), actor.spoken);
+        let lineage = draw_key(self.plan.seed, DOMAIN_PRINTED, u64::from(by.0), actor.spoken);
         let mut message = Outgoing {
             to,
             msg_id,
@@ -111,7 +111,7 @@ impl World {
 
     /// Reports a misaddressed message. During setup the lost message is the reply to `init`, so the
     /// node cannot take part in the run.
-    fn tell_misaddressed(&mut self, spoken: &Spoken, why: Misaddressed) {
+    fn report_misaddressed(&mut self, spoken: &Spoken, why: Misaddressed) {
         let Spoken { by, src, dest, .. } = spoken;
         let me = self.name(*by);
         let (what, help) = match why {
@@ -132,7 +132,7 @@ impl World {
         let code = if is_setup { "SQ03" } else { "SQ04" };
         self.find(*by, finding(code, me, spoken, (what, help)), None);
         if is_setup {
-            self.tell_clients(*by, Notice::Misaddressed, UNSOLICITED);
+            self.notify_clients(*by, Notice::Misaddressed, UNSOLICITED);
         }
     }
 

@@ -9,7 +9,7 @@ use squall_node::{ActorId, Outgoing};
 use super::network::{Departure, Route, Transit};
 use super::{Event, Recorded, RecordedWhat, World};
 use crate::Envelope;
-use crate::edit::{Edit, Leaving};
+use crate::edit::{Edit, OutgoingMessage};
 use crate::queue::Slot;
 
 /// An edit that has matched a message.
@@ -59,7 +59,7 @@ impl World {
         self.phase?;
         let name = self.network.symbols.text(departure.name);
         let (from, dest) = (self.name(departure.src), self.name(to));
-        let leaving = Leaving { from, to: dest, name, k: departure.k };
+        let leaving = OutgoingMessage { from, to: dest, name, k: departure.k };
         let at_ns = |edit: &Edit| {
             let at_us = edit.at_us().filter(|_| edit.is_about(leaving))?;
             Some(self.main_ns.saturating_add(at_us.saturating_mul(1_000)))
@@ -108,14 +108,14 @@ impl World {
         &mut self,
         departure: Departure,
         message: &mut Outgoing,
-        way: Route,
+        route: Route,
         course: Fate,
     ) {
         let Fate { touches, sent, usual_due, due, transit } = course;
         for (at_ns, mut touch) in touches {
             if matches!(self.plan.edits[touch.edit], Edit::Repeat(_)) {
                 let took = usual_due.saturating_sub(self.now);
-                touch.again = Some((message.clone(), way, took));
+                touch.again = Some((message.clone(), route, took));
             }
             self.queue.push(at_ns, Event::Touch(Box::new(touch)));
         }
@@ -132,7 +132,7 @@ impl World {
         };
         let line_no = self.network.posted_line;
         let link = departure.link;
-        let message = Event::Deliver { envelope, sent, way, transit, link, line_no };
+        let message = Event::Deliver { envelope, sent, route, transit, link, line_no };
         match due {
             Some(due) => self.queue.push(due, message),
             None => self.held.push(Held { message, due: usual_due }),
@@ -151,7 +151,7 @@ impl World {
             Edit::Repeat(_) => ("repeat", 2),
             Edit::Lose(_) | Edit::Drop(_) | Edit::Delay(_) => ("lose", 3),
         };
-        self.edits_met[edit] = true;
+        self.edits_matched[edit] = true;
         self.history.push(Recorded { time_ns: self.now, what: RecordedWhat::Edited { until_ns } });
         let name = self.network.symbols.text(departure.name).to_owned();
         let (from, dest) = (self.name(departure.src).to_owned(), self.name(to).to_owned());
@@ -164,9 +164,9 @@ impl World {
         line.link = Some(departure.k);
         self.journal.line(&line);
         self.fold(10, to, departure.id << 2 | kind);
-        if let Some((message, way, took)) = again {
+        if let Some((message, route, took)) = again {
             self.network.copies = vec![took];
-            self.post_copies(departure, &message, way);
+            self.post_copies(departure, &message, route);
         }
     }
 

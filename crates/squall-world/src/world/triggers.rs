@@ -8,7 +8,7 @@ use crate::trigger::{Trigger, TriggerEvent};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Triggers {
     waiting: Vec<Waiting>,
-    met: Vec<Met>,
+    fired: Vec<Fired>,
     /// The triggers that were still armed when the cluster healed.
     unmet: Vec<Waiting>,
 }
@@ -23,7 +23,7 @@ struct Waiting {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Met {
+struct Fired {
     fault: usize,
     after_ns: u64,
     /// The trace line of the event that fired the trigger.
@@ -59,13 +59,13 @@ impl Triggers {
 
     /// Matches an event against the armed triggers. `line` is the event's trace line.
     pub(super) fn see(&mut self, happening: TriggerEvent<'_>, line: u64) {
-        let Self { waiting, met, unmet: _ } = self;
+        let Self { waiting, fired, unmet: _ } = self;
         waiting.retain_mut(|waiting| {
             if waiting.trigger.matches(happening) {
                 waiting.left -= 1;
             }
             if waiting.left == 0 {
-                met.push(Met { fault: waiting.fault, after_ns: waiting.after_ns, line });
+                fired.push(Fired { fault: waiting.fault, after_ns: waiting.after_ns, line });
             }
             waiting.left > 0
         });
@@ -85,7 +85,7 @@ impl World {
             format!("event {id} was never triggered by {what}: saw {seen} of {wanted} matches")
         };
         let events = waiting.iter().chain(unmet).map(event);
-        let edits = self.plan.edits.iter().enumerate().filter(|(at, _)| !self.edits_met[*at]);
+        let edits = self.plan.edits.iter().enumerate().filter(|(at, _)| !self.edits_matched[*at]);
         let edit = |(at, edit): (usize, &Edit)| {
             let what = serde_json::to_string(edit).unwrap_or_default();
             format!("edit {} matched no message: {what}", at + 1)
@@ -96,16 +96,16 @@ impl World {
     /// Starts the faults that a step triggered, after its outputs have been executed. A node that
     /// is killed for sending a message has therefore sent it.
     #[inline(always)]
-    pub(super) fn begin_what_was_met(&mut self) {
-        if !self.triggers.met.is_empty() {
-            self.begin_all_that_was_met();
+    pub(super) fn begin_triggered_faults(&mut self) {
+        if !self.triggers.fired.is_empty() {
+            self.begin_all_triggered_faults();
         }
     }
 
     #[cold]
-    fn begin_all_that_was_met(&mut self) {
-        while !self.triggers.met.is_empty() {
-            for Met { fault, after_ns, line } in std::mem::take(&mut self.triggers.met) {
+    fn begin_all_triggered_faults(&mut self) {
+        while !self.triggers.fired.is_empty() {
+            for Fired { fault, after_ns, line } in std::mem::take(&mut self.triggers.fired) {
                 let begin = self.now.saturating_add(after_ns);
                 let length = self.plan.events[fault].for_us.saturating_mul(1_000);
                 if after_ns == 0 {

@@ -71,13 +71,13 @@ struct Client {
     user: Arc<str>,
     due: Deferred,
     way: Dialect,
-    seats: Vec<Subscription>,
+    subscriptions: Vec<Subscription>,
     /// Notified when there may be updates to send.
-    bell: Arc<Notify>,
-    /// Number of messages awaiting a result. The results arrive through `says`.
-    saying: usize,
+    update_notify: Arc<Notify>,
+    /// Number of messages awaiting a result. The results arrive through `post_results`.
+    pending_posts: usize,
     /// Results are boxed because a channel preallocates 32 slots, and most clients are idle.
-    says: mpsc::UnboundedSender<Box<Said>>,
+    post_results: mpsc::UnboundedSender<Box<Said>>,
 }
 
 /// Returns the close code and reason for a protocol error, or `None` if the client simply
@@ -97,17 +97,17 @@ fn why(error: axum::Error) -> Option<(u16, &'static str)> {
 /// The client is constructed outside the task, which would otherwise reserve space for the socket
 /// twice.
 pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<Output = ()> {
-    let (says, mut said) = mpsc::unbounded_channel();
+    let (post_results, mut said) = mpsc::unbounded_channel();
     let mut client = Client {
         hub,
         socket,
         user: format!("{GUEST}{}", &id[..8]).into(),
         due: Deferred::default(),
         way: Dialect::default(),
-        seats: Vec::new(),
-        bell: Arc::default(),
-        saying: 0,
-        says,
+        subscriptions: Vec::new(),
+        update_notify: Arc::default(),
+        pending_posts: 0,
+        post_results,
     };
     let greeting = json!({ "type": "connected", "data": {
         "clientId": id, "user": client.user, "servers": client.hub.servers(),
@@ -120,8 +120,8 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut is_heard, mut is_new) = (false, true);
         while done.is_ok() {
-            let may_say = client.saying < UNACKNOWLEDGED_MAX;
-            let Client { socket, bell, due, .. } = &mut client;
+            let may_say = client.pending_posts < UNACKNOWLEDGED_MAX;
+            let Client { socket, update_notify, due, .. } = &mut client;
             done = tokio::select! {
                 message = socket.recv(), if may_say => {
                     is_heard = true;
@@ -129,7 +129,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
                 }
                 Some(said) = said.recv() => Box::pin(client.acknowledge(*said)).await,
                 () = due.wait() => Box::pin(client.retry_deferred()).await,
-                () = bell.notified() => Box::pin(client.send_news()).await,
+                () = update_notify.notified() => Box::pin(client.send_news()).await,
                 _ = beat.tick() => {
                     // A new client has not been pinged yet.
                     let was_heard = std::mem::replace(&mut is_heard, is_new);
@@ -137,7 +137,7 @@ pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<O
                 }
             };
         }
-        while let Some(seat) = client.seats.pop() {
+        while let Some(seat) = client.subscriptions.pop() {
             Box::pin(client.leave(&seat)).await;
         }
     }
@@ -203,13 +203,13 @@ impl Client {
     }
 
     async fn hear(&mut self, text: &str) -> Done {
-        let wishes = match frames::read(text, &mut self.way) {
-            Ok(wishes) => wishes,
+        let requests = match frames::read(text, &mut self.way) {
+            Ok(requests) => requests,
             Err(why) => return self.refuse_message(why, "bad_message", &frames::id(text)).await,
         };
         let mut name: Option<String> = None;
-        let is_alone = wishes.len() == 1;
-        for wish in wishes {
+        let is_alone = requests.len() == 1;
+        for wish in requests {
             // A client that joins a room under its current name does not need a new token.
             if !is_alone && matches!(&wish, Request::Hello { user, .. } if **user == *self.user) {
                 continue;
@@ -239,12 +239,12 @@ impl Client {
             Request::Join { room } => self.join(&room).await,
             Request::Leave { room } => {
                 if let Some(at) = self.seat(&room) {
-                    let seat = self.seats.swap_remove(at);
+                    let seat = self.subscriptions.swap_remove(at);
                     self.leave(&seat).await;
                 }
                 Ok(())
             }
-            Request::Say { room, content, id } => self.speak(room, content, id).await,
+            Request::Say { room, content, id } => self.post_message(room, content, id).await,
             Request::History { room, since } => self.show_history(&room, since).await,
             Request::Resume { room, last } => self.resume(&room, last).await,
             Request::People { room } => self.show_people(&room).await,
@@ -264,7 +264,7 @@ impl Client {
         }
     }
 
-    async fn speak(&mut self, room: String, content: String, id: String) -> Done {
+    async fn post_message(&mut self, room: String, content: String, id: String) -> Done {
         // Complete any deferred name claim first: a retry under another name would be stored twice.
         self.retry_deferred().await?;
         if self.due.is_empty() && !room.starts_with(PRIVATE) && self.seat(&room).is_none() {
@@ -312,9 +312,9 @@ impl Client {
     /// Notifies the room that this client started or stopped typing.
     async fn type_in(&mut self, room: String, begins: bool) {
         // Typing indicators would be unreadable in a large room.
-        let is_few = |at: &usize| self.seats[*at].feed.people().count <= PEOPLE_FEW;
+        let is_few = |at: &usize| self.subscriptions[*at].feed.people().count <= PEOPLE_FEW;
         let Some(at) = self.seat(&room).filter(is_few) else { return };
-        if let Some(before) = self.seats[at].typing.take() {
+        if let Some(before) = self.subscriptions[at].typing.take() {
             before.abort();
         }
         let user = self.user.to_string();
@@ -327,7 +327,7 @@ impl Client {
                 sleep(TYPING_MAX).await;
                 hub.change(Command::Type { room, user, begins: false }).await.ok();
             });
-            self.seats[at].typing = Some(end.abort_handle());
+            self.subscriptions[at].typing = Some(end.abort_handle());
         }
     }
 
@@ -351,24 +351,24 @@ impl Client {
     }
 
     fn seat(&self, room: &str) -> Option<usize> {
-        self.seats.iter().position(|seat| *seat.feed.room == *room)
+        self.subscriptions.iter().position(|seat| *seat.feed.room == *room)
     }
 
     /// Submits a message to the group. A client's messages are submitted in order.
     fn publish(&mut self, room: String, content: String, id: String) {
-        self.saying += 1;
+        self.pending_posts += 1;
         let user = self.user.to_string();
         let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
-        let (hub, says) = (Arc::clone(&self.hub), self.says.clone());
+        let (hub, post_results) = (Arc::clone(&self.hub), self.post_results.clone());
         tokio::spawn(async move {
             let outcome = hub.change(Command::Say(say)).await;
             // The client may have disconnected.
-            says.send(Box::new(Said { room, id, outcome })).ok();
+            post_results.send(Box::new(Said { room, id, outcome })).ok();
         });
     }
 
     async fn acknowledge(&mut self, Said { room, id, outcome }: Said) -> Done {
-        self.saying -= 1;
+        self.pending_posts -= 1;
         match outcome {
             Ok(Answer::Said { sequence }) if !id.is_empty() => {
                 let data = json!({ "room": room, "clientMsgId": id, "sequence": sequence });

@@ -49,7 +49,7 @@ pub(super) struct Hub {
     feeds: Mutex<HashMap<Arc<str>, Arc<Feed>>>,
     /// Joins and leaves that occurred while the group was unreachable. They are reported after this
     /// member's next heartbeat.
-    untold: Mutex<BTreeSet<(Arc<str>, Arc<str>)>>,
+    unreported_moves: Mutex<BTreeSet<(Arc<str>, Arc<str>)>>,
 }
 
 /// The stream of updates for one room.
@@ -97,7 +97,7 @@ impl Hub {
             servers: Mutex::default(),
             known: Mutex::default(),
             feeds: Mutex::default(),
-            untold: Mutex::default(),
+            unreported_moves: Mutex::default(),
         }
     }
 
@@ -227,7 +227,7 @@ impl Hub {
                 Err(_) => tokio::time::sleep(MOVES_REST).await,
             }
         }
-        lock(&self.untold).insert((room.into(), user.into()));
+        lock(&self.unreported_moves).insert((room.into(), user.into()));
     }
 
     fn is_here(&self, room: &str, user: &str) -> bool {
@@ -239,22 +239,22 @@ impl Hub {
 
     /// Reports the joins and leaves that were missed while the group was unreachable.
     pub(super) fn report_missed(self: &Arc<Self>) {
-        self.tell_moves(std::mem::take(&mut *lock(&self.untold)));
+        self.report_moves(std::mem::take(&mut *lock(&self.unreported_moves)));
     }
 
     /// Reports all local subscribers to the group, which drops the clients of a member that has
     /// timed out.
-    pub(super) fn tell_all(self: &Arc<Self>) {
+    pub(super) fn report_all_presence(self: &Arc<Self>) {
         let feeds: Vec<_> = lock(&self.feeds).values().cloned().collect();
         let people = |feed: Arc<Feed>| {
             let tail = lock(&feed.tail);
             let users = tail.listeners.iter().map(|(_, user)| Arc::clone(user));
             users.map(|user| (Arc::clone(&feed.room), user)).collect::<Vec<_>>()
         };
-        self.tell_moves(feeds.into_iter().flat_map(people).collect());
+        self.report_moves(feeds.into_iter().flat_map(people).collect());
     }
 
-    fn tell_moves(self: &Arc<Self>, moves: BTreeSet<(Arc<str>, Arc<str>)>) {
+    fn report_moves(self: &Arc<Self>, moves: BTreeSet<(Arc<str>, Arc<str>)>) {
         for (room, user) in moves {
             let hub = Arc::clone(self);
             tokio::spawn(async move { hub.report_presence(&room, &user).await });

@@ -116,7 +116,7 @@ fn announce(hub: Arc<Hub>, address: String) {
                     Ok(answer) => {
                         is_new = false;
                         if answer == Answer::Forgotten {
-                            hub.tell_all();
+                            hub.report_all_presence();
                         }
                         hub.report_missed();
                         tokio::time::timeout(ANNOUNCED_EVERY, hub.follow_servers()).await.ok();

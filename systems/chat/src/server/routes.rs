@@ -176,7 +176,7 @@ async fn say(
     let checked = frames::check_room(&room).and_then(|()| frames::check_content(&content));
     checked.and_then(|()| frames::check_id(&id)).map_err(wrong)?;
     let user = frames::composed(&sender);
-    speak_as(&hub, &user).await?;
+    check_name_is_public(&hub, &user).await?;
     let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
     let Answer::Said { sequence } = hub.change(Command::Say(say)).await? else {
         let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "unexpected response");
@@ -190,7 +190,7 @@ async fn say(
 }
 
 /// Checks with the group that anyone may use this name. On failure, no message has been posted.
-async fn speak_as(hub: &Hub, name: &str) -> Result<(), Error> {
+async fn check_name_is_public(hub: &Hub, name: &str) -> Result<(), Error> {
     // Some existing names predate the current naming rules.
     let unfit = frames::name(name, false).err();
     let is_return = unfit.is_some() || name.starts_with(frames::GUEST);

@@ -108,7 +108,7 @@ impl Queue {
     }
 
     /// Releases all jobs held by a connection that has closed.
-    pub(super) fn give_back_all(&mut self, at: Applied, who: &Owner) {
+    pub(super) fn release_all(&mut self, at: Applied, who: &Owner) {
         for id in self.held_by(who) {
             self.end_attempt(at, id, "the worker has left", Some(0));
         }

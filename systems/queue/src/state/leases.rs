@@ -24,7 +24,7 @@ impl Queue {
             let is_soon = wanted.worker.is_none() && self.is_soon(who);
             return if is_soon { Ok(Answer::DeadlineSoon) } else { Err(not_yet()) };
         };
-        self.hand_out(at, who, id, wanted);
+        self.lease_job(at, who, id, wanted);
         // Wake the next waiter, in case an earlier wakeup was spurious or its client has
         // disconnected.
         if let Some(job) = self.jobs.get(&id)
@@ -89,14 +89,14 @@ impl Queue {
         match self.jobs.get(&id).map(|job| job.place) {
             None | Some(Place::Reserved | Place::Completed(_)) => Err(Reason::NotFound),
             Some(Place::Ready | Place::Delayed(_) | Place::Buried(_)) => {
-                self.hand_out(at, who, id, &Reserve::default());
+                self.lease_job(at, who, id, &Reserve::default());
                 self.job(id)
             }
         }
     }
 
     /// Leases a job to the requester.
-    fn hand_out(&mut self, at: Applied, who: &Owner, id: u64, wanted: &Reserve) {
+    fn lease_job(&mut self, at: Applied, who: &Owner, id: u64, wanted: &Reserve) {
         self.unlist(id);
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let lease_ms = if wanted.lease_ms == 0 { job.lease_ms } else { wanted.lease_ms };

@@ -159,7 +159,7 @@ impl State for Queue {
 
     fn left(&mut self, at: Applied, who: &Owner) {
         self.now_ms = at.time_ms;
-        self.give_back_all(at, who);
+        self.release_all(at, who);
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {

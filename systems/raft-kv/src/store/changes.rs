@@ -16,14 +16,14 @@ const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 
 impl Store {
     pub(super) fn execute(&mut self, command: &Word) -> Result<Word, Refusal> {
-        let answer = self.carry_out(command);
+        let answer = self.execute_change(command);
         if self.events.has_changes() {
             self.name_events(command);
         }
         answer
     }
 
-    fn carry_out(&mut self, command: &Word) -> Result<Word, Refusal> {
+    fn execute_change(&mut self, command: &Word) -> Result<Word, Refusal> {
         Ok(match command {
             Word::Set { key, value, only_if } => {
                 let is_meant = self.is_as_meant(key, *only_if);

@@ -17,7 +17,7 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn changed(&mut self, key: &[u8]) {
-        if self.classes.are_heard() {
+        if self.classes.has_channel_type() {
             self.changed.push(key.to_vec());
         }
     }

@@ -33,7 +33,7 @@ impl Classes {
     }
 
     /// Returns whether at least one channel type is enabled.
-    pub(crate) const fn are_heard(self) -> bool {
+    pub(crate) const fn has_channel_type(self) -> bool {
         self.0 > ALL
     }
 }

@@ -228,11 +228,11 @@ impl Part {
         if with_tainted && !arcs().any(|(_, arc)| arc.kinds >> TAINT != 0) {
             return None;
         }
-        Graph::of(members.len(), usize::MAX, |tell| {
+        Graph::of(members.len(), usize::MAX, |emit| {
             for (from, Arc { to, kinds }) in arcs() {
                 let kinds = kinds & CLEAN | if with_tainted { kinds >> TAINT } else { 0 };
                 if kinds != 0 {
-                    tell(from, Arc { to, kinds });
+                    emit(from, Arc { to, kinds });
                 }
             }
         })
@@ -272,15 +272,16 @@ impl Part {
                 continue;
             }
             // Every cycle of this form lies within one of these components.
-            let circles = self.ranks(DEPENDENCIES | extra, false);
-            if circles.iter().max().is_none_or(|&last| last as usize + 1 == circles.len()) {
+            let component_of = self.ranks(DEPENDENCIES | extra, false);
+            if component_of.iter().max().is_none_or(|&last| last as usize + 1 == component_of.len())
+            {
                 continue;
             }
             for search in &SEARCHES {
                 if found.contains(search.classes[form].name) {
                     continue;
                 }
-                let Some(path) = self.shortest(search, extra, &circles, &mut paths) else {
+                let Some(path) = self.shortest(search, extra, &component_of, &mut paths) else {
                     continue;
                 };
                 let steps: Vec<(u32, EdgeKind)> =
@@ -319,13 +320,13 @@ impl Part {
         })
     }
 
-    /// Returns the shortest cycle of a class, in local numbering. `circles` maps each vertex to its
+    /// Returns the shortest cycle of a class, in local numbering. `component_of` maps each vertex to its
     /// component in this form's graph.
     fn shortest(
         &self,
         search: &Search,
         extra: u8,
-        circles: &[u32],
+        component_of: &[u32],
         paths: &mut Paths<'_>,
     ) -> Option<Vec<(u32, EdgeKind)>> {
         if let Some(pair) = self.pair(search, extra) {
@@ -334,7 +335,7 @@ impl Part {
         let allowed = search.path | extra;
         let own_rank;
         let rank = if allowed == DEPENDENCIES | extra && !search.is_layered {
-            circles
+            component_of
         } else {
             own_rank = self.ranks(allowed, search.is_layered);
             &own_rank
@@ -345,7 +346,7 @@ impl Part {
         let mut is_sure = allowed & search.anchor != 0;
         for from in 0..self.txns_count {
             let is_anchor = |arc: &&Arc| {
-                let is_in_circle = circles[from as usize] == circles[arc.to as usize];
+                let is_in_circle = component_of[from as usize] == component_of[arc.to as usize];
                 arc.kinds & search.anchor != 0 && is_in_circle
             };
             for arc in self.graph.arcs_of(from).iter().filter(is_anchor) {
@@ -367,7 +368,7 @@ impl Part {
                 let way = PathConstraints {
                     allowed,
                     rank,
-                    circles,
+                    component_of,
                     is_layered: search.is_layered,
                     bound,
                 };
@@ -416,7 +417,7 @@ struct PathConstraints<'r> {
     /// The component of each state. Arcs never lead to a higher-numbered component.
     rank: &'r [u32],
     /// For each vertex, the component that contains every cycle through it.
-    circles: &'r [u32],
+    component_of: &'r [u32],
     is_layered: bool,
     /// Maximum path length.
     bound: u32,
@@ -468,7 +469,7 @@ impl<'p> Paths<'p> {
         self.touched.push(begin);
         while let Some(state) = queue.pop_front() {
             if state == end {
-                return Some(self.told(begin, end, way));
+                return Some(self.labeled_path(begin, end, way));
             }
             let vertex = if way.is_layered { state / 2 } else { state };
             let arcs = self.part.graph.arcs_of(vertex);
@@ -506,7 +507,7 @@ impl<'p> Paths<'p> {
             return;
         }
         let next = if way.is_layered { to / 2 } else { to };
-        if way.circles[next as usize] != way.circles[vertex as usize] {
+        if way.component_of[next as usize] != way.component_of[vertex as usize] {
             return;
         }
         if known == NONE {
@@ -521,7 +522,12 @@ impl<'p> Paths<'p> {
         }
     }
 
-    fn told(&self, begin: u32, end: u32, way: &PathConstraints<'_>) -> Vec<(u32, EdgeKind)> {
+    fn labeled_path(
+        &self,
+        begin: u32,
+        end: u32,
+        way: &PathConstraints<'_>,
+    ) -> Vec<(u32, EdgeKind)> {
         let mut steps = Vec::new();
         let mut state = end;
         while state != begin {

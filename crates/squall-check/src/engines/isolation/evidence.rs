@@ -18,7 +18,7 @@ pub(super) trait Evidence<'h> {
     fn edges_count_min(&self) -> u64;
 
     /// Emits every edge, with the key that it comes from.
-    fn each(&self, tell: &mut dyn FnMut(CandidateEdge));
+    fn each(&self, emit: &mut dyn FnMut(CandidateEdge));
 
     /// Returns whether the version order of a key is unreliable.
     fn is_tainted(&self, key: u32) -> bool;
@@ -60,13 +60,13 @@ pub(super) trait Evidence<'h> {
     }
 
     /// Emits the edges as graph arcs.
-    fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
+    fn emit(&self, emit: &mut dyn FnMut(u32, Arc)) {
         self.each(&mut |CandidateEdge { from, to, kind, key }| {
             if let (Some(from), Some(to)) = (from, to)
                 && from != to
             {
                 let shift = if self.is_tainted(key) { TAINT } else { 0 };
-                tell(from, Arc { to, kinds: kind << shift });
+                emit(from, Arc { to, kinds: kind << shift });
             }
         });
     }

@@ -143,9 +143,9 @@ pub(super) fn dependencies<'h>(
     let txns = evidence.txns();
     let times = Times::of(&txns.ops, &txns.fates, clock);
     let vertices_count = txns.count() + times.barriers_count as usize;
-    let mut graph = Graph::of(vertices_count, arcs_max, |tell| {
-        evidence.tell(tell);
-        times.tell(tell);
+    let mut graph = Graph::of(vertices_count, arcs_max, |emit| {
+        evidence.emit(emit);
+        times.emit(emit);
     })?;
     let counts = &mut graph.counts;
     for arc in &graph.arcs {
@@ -197,20 +197,20 @@ impl Times {
     }
 
     /// Emits all edges.
-    pub(crate) fn tell(&self, tell: &mut dyn FnMut(u32, Arc)) {
+    pub(crate) fn emit(&self, emit: &mut dyn FnMut(u32, Arc)) {
         match &self.order {
             Order::None => {}
             Order::Processes(pairs) => {
-                pairs.iter().for_each(|&(from, to)| tell(from, Arc { to, kinds: PROCESS }));
+                pairs.iter().for_each(|&(from, to)| emit(from, Arc { to, kinds: PROCESS }));
             }
             Order::Realtime(moments) => {
-                self.realtime(moments, &mut |from, to| tell(from, Arc { to, kinds: REALTIME }));
+                self.realtime(moments, &mut |from, to| emit(from, Arc { to, kinds: REALTIME }));
             }
         }
     }
 
     /// Emits the realtime edges and returns the number of barriers.
-    fn realtime(&self, moments: &[Moment], tell: &mut dyn FnMut(u32, u32)) -> u32 {
+    fn realtime(&self, moments: &[Moment], emit: &mut dyn FnMut(u32, u32)) -> u32 {
         let mut barriers_count = 0;
         let mut barrier = None;
         let mut is_closed = true;
@@ -220,7 +220,7 @@ impl Times {
                 Moment::Begin(txn) => {
                     is_closed = true;
                     if let Some(from) = barrier {
-                        tell(from, txn);
+                        emit(from, txn);
                     }
                 }
                 Moment::End(txn) => {
@@ -228,12 +228,12 @@ impl Times {
                         let next = self.txns_count + barriers_count;
                         barriers_count += 1;
                         if let Some(from) = barrier.replace(next) {
-                            tell(from, next);
+                            emit(from, next);
                         }
                         is_closed = false;
                     }
                     if let Some(to) = barrier {
-                        tell(txn, to);
+                        emit(txn, to);
                     }
                 }
             }

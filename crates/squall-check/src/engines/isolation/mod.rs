@@ -89,7 +89,7 @@ use graph::Clock;
 use list_append::ListAppend;
 use outcome::{Judgement, undecided};
 use rw_register::{KeyOrder, RwRegister};
-use transactions::{Family, Transactions, Twice};
+use transactions::{DuplicateWrite, Family, Transactions};
 pub(crate) use transactions::{Fate, NONE, number};
 
 /// See [`Options::steps_max`].
@@ -210,7 +210,7 @@ pub fn list_append(history: &History, options: &Options) -> Outcome {
         }
         let lists = ListAppend::of(txns);
         let mut found = Anomalies::default();
-        lists.find_alone(&mut found);
+        lists.find_direct_anomalies(&mut found);
         judgement.of(&lists, found, None)
     })
 }
@@ -237,7 +237,7 @@ pub fn rw_register(history: &History, options: &Options, registers: &Registers) 
         let evidence = |order| RwRegister::of(txns, judgement.options, registers, order);
         let judged_by = |known: &RwRegister<'_, '_>| {
             let mut found = Anomalies::default();
-            known.find_alone(&mut found);
+            known.find_direct_anomalies(&mut found);
             let doubt = txns.twice.as_ref().map(|twice| values_not_unique(txns, twice));
             judgement.of(known, found, doubt)
         };
@@ -324,7 +324,7 @@ fn answers(history: &History) -> Operations<'_> {
     Operations { list: clients.map(operation).collect(), ..Operations::default() }
 }
 
-fn values_not_unique(txns: &Transactions<'_>, twice: &Twice) -> Reason {
+fn values_not_unique(txns: &Transactions<'_>, twice: &DuplicateWrite) -> Reason {
     let element = &txns.elements[twice.element as usize];
     let index = |txn: u32| OpRef::of(&txns.ops[txn as usize]).index;
     let (value, key) = (element.value.to_edn(), txns.key_name(element.key).to_edn());

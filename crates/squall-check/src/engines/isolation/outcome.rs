@@ -168,11 +168,11 @@ impl Found {
             let key = |cycle: &Cycle| (cycle.is_tainted, cycle.steps.len());
             key(a).cmp(&key(b)).then_with(|| a.steps.cmp(&b.steps))
         });
-        let teller = Reporter { evidence };
+        let reporter = Reporter { evidence };
         let mut all = Anomalies::default();
         for cycle in &cycles.list {
             let class = evidence.class(cycle.class);
-            all.add(class, || Anomaly { class, ..teller.cycle(cycle) });
+            all.add(class, || Anomaly { class, ..reporter.cycle(cycle) });
             if !cycle.is_tainted {
                 self.certain.insert(class.name);
             }

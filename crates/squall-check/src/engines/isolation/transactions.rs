@@ -88,7 +88,7 @@ struct Key<'h> {
 }
 
 /// A value written to the same key by two transactions that may have committed.
-pub(super) struct Twice {
+pub(super) struct DuplicateWrite {
     pub element: u32,
     /// The first writer, or [`NONE`] if the value is the key's initial value.
     pub first: u32,
@@ -110,7 +110,7 @@ pub(super) struct Transactions<'h> {
     /// Transactions whose completion does not match their invocation.
     pub mismatches: Vec<u32>,
     /// The first duplicate write.
-    pub twice: Option<Twice>,
+    pub twice: Option<DuplicateWrite>,
     /// Whether any transaction is so malformed that its writes are unknown.
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
@@ -382,7 +382,7 @@ impl<'h> Transactions<'h> {
         let is_written = known.writer != NONE && !self.has_failed(known.writer);
         if fate != Fate::Failed && (is_initial || is_written) {
             let first = if is_written { known.writer } else { NONE };
-            self.twice.get_or_insert(Twice { element, first, second: txn });
+            self.twice.get_or_insert(DuplicateWrite { element, first, second: txn });
             self.elements[element as usize].is_twice = true;
             self.keys[key as usize].is_initial_written |= is_initial;
         }
@@ -405,7 +405,7 @@ impl<'h> Transactions<'h> {
         match self.family {
             Family::ListAppend => self.read_list(key, result.as_list().unwrap_or_default(), mop),
             Family::RwRegister(_) if self.is_initial(key, result) => Access::Version(INITIAL),
-            Family::RwRegister(_) => Access::Version(self.met(key, result, mop)),
+            Family::RwRegister(_) => Access::Version(self.observed_element(key, result, mop)),
         }
     }
 
@@ -415,7 +415,7 @@ impl<'h> Transactions<'h> {
     }
 
     /// Returns the element for a value observed in a read, and records its first reader.
-    pub(super) fn met(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
+    pub(super) fn observed_element(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
         let element = self.element(key, value);
         let reader = &mut self.elements[element as usize].reader_mop;
         *reader = (*reader).min(mop);

@@ -89,7 +89,7 @@ pub(super) trait Subject<'h, M: Model> {
     }
 
     /// Describes an operation's observation from the client's view: `read 1 from key 7`.
-    fn met(&self, _: &Op<M::Action>) -> Option<String> {
+    fn observation(&self, _: &Op<M::Action>) -> Option<String> {
         None
     }
 
@@ -143,7 +143,7 @@ pub(super) fn mismatch(key: &Value, operation: &Operation<'_>) -> Anomaly {
 
 /// Builds the anomaly for a value that no operation could have written.
 pub(super) fn impossible(part: &Part<'_>, found: &Impossible<'_>) -> Anomaly {
-    let met = part.met(&found.op).unwrap_or_default();
+    let observation = part.observation(&found.op).unwrap_or_default();
     let why = match (found.class.name, found.source) {
         ("future-read", Some(source)) => {
             format!("but {} did not start writing it until later", client(&source))
@@ -152,7 +152,7 @@ pub(super) fn impossible(part: &Part<'_>, found: &Impossible<'_>) -> Anomaly {
         (_, None) => "but no client wrote it".to_owned(),
     };
     let operation = part.operation(&found.op);
-    let title = format!("{} {met}, {why}", client(&operation));
+    let title = format!("{} {observation}, {why}", client(&operation));
     let ops = found.source.iter().chain([&operation]).map(OpRef::of).collect();
     Anomaly::new(found.class, title, ops).with_details(Value::record([("key", part.key.clone())]))
 }
@@ -212,9 +212,10 @@ pub(super) fn deadlock<'h, M: Model>(
     let blocking = &prepared.closed[found.blocking];
     // Only registers can list all states that the operation could have observed. For other objects,
     // use the states in which the search got stuck.
-    let met = part.possible_states(blocking, options);
-    let set_by = setters(part, model, prepared, (blocking, met.as_deref().unwrap_or_default()));
-    let (was, states) = match met {
+    let observation = part.possible_states(blocking, options);
+    let set_by =
+        setters(part, model, prepared, (blocking, observation.as_deref().unwrap_or_default()));
+    let (was, states) = match observation {
         Some(states) => (format!("the {} was", part.noun()), states),
         None => {
             let mut states: Vec<u32> = found.configs.iter().map(|config| config.state).collect();
@@ -237,10 +238,12 @@ pub(super) fn deadlock<'h, M: Model>(
         let what = part.op_text(model, blocking);
         format!("{}no order of the operations explains {what} by {who}{why}", of_key(part.key()))
     };
-    let title = match (shown.as_slice(), part.met(blocking)) {
+    let title = match (shown.as_slice(), part.observation(blocking)) {
         ([], _) => no_order(""),
         _ if fits => no_order(": every position that suits it makes another operation invalid"),
-        (shown, Some(met)) => format!("{who} {met}, but {was} {}", shown.join(" or ")),
+        (shown, Some(observation)) => {
+            format!("{who} {observation}, but {was} {}", shown.join(" or "))
+        }
         (shown, None) => no_order(&format!(": {was} {}", shown.join(" or "))),
     };
     let pending = found.configs.first().map_or(&[][..], |config| &config.pending);
@@ -248,9 +251,11 @@ pub(super) fn deadlock<'h, M: Model>(
     let others = others.map(|&number| part.operation(&prepared.closed[number]));
     let previous = previous_ok(part.ops(), blocking).map(|op| part.operation(op));
     let ops = [operation].into_iter().chain(set_by.iter().copied()).chain(previous).chain(others);
-    let met = part.met(blocking).map(|met| ("met", Value::from(format!("{who} {met}"))));
+    let observation = part
+        .observation(blocking)
+        .map(|observation| ("met", Value::from(format!("{who} {observation}"))));
     let writers = set_by.iter().map(|op| Value::uint(OpRef::of(op).index)).collect();
-    let details = Value::record(met.into_iter().chain([
+    let details = Value::record(observation.into_iter().chain([
         ("key", part.key().clone()),
         ("set_by", writers),
         ("blocked", OpRef::of(&operation).index.to_string().into()),

@@ -80,7 +80,9 @@ pub use object::check_spec;
 use op::Op;
 use prepare::Prepared;
 use register::{Part, Parts, Register, Registers};
-pub(crate) use register::{met_no_key, says_no_key, says_precondition};
+pub(crate) use register::{
+    failed_on_missing_key, reports_failed_precondition, reports_missing_key,
+};
 use search::{Answer, DeadEnd, Limits, Search};
 pub use spec::{Call, Misfit, OnText, Pattern, Spec, Special, Timed};
 pub use specs::{Named, SPECS, named};

@@ -47,7 +47,7 @@ impl<A> Op<A> {
     }
 
     /// Returns a copy with a different action.
-    pub(super) fn doing<B>(&self, action: B) -> Op<B> {
+    pub(super) fn with_action<B>(&self, action: B) -> Op<B> {
         Op { action, number: self.number, start: self.start, end: self.end }
     }
 

@@ -278,9 +278,9 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         if matches!(op.action, Action::Not(_)) { format!("the failure of {text}") } else { text }
     }
 
-    fn met(&self, op: &Op) -> Option<String> {
+    fn observation(&self, op: &Op) -> Option<String> {
         let operation = self.operation(op);
-        if met_no_key(&operation) {
+        if failed_on_missing_key(&operation) {
             let key =
                 if self.key.is_nil() { "the key" } else { &format!("key {}", self.key.to_edn()) };
             return Some(format!("was told that {key} does not exist"));
@@ -495,7 +495,7 @@ impl<'h> Part<'h> {
         else {
             return;
         };
-        let is_exercised = clusters.is_any_met();
+        let is_exercised = clusters.is_any_observed();
         if self.mismatches.is_empty()
             && !self.is_unreadable
             && matches!(clusters.decide(), Zones::Linearizable)
@@ -536,7 +536,7 @@ impl<'h> Part<'h> {
             "cas" if !self.has_cas => {
                 self.unreadable(&operation, "this register supports only read and write");
             }
-            "read" | "cas" if met_no_key(&operation) => {
+            "read" | "cas" if failed_on_missing_key(&operation) => {
                 self.push(numbered, Action::Read(INITIAL));
             }
             "read" => self.add_read(numbered, result, options),
@@ -595,7 +595,7 @@ impl<'h> Part<'h> {
                 .unreadable(&operation, "the value of a cas must be an [expected new] pair");
         };
         if operation.outcome() == Kind::Fail {
-            let says_why = operation.completion.is_some_and(says_precondition);
+            let says_why = operation.completion.is_some_and(reports_failed_precondition);
             if options.failed_cas == FailedCas::Observe
                 && (says_why || operation.error().is_none() && !self.needs_reason)
             {
@@ -630,7 +630,7 @@ impl<'h> Part<'h> {
 
 /// Returns whether an event reports a compare-and-set that failed because of a value mismatch,
 /// rather than before the comparison.
-pub(crate) fn says_precondition(event: &Event) -> bool {
+pub(crate) fn reports_failed_precondition(event: &Event) -> bool {
     event.kind == Kind::Fail
         && event.f == "cas"
         && event.error.as_ref().and_then(error_name).is_some_and(is_precondition)
@@ -657,12 +657,12 @@ fn is_precondition(error: &str) -> bool {
 
 /// Returns whether an operation failed because the key does not exist (Maelstrom's error 20). This
 /// is as informative as a value: it is how a store responds after losing all its data.
-pub(crate) fn met_no_key(operation: &Operation<'_>) -> bool {
-    operation.completion.is_some_and(says_no_key)
+pub(crate) fn failed_on_missing_key(operation: &Operation<'_>) -> bool {
+    operation.completion.is_some_and(reports_missing_key)
 }
 
 /// Returns whether an event reports that the key does not exist.
-pub(crate) fn says_no_key(event: &Event) -> bool {
+pub(crate) fn reports_missing_key(event: &Event) -> bool {
     event.kind == Kind::Fail && event.error.as_ref().and_then(error_name).is_some_and(is_no_key)
 }
 

@@ -304,7 +304,7 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     fn end(&mut self, number: u32, free: &mut FreeSlots) {
-        free.give_back(self.places[number as usize].slot);
+        free.release_slot(self.places[number as usize].slot);
         self.places[number as usize].completion = self.push_entry(number, true);
     }
 
@@ -710,7 +710,7 @@ impl FreeSlots {
         self.slots_count - 1
     }
 
-    fn give_back(&mut self, slot: u32) {
+    fn release_slot(&mut self, slot: u32) {
         let word = slot as usize / 64;
         if self.words.len() <= word {
             self.words.resize(word + 1, 0);

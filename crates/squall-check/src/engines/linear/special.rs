@@ -127,7 +127,7 @@ fn in_real_time(ops: &[Timed<'_, SetOp>], groups: &[Vec<usize>]) -> Special {
 }
 
 /// The enqueue and dequeue of one value.
-struct Passage<'a> {
+struct QueuedValue<'a> {
     value: &'a Value,
     enqueue: usize,
     dequeue: Option<usize>,
@@ -138,17 +138,22 @@ struct Passage<'a> {
 /// Checks a queue. If the results of some dequeues are unknown, a pattern still proves a violation,
 /// but its absence does not prove linearizability.
 pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
-    let mut passages: Vec<Passage<'_>> = Vec::new();
+    let mut queued_values: Vec<QueuedValue<'_>> = Vec::new();
     let mut by_value: BTreeMap<&Value, usize> = BTreeMap::new();
     let mut empties = Vec::new();
     let mut unknown_starts = Vec::new();
     for (at, timed) in ops.iter().enumerate() {
         match timed.op {
             FifoOp::Enqueue(value) => {
-                if by_value.insert(value, passages.len()).is_some() {
+                if by_value.insert(value, queued_values.len()).is_some() {
                     return Special::None;
                 }
-                passages.push(Passage { value, enqueue: at, dequeue: None, taken: usize::MAX });
+                queued_values.push(QueuedValue {
+                    value,
+                    enqueue: at,
+                    dequeue: None,
+                    taken: usize::MAX,
+                });
             }
             FifoOp::Dequeue(Value::Nil) => empties.push(at),
             FifoOp::Dequeue(_) if timed.end.is_some() => {}
@@ -165,7 +170,7 @@ pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
             let text = format!("dequeued {}, but no client enqueued it", value.to_edn());
             return broken(&THIN_AIR_READ, vec![at], text);
         };
-        let passage = &mut passages[number];
+        let passage = &mut queued_values[number];
         if let Some(other) = passage.dequeue.replace(at) {
             let text = format!("dequeued {}, which was dequeued twice", value.to_edn());
             return broken(&DUPLICATE, vec![at, other, passage.enqueue], text);
@@ -177,53 +182,57 @@ pub(super) fn queue(ops: &[Timed<'_, FifoOp>]) -> Special {
         }
     }
     // An open enqueue whose value was never dequeued is assumed to have had no effect.
-    passages.retain(|passage| passage.dequeue.is_some() || ops[passage.enqueue].end.is_some());
+    queued_values.retain(|passage| passage.dequeue.is_some() || ops[passage.enqueue].end.is_some());
     // Any value may have been removed by the earliest dequeue with an unknown result.
     let first_unknown = unknown_starts.first().copied();
-    let found = falsely_empty(ops, &passages, &empties, first_unknown.unwrap_or(usize::MAX));
-    take_unknown(ops, &mut passages, &unknown_starts);
-    let found = out_of_order(ops, &passages, first_unknown.is_some()).or(found);
+    let found = falsely_empty(ops, &queued_values, &empties, first_unknown.unwrap_or(usize::MAX));
+    take_unknown(ops, &mut queued_values, &unknown_starts);
+    let found = out_of_order(ops, &queued_values, first_unknown.is_some()).or(found);
     found.unwrap_or(if first_unknown.is_some() { Special::None } else { Special::Linearizable })
 }
 
 /// Assigns the values that were never seen to be dequeued to the dequeues with unknown results,
 /// earliest deadline first, so that as many as possible are removed in time.
-fn take_unknown(ops: &[Timed<'_, FifoOp>], passages: &mut [Passage<'_>], unknown_starts: &[usize]) {
+fn take_unknown(
+    ops: &[Timed<'_, FifoOp>],
+    queued_values: &mut [QueuedValue<'_>],
+    unknown_starts: &[usize],
+) {
     if unknown_starts.is_empty() {
         return;
     }
     // The earliest end of a dequeue of this value or a later one.
-    let mut ends = vec![usize::MAX; passages.len() + 1];
-    for (at, passage) in passages.iter().enumerate().rev() {
+    let mut ends = vec![usize::MAX; queued_values.len() + 1];
+    for (at, passage) in queued_values.iter().enumerate().rev() {
         let end = passage.dequeue.map_or(usize::MAX, |dequeue| ops[dequeue].end_or_never());
         ends[at] = ends[at + 1].min(end);
     }
-    let left = passages.iter().enumerate().filter(|(_, passage)| passage.dequeue.is_none());
+    let left = queued_values.iter().enumerate().filter(|(_, passage)| passage.dequeue.is_none());
     let mut left: Vec<(usize, usize)> = left
         .map(|(at, passage)| {
             let end = ops[passage.enqueue].end_or_never();
-            let next = passages.partition_point(|later| ops[later.enqueue].start <= end);
+            let next = queued_values.partition_point(|later| ops[later.enqueue].start <= end);
             (ends[next], at)
         })
         .collect();
     left.sort_unstable();
     for ((_, at), &start) in left.into_iter().zip(unknown_starts) {
-        passages[at].taken = start;
+        queued_values[at].taken = start;
     }
 }
 
 /// Finds a value that was enqueued after another but dequeued before it.
 fn out_of_order(
     ops: &[Timed<'_, FifoOp>],
-    passages: &[Passage<'_>],
+    queued_values: &[QueuedValue<'_>],
     has_unknown: bool,
 ) -> Option<Special> {
-    let mut by_end: Vec<&Passage<'_>> = passages.iter().collect();
+    let mut by_end: Vec<&QueuedValue<'_>> = queued_values.iter().collect();
     by_end.sort_by_key(|passage| (ops[passage.enqueue].end_or_never(), passage.enqueue));
     let mut earlier = by_end.into_iter().peekable();
     // Among the values already enqueued, the one dequeued last. Passages are sorted by start.
-    let mut latest: Option<&Passage<'_>> = None;
-    for passage in passages {
+    let mut latest: Option<&QueuedValue<'_>> = None;
+    for passage in queued_values {
         let start = ops[passage.enqueue].start;
         while let Some(a) = earlier.next_if(|a| ops[a.enqueue].end_or_never() < start) {
             if latest.is_none_or(|latest| latest.taken < a.taken) {
@@ -248,12 +257,12 @@ fn out_of_order(
 /// Finds a dequeue that returned nothing although the queue was non-empty throughout.
 fn falsely_empty(
     ops: &[Timed<'_, FifoOp>],
-    passages: &[Passage<'_>],
+    queued_values: &[QueuedValue<'_>],
     empties: &[usize],
     first_unknown: usize,
 ) -> Option<Special> {
     // The intervals during which a value was definitely in the queue.
-    let mut stays: Vec<(usize, usize, usize)> = passages
+    let mut stays: Vec<(usize, usize, usize)> = queued_values
         .iter()
         .filter_map(|passage| {
             let begin = ops[passage.enqueue].end?;

@@ -124,7 +124,7 @@ impl<'t, 'h> Texts<'t, 'h> {
                 (OnText::Append(_), Some(id)) => Action::Cas(seen[id as usize].before, id),
                 (OnText::Append(_), None) => Action::Write(UNSEEN),
             };
-            Some(op.doing(action))
+            Some(op.with_action(action))
         };
         let ops = ops.iter().enumerate().map(action).collect::<Option<_>>()?;
         Some(Self { key: key.clone(), operations, ops, does, seen })
@@ -374,7 +374,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
     fn until(&self, end: usize) -> Vec<Op> {
         let known = |op: &Op| match op.action {
             Action::Cas(_, id) if self.seen[id as usize].end > end => {
-                op.doing(Action::Write(UNSEEN)).known_at(end)
+                op.with_action(Action::Write(UNSEEN)).known_at(end)
             }
             _ => op.known_at(end),
         };
@@ -393,7 +393,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
         let Action::Read(text) = read.action else { return None };
         let operation = self.operation(read);
         let who = client(&operation);
-        let met = self.met(read)?;
+        let observation = self.observation(read)?;
         let missed = self.missed(read, text);
         let why = match missed {
             Some((op, does)) => {
@@ -409,7 +409,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
         let missed = missed.map(|(op, _)| OpRef::of(&self.operation(op)));
         let ops = missed.into_iter().chain([OpRef::of(&operation)]).collect();
         let details = Value::record([("key", self.key.clone())]);
-        let title = format!("{who} {met}, {why}");
+        let title = format!("{who} {observation}, {why}");
         Some(Anomaly::new(&NOT_LINEARIZABLE, title, ops).with_details(details))
     }
 
@@ -424,7 +424,7 @@ impl<'h> Subject<'h, Register> for Texts<'_, 'h> {
         }
     }
 
-    fn met(&self, op: &Op) -> Option<String> {
+    fn observation(&self, op: &Op) -> Option<String> {
         let Action::Read(text) = op.action else { return None };
         let text = self.state_text(&Register, text);
         let key = if self.key.is_nil() { "" } else { &format!(" from key {}", self.key.to_edn()) };

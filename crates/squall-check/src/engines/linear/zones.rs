@@ -33,7 +33,7 @@ struct Cluster {
     /// How the value was set, or `None` if it never was.
     source: Option<Source>,
     /// Whether any operation observed the value.
-    is_met: bool,
+    is_observed: bool,
     /// The value that a compare-and-set replaced this one with.
     successor: Option<u32>,
     /// The start of the operation that set the value.
@@ -66,7 +66,7 @@ const NEVER: Moment = Moment::MAX;
 impl Cluster {
     const NONE: Self = Self {
         source: None,
-        is_met: false,
+        is_observed: false,
         successor: None,
         source_start: 0,
         end_first: NEVER,
@@ -138,7 +138,7 @@ impl Clusters {
         let (set, source) = match op.action {
             Action::Read(value) => {
                 let cluster = self.at(value);
-                cluster.is_met = true;
+                cluster.is_observed = true;
                 cluster.add(op);
                 return Some(());
             }
@@ -148,7 +148,7 @@ impl Clusters {
                 // If another compare-and-set had already replaced this value, its result is now
                 // unreachable from any chain.
                 let from = self.at(from);
-                from.is_met = true;
+                from.is_observed = true;
                 from.successor = Some(to);
                 (to, Source::Cas)
             }
@@ -156,7 +156,7 @@ impl Clusters {
         let cluster = self.at(set);
         match (cluster.source, source) {
             (None, _) => cluster.set_by(source, op),
-            (Some(Source::Write), Source::Write) if !cluster.is_met => {
+            (Some(Source::Write), Source::Write) if !cluster.is_observed => {
                 let mut own = Cluster::NONE;
                 own.add(op);
                 let zone = Zone { end_first: own.end_first, start_last: own.start_last };
@@ -168,15 +168,15 @@ impl Clusters {
     }
 
     /// Returns whether any value was observed.
-    pub(super) fn is_any_met(&self) -> bool {
-        self.by_value.iter().any(|cluster| cluster.is_met)
+    pub(super) fn is_any_observed(&self) -> bool {
+        self.by_value.iter().any(|cluster| cluster.is_observed)
     }
 
     /// Decides the register, once all operations have been added.
     pub(super) fn decide(mut self) -> Zones {
         for (value, op) in std::mem::take(&mut self.open) {
             let cluster = self.at(value);
-            if cluster.is_met {
+            if cluster.is_observed {
                 if cluster.source.is_some() {
                     return Zones::Undecided;
                 }
@@ -184,7 +184,7 @@ impl Clusters {
             }
         }
         let clusters = self.by_value;
-        if self.again.iter().any(|(value, _)| clusters[*value as usize].is_met) {
+        if self.again.iter().any(|(value, _)| clusters[*value as usize].is_observed) {
             return Zones::Undecided;
         }
         let mut zones: Vec<Zone> = self.again.into_iter().map(|(_, zone)| zone).collect();

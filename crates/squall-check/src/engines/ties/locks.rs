@@ -64,11 +64,11 @@ pub(crate) fn owned(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> 
 pub(crate) fn anybody(operations: &[Operation<'_>], rules: Rules) -> Vec<Traffic> {
     let mut all: Vec<Traffic> = operations.iter().map(|_| Traffic::default()).collect();
     let steps = steps(operations, rules.is_keyed);
-    let strange = given_back_by_others(&steps);
+    let foreign_released = released_by_others(&steps);
     let (others, owned): (Vec<_>, Vec<_>) =
-        steps.iter().partition(|step| strange.contains(step.key));
+        steps.iter().partition(|step| foreign_released.contains(step.key));
     tie_owners(&owned, &mut all);
-    for key in strange {
+    for key in foreign_released {
         let own: Vec<_> = others.iter().copied().filter(|step| step.key == key).collect();
         tie_ends(&own, &mut all);
     }
@@ -87,7 +87,7 @@ fn tie_owners(steps: &[&Step<'_>], all: &mut [Traffic]) {
         let held = held.entry((step.key, step.process)).or_default();
         let traffic = &mut all[step.op];
         if step.act == Act::Refused {
-            traffic.meet(step.key, &Value::Nil);
+            traffic.observe(step.key, &Value::Nil);
             continue;
         }
         traffic.put(step.key, &Value::Nil);
@@ -97,7 +97,7 @@ fn tie_owners(steps: &[&Step<'_>], all: &mut [Traffic]) {
             continue;
         }
         let hold = number(held.pop().unwrap_or(step.op));
-        traffic.meet(step.key, &hold);
+        traffic.observe(step.key, &hold);
         if last.get(step.key).is_some_and(|&last| step.start < last) {
             traffic.put(step.key, &hold);
         }
@@ -106,9 +106,9 @@ fn tie_owners(steps: &[&Step<'_>], all: &mut [Traffic]) {
 
 /// Returns the locks that a client released without definitely holding them, or acquired while
 /// already holding them.
-fn given_back_by_others<'h>(steps: &[Step<'h>]) -> BTreeSet<&'h Value> {
+fn released_by_others<'h>(steps: &[Step<'h>]) -> BTreeSet<&'h Value> {
     let mut holders: BTreeSet<(&Value, &Process)> = BTreeSet::new();
-    let mut strange = BTreeSet::new();
+    let mut foreign_released = BTreeSet::new();
     for step in steps {
         let holder = (step.key, step.process);
         let is_strange = match step.act {
@@ -117,10 +117,10 @@ fn given_back_by_others<'h>(steps: &[Step<'h>]) -> BTreeSet<&'h Value> {
             Act::Refused => false,
         };
         if is_strange {
-            strange.insert(step.key);
+            foreign_released.insert(step.key);
         }
     }
-    strange
+    foreign_released
 }
 
 /// Removing an operation also removes all those that had not completed when it began, so the
@@ -132,7 +132,7 @@ fn tie_ends(steps: &[&Step<'_>], all: &mut [Traffic]) {
     ends.sort_unstable();
     for step in steps {
         match step.act {
-            Act::Refused => all[step.op].meet(step.key, &Value::Nil),
+            Act::Refused => all[step.op].observe(step.key, &Value::Nil),
             Act::Take | Act::GiveBack => {
                 let next = ends.partition_point(|&(end, _)| end < step.start);
                 all[step.op].put(step.key, &Value::Nil);
@@ -142,7 +142,7 @@ fn tie_ends(steps: &[&Step<'_>], all: &mut [Traffic]) {
     }
     for (place, &(_, op)) in ends.iter().enumerate() {
         let key = steps[0].key;
-        all[op].meet(key, &number(place));
+        all[op].observe(key, &number(place));
         all[op].put(key, &number(place + 1));
     }
 }

@@ -21,7 +21,7 @@ use crate::base::phrases;
 use crate::base::verdict::{Outcome, Verdict};
 use crate::engines::isolation;
 use crate::engines::linear::FailedCas;
-use crate::engines::ties::{Rules, Ties, Traffics};
+use crate::engines::ties::{Rules, Ties, TrafficFn};
 use crate::foreign::checker::Checker;
 use crate::foreign::reading::Reading;
 use crate::foreign::refusals;
@@ -189,7 +189,7 @@ struct Part<'h> {
     /// See [`ends`].
     ends: Vec<Option<usize>>,
     ties: Ties,
-    traffics: Traffics,
+    traffic_fn: TrafficFn,
     rules: Rules,
 }
 
@@ -206,16 +206,16 @@ impl<'h> Part<'h> {
         rules: Rules,
     ) -> Self {
         let ends = ends(history, &operations);
-        let traffics = checker.traffic;
-        let ties = Ties::of(traffics(&operations, rules));
-        Self { history_ops: operations.len(), operations, ends, ties, traffics, rules }
+        let traffic_fn = checker.traffic;
+        let ties = Ties::of(traffic_fn(&operations, rules));
+        Self { history_ops: operations.len(), operations, ends, ties, traffic_fn, rules }
     }
 
     /// Restricts the part to the `kept` operations and recomputes their dependencies.
     fn only(&self, kept: &[usize]) -> Self {
         let operations: Vec<Operation<'h>> = kept.iter().map(|&op| self.operations[op]).collect();
         let ends = kept.iter().map(|&op| self.ends[op]).collect();
-        let ties = Ties::of((self.traffics)(&operations, self.rules));
+        let ties = Ties::of((self.traffic_fn)(&operations, self.rules));
         Self { operations, ends, ties, ..*self }
     }
 

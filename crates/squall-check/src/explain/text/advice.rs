@@ -52,10 +52,10 @@ pub enum Advice {
 }
 
 /// Classes about data that must eventually reach every node.
-const SPREAD: &[&Class] =
+const CONVERGENCE_CLASSES: &[&Class] =
     &[&NOT_CONVERGED, &LOST, &COUNTER_OUT_OF_BOUNDS, &NON_MONOTONIC_READ, &LOST_WRITE, &UNSEEN];
 /// Classes about agreement on a single order or owner.
-const AGREED: &[&Class] = &[
+const AGREEMENT_CLASSES: &[&Class] = &[
     &NOT_LINEARIZABLE,
     &DUPLICATE_ID,
     &NON_MONOTONIC_ID,
@@ -68,7 +68,7 @@ const AGREED: &[&Class] = &[
 ];
 
 /// Classes that do not depend on communication between nodes.
-const ALONE: &[&Class] = &[
+const LOCAL_CLASSES: &[&Class] = &[
     &NO_ANSWER,
     &NO_PROGRESS,
     &REQUEST_MISMATCH,
@@ -89,7 +89,7 @@ impl Advice {
     /// Returns whether a lack of communication between nodes can cause an anomaly of this class.
     #[must_use]
     pub fn needs_messages(class: &Class) -> bool {
-        !ALONE.contains(&class)
+        !LOCAL_CLASSES.contains(&class)
     }
 
     /// Returns the advice for an anomaly of this class after `trouble`, or `None` if the class's
@@ -97,7 +97,7 @@ impl Advice {
     #[must_use]
     pub fn of(class: &Class, trouble: Trouble) -> Option<Self> {
         let is_among = |classes: &[&Class]| classes.contains(&class);
-        let (is_spread, is_agreed) = (is_among(SPREAD), is_among(AGREED));
+        let (is_spread, is_agreed) = (is_among(CONVERGENCE_CLASSES), is_among(AGREEMENT_CLASSES));
         match trouble {
             Trouble::Restart if *class == NOT_CONVERGED => Some(Self::AskAfterRestart),
             Trouble::Restart if is_spread || is_agreed => Some(Self::WriteToDisk),

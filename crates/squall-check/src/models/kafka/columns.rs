@@ -45,7 +45,7 @@ pub(super) struct Message<'h> {
 }
 
 /// A message that was sent twice by operations that did not fail.
-pub(super) struct Twice {
+pub(super) struct DuplicateSend {
     pub message: u32,
     pub first: u32,
     pub second: u32,
@@ -66,7 +66,7 @@ pub(super) struct Columns<'h> {
     /// Operations whose completion does not match their invocation.
     pub mismatches: Vec<u32>,
     /// The first message that was sent twice.
-    pub twice: Option<Twice>,
+    pub twice: Option<DuplicateSend>,
     /// Whether any operation is so malformed that its sends are unknown.
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
@@ -248,7 +248,7 @@ impl<'h> Columns<'h> {
         if known == NONE || has_failed(known) && !has_failed(op) {
             self.messages[message as usize].writer = op;
         } else if !has_failed(known) && !has_failed(op) {
-            self.twice.get_or_insert(Twice { message, first: known, second: op });
+            self.twice.get_or_insert(DuplicateSend { message, first: known, second: op });
         }
         self.steps.push(Step { message, offset, is_send: true, mop });
     }

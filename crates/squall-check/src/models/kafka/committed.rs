@@ -119,7 +119,7 @@ pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
     }
     for (op, traffic) in operations.iter().zip(all) {
         let keys = excused.get(&op.invocation.index).into_iter().flatten();
-        keys.for_each(|key| traffic.meet(&name(op), key));
+        keys.for_each(|key| traffic.observe(&name(op), key));
         let Some((act, offsets)) = act(op) else { continue };
         // Without its commit, a listed offset would become a phantom.
         let source = |key: &Value| Value::list([Value::from("offset"), key.clone()]);
@@ -128,7 +128,7 @@ pub(super) fn tie(operations: &[Operation<'_>], all: &mut [Traffic]) {
                 traffic.put(&name(op), key);
                 traffic.put(&source(key), &Value::Nil);
             } else if offset.as_int() > Some(0) {
-                traffic.meet(&source(key), &Value::Nil);
+                traffic.observe(&source(key), &Value::Nil);
             }
         }
     }

@@ -158,7 +158,8 @@ fn unseen(columns: &Columns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
 /// Returns the keys with anomalies that a diagram of their log helps to explain.
 #[must_use]
 pub fn suspects(outcome: &crate::base::verdict::Outcome) -> BTreeSet<Value> {
-    const WORTH: [&str; 5] = ["inconsistent-offsets", "duplicate", "lost-write", "G1a", "unseen"];
-    let worth = outcome.anomalies.iter().filter(|it| WORTH.contains(&it.class.name));
+    const SUSPECT_CLASSES: [&str; 5] =
+        ["inconsistent-offsets", "duplicate", "lost-write", "G1a", "unseen"];
+    let worth = outcome.anomalies.iter().filter(|it| SUSPECT_CLASSES.contains(&it.class.name));
     worth.filter_map(|anomaly| anomaly.details.get("key").cloned()).collect()
 }

@@ -20,12 +20,12 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, options: &Options) ->
     let clock = if options.is_realtime { Clock::Realtime } else { Clock::Process };
     let times = Times::of(&columns.ops, &columns.fates, clock);
     let vertices_count = columns.ops.len() + times.barriers_count as usize;
-    let graph = Graph::of(vertices_count, options.edges_max, |tell| {
-        tell_reads(columns, tell);
+    let graph = Graph::of(vertices_count, options.edges_max, |emit| {
+        emit_read_edges(columns, emit);
         if options.ww_deps {
-            tell_order(columns, orders, tell);
+            emit_order_edges(columns, orders, emit);
         }
-        times.tell(tell);
+        times.emit(emit);
     })?;
     let mut found = cycles::find(&graph, columns.ops.len(), options.steps_max);
     let key = |cycle: &Cycle| (cycle.steps.len(), cycle.steps.clone());
@@ -34,26 +34,26 @@ pub(super) fn find(columns: &Columns<'_>, orders: &Orders, options: &Options) ->
 }
 
 /// Emits an edge from each message's sender to every successful operation that polled it.
-fn tell_reads(columns: &Columns<'_>, tell: &mut dyn FnMut(u32, Arc)) {
+fn emit_read_edges(columns: &Columns<'_>, emit: &mut dyn FnMut(u32, Arc)) {
     for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
         let writer = possible_writer(columns, step.message);
         if let Some(writer) = writer.filter(|&writer| writer != op)
             && columns.fates[op as usize] == Fate::Ok
         {
-            tell(writer, Arc { to: op, kinds: WR });
+            emit(writer, Arc { to: op, kinds: WR });
         }
     }
 }
 
 /// Emits an edge from the sender of each message to the sender of the next one in its key.
-fn tell_order(columns: &Columns<'_>, orders: &Orders, tell: &mut dyn FnMut(u32, Arc)) {
+fn emit_order_edges(columns: &Columns<'_>, orders: &Orders, emit: &mut dyn FnMut(u32, Arc)) {
     for key in 0..number(columns.keys_count()) {
         for index in 1..orders.len(key) {
             let at = |index: u32| possible_writer(columns, orders.at(key, index)[0].message);
             if let (Some(from), Some(to)) = (at(index - 1), at(index))
                 && from != to
             {
-                tell(from, Arc { to, kinds: WW });
+                emit(from, Arc { to, kinds: WW });
             }
         }
     }
@@ -83,9 +83,9 @@ impl Reporter<'_, '_> {
             ("cycle", first.map(event).collect()),
             ("steps", steps),
         ]);
-        let whys: BTreeSet<EdgeKind> = cycle.steps.iter().map(|step| step.1).collect();
+        let edge_kinds: BTreeSet<EdgeKind> = cycle.steps.iter().map(|step| step.1).collect();
         let title = match (cycle.steps.len(), edges.iter().find(|edge| edge.kind == EdgeKind::Wr)) {
-            (2, Some(wr)) if whys.contains(&EdgeKind::Realtime) => {
+            (2, Some(wr)) if edge_kinds.contains(&EdgeKind::Realtime) => {
                 let (writer, reader) = (wr.from + 1, wr.to + 1);
                 let value = text(&wr.value);
                 format!(
@@ -95,9 +95,9 @@ impl Reporter<'_, '_> {
                 )
             }
             (count, _) => {
-                let against = if whys.contains(&EdgeKind::Realtime) {
+                let against = if edge_kinds.contains(&EdgeKind::Realtime) {
                     ", or ran after it in real time"
-                } else if whys.contains(&EdgeKind::Process) {
+                } else if edge_kinds.contains(&EdgeKind::Process) {
                     ", or ran after it in the same process"
                 } else {
                     ""

@@ -25,19 +25,19 @@ const SKIPPED_MAX: usize = 8;
 
 /// Runs all the checks in this module.
 pub(super) fn find(columns: &Columns<'_>, orders: &Orders, found: &mut Findings) {
-    let teller = Reporter { columns, orders };
-    found.tell(&REQUEST_MISMATCH, &columns.mismatches, |&op| {
+    let reporter = Reporter { columns, orders };
+    found.add_cases(&REQUEST_MISMATCH, &columns.mismatches, |&op| {
         requests::mismatch(&columns.ops[op as usize])
     });
-    teller.inconsistent_offsets(found);
-    teller.duplicates(found);
-    teller.aborted_and_phantom_reads(found);
-    teller.own_reads(found);
-    teller.lost_writes(found);
-    teller.movements(found);
-    teller.unseen(found);
-    teller.regressions(found);
-    teller.phantom_commits(found);
+    reporter.inconsistent_offsets(found);
+    reporter.duplicates(found);
+    reporter.aborted_and_phantom_reads(found);
+    reporter.own_reads(found);
+    reporter.lost_writes(found);
+    reporter.movements(found);
+    reporter.unseen(found);
+    reporter.regressions(found);
+    reporter.phantom_commits(found);
 }
 
 impl Reporter<'_, '_> {
@@ -47,7 +47,7 @@ impl Reporter<'_, '_> {
         let offsets = keys.flat_map(|key| (0..self.orders.len(key)).map(move |at| (key, at)));
         let cases: Vec<(u32, u32)> =
             offsets.filter(|&(key, index)| self.orders.at(key, index).len() > 1).collect();
-        found.tell_most(&INCONSISTENT_OFFSETS, &cases, OFFSETS_SHOWN_MAX, |&(key, index)| {
+        found.add_cases_up_to(&INCONSISTENT_OFFSETS, &cases, OFFSETS_SHOWN_MAX, |&(key, index)| {
             let entries = self.orders.at(key, index);
             let name = self.columns.key_name(key);
             let offset = entries[0].offset;
@@ -76,7 +76,7 @@ impl Reporter<'_, '_> {
         let is_double =
             |&message: &u32| self.orders.first_index(message) != self.orders.last_index(message);
         let cases: Vec<u32> = self.messages().filter(is_double).collect();
-        found.tell_most(&DUPLICATE, &cases, OFFSETS_SHOWN_MAX, |&message| {
+        found.add_cases_up_to(&DUPLICATE, &cases, OFFSETS_SHOWN_MAX, |&message| {
             let (key, value) = self.key_and_value(message);
             let places =
                 self.orders.offsets_of(self.columns.messages[message as usize].key, message);
@@ -101,7 +101,7 @@ impl Reporter<'_, '_> {
             self.columns.writer_fate(m) == Some(Fate::Failed) && message(m).reader != NONE
         };
         let aborted: Vec<u32> = self.messages().filter(is_aborted).collect();
-        found.tell(&G1A, &aborted, |&m| {
+        found.add_cases(&G1A, &aborted, |&m| {
             let (writer, reader) = (message(m).writer, message(m).reader);
             let title = format!(
                 "client {} polled {} from {}, but client {}'s send of it failed",
@@ -118,7 +118,7 @@ impl Reporter<'_, '_> {
         }
         let is_phantom = |&m: &u32| message(m).writer == NONE && message(m).poller != NONE;
         let phantoms: Vec<u32> = self.messages().filter(is_phantom).collect();
-        found.tell(&PHANTOM, &phantoms, |&m| {
+        found.add_cases(&PHANTOM, &phantoms, |&m| {
             let poller = message(m).poller;
             let title = format!(
                 "client {} polled {} from {}, but no client sent it",
@@ -143,7 +143,7 @@ impl Reporter<'_, '_> {
             self.columns.all_steps().filter(is_own).map(|(op, step)| (op, step.message)).collect();
         cases.sort_unstable();
         cases.dedup();
-        found.tell(&PRECOMMITTED_READ, &cases, |&(op, message)| {
+        found.add_cases(&PRECOMMITTED_READ, &cases, |&(op, message)| {
             let title = format!(
                 "client {} polled {} from {} in the operation that sent it",
                 self.client(op),
@@ -178,7 +178,7 @@ impl Reporter<'_, '_> {
                 && self.columns.is_proven(message.writer)
         };
         let cases: Vec<u32> = self.messages().filter(is_lost).collect();
-        found.tell(&LOST_WRITE, &cases, |&m| {
+        found.add_cases(&LOST_WRITE, &cases, |&m| {
             let writer = messages[m as usize].writer;
             let (index, last) = bound(m).unwrap_or_default();
             let reader = messages[last as usize].reader;
@@ -210,7 +210,7 @@ impl Reporter<'_, '_> {
             (&POLL_SKIP, skips),
             (&NONMONOTONIC_POLL, backs),
         ] {
-            found.tell(class, &jumps, |jump| self.jump(class, jump, "polled"));
+            found.add_cases(class, &jumps, |jump| self.jump(class, jump, "polled"));
         }
         let sends = walks::jumps(self.columns, self.orders, Along::Sends);
         for (class, jumps) in [
@@ -218,7 +218,7 @@ impl Reporter<'_, '_> {
             (&INT_NONMONOTONIC_SEND, sends.inner_backs),
             (&NONMONOTONIC_SEND, sends.backs),
         ] {
-            found.tell(class, &jumps, |jump| self.jump(class, jump, "sent"));
+            found.add_cases(class, &jumps, |jump| self.jump(class, jump, "sent"));
         }
     }
 
@@ -266,7 +266,7 @@ impl Reporter<'_, '_> {
             }
         }
         by_key.retain(|messages| !messages.is_empty());
-        found.tell_most(&UNSEEN, &by_key, usize::MAX, |unseen| {
+        found.add_cases_up_to(&UNSEEN, &by_key, usize::MAX, |unseen| {
             let (key, value) = self.key_and_value(unseen[0]);
             let count = unseen.len();
             let (them, first) = match count {
@@ -291,7 +291,7 @@ impl Reporter<'_, '_> {
 
     fn regressions(&self, found: &mut Findings) {
         let regressions = committed::regressions(&self.columns.ops);
-        found.tell(&COMMITTED_REGRESSION, &regressions, |regression| {
+        found.add_cases(&COMMITTED_REGRESSION, &regressions, |regression| {
             let client =
                 |op: &squall_history::Operation<'_>| op.invocation.process.to_value().to_edn();
             let listed = regression
@@ -315,7 +315,7 @@ impl Reporter<'_, '_> {
     }
 
     fn phantom_commits(&self, found: &mut Findings) {
-        found.tell(&COMMITTED_PHANTOM, &committed::phantoms(&self.columns.ops), |phantom| {
+        found.add_cases(&COMMITTED_PHANTOM, &committed::phantoms(&self.columns.ops), |phantom| {
             let truth = match phantom.highest {
                 Some(highest) => format!("the highest commit was {highest}"),
                 None => "nothing had been committed".to_owned(),

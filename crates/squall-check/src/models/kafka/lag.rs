@@ -40,10 +40,10 @@ impl Known {
                 known[key as usize].push((completion.time, offset));
             }
         }
-        for stairs in &mut known {
-            sort::by_key(&mut stairs[..], |&(time, offset)| (time, u64::MAX - offset));
+        for high_water_marks in &mut known {
+            sort::by_key(&mut high_water_marks[..], |&(time, offset)| (time, u64::MAX - offset));
             let mut highest = None;
-            stairs.retain(|&(_, offset)| {
+            high_water_marks.retain(|&(_, offset)| {
                 let is_higher = highest.is_none_or(|highest| highest < offset);
                 highest = highest.max(Some(offset));
                 is_higher
@@ -54,9 +54,9 @@ impl Known {
 
     /// Returns the earliest time at which an offset higher than `seen` was known to exist.
     fn expired(&self, key: u32, seen: Option<u64>) -> Option<u64> {
-        let stairs = &self.0[key as usize];
-        let place = stairs.partition_point(|&(_, offset)| Some(offset) <= seen);
-        stairs.get(place).map(|&(time, _)| time)
+        let high_water_marks = &self.0[key as usize];
+        let place = high_water_marks.partition_point(|&(_, offset)| Some(offset) <= seen);
+        high_water_marks.get(place).map(|&(time, _)| time)
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
     let mut worst: Option<Lag> = None;
     each(columns, &mut |behind| {
         if worst.as_ref().is_none_or(|worst| worst.lag_ns < behind.lag_ns) {
-            let Behind { lag_ns, time_ns, process, key } = behind;
+            let PollLag { lag_ns, time_ns, process, key } = behind;
             worst = Some(Lag { lag_ns, time_ns, process: process.to_value(), key });
         }
     });
@@ -83,8 +83,8 @@ pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
 }
 
 /// Reports the lag of the last poll before each new message.
-pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
-    let mut lags = Lags { known: Known::of(columns), tell };
+pub(super) fn each(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
+    let mut lags = Lags { known: Known::of(columns), emit };
     let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
@@ -98,7 +98,7 @@ pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
                     let key = columns.messages[step.message as usize].key;
                     let seen = reader.seen.get(&key).copied().flatten();
                     if seen < step.offset {
-                        lags.tell(process, key, reader);
+                        lags.emit(process, key, reader);
                         reader.seen.insert(key, step.offset);
                     }
                 }
@@ -113,7 +113,7 @@ pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
             }
             Act::Assigns if fate != Fate::Failed => {
                 for key in reader.seen.keys() {
-                    lags.tell(process, *key, reader);
+                    lags.emit(process, *key, reader);
                 }
                 let (keys, goes_back) = assigned(columns, operation);
                 let seen = |key: u32| reader.seen.get(&key).copied().flatten();
@@ -126,13 +126,13 @@ pub(super) fn each(columns: &Columns<'_>, tell: &mut dyn FnMut(Behind<'_>)) {
     }
     for (process, reader) in &readers {
         for key in reader.seen.keys() {
-            lags.tell(process, *key, reader);
+            lags.emit(process, *key, reader);
         }
     }
 }
 
 /// The lag of one poll on one key.
-pub(super) struct Behind<'p> {
+pub(super) struct PollLag<'p> {
     /// The lag, in nanoseconds.
     pub lag_ns: u64,
     /// The poll's invocation time.
@@ -143,18 +143,18 @@ pub(super) struct Behind<'p> {
 
 struct Lags<'t> {
     known: Known,
-    tell: &'t mut dyn FnMut(Behind<'_>),
+    emit: &'t mut dyn FnMut(PollLag<'_>),
 }
 
 impl Lags<'_> {
     /// Reports the lag of the reader's last poll, which returned nothing beyond its current
     /// position on `key`.
-    fn tell(&mut self, process: &Process, key: u32, reader: &Reader) {
+    fn emit(&mut self, process: &Process, key: u32, reader: &Reader) {
         let (Some(polled_ns), Some(&seen)) = (reader.polled_ns, reader.seen.get(&key)) else {
             return;
         };
         let expired = self.known.expired(key, seen);
         let lag_ns = expired.map_or(0, |expired| polled_ns.saturating_sub(expired));
-        (self.tell)(Behind { lag_ns, time_ns: polled_ns, process, key });
+        (self.emit)(PollLag { lag_ns, time_ns: polled_ns, process, key });
     }
 }

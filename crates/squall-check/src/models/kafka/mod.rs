@@ -74,7 +74,7 @@ use crate::base::anomaly::{
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::isolation::Fate;
-use columns::{Act, Columns, Twice};
+use columns::{Act, Columns, DuplicateSend};
 use orders::Orders;
 use report::{Findings, Reporter};
 pub(crate) use ties::traffic;
@@ -128,11 +128,11 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     let Some(cycles) = cycles::find(columns, &orders, options) else {
         return undecided(too_many_edges(options));
     };
-    let teller = Reporter { columns, orders: &orders };
+    let reporter = Reporter { columns, orders: &orders };
     let classes: BTreeSet<&str> = cycles.list.iter().map(|cycle| cycle.class.name).collect();
     for name in classes {
         let list: Vec<_> = cycles.list.iter().filter(|cycle| cycle.class.name == name).collect();
-        found.tell(list[0].class, &list, |cycle| teller.cycle(cycle));
+        found.add_cases(list[0].class, &list, |cycle| reporter.cycle(cycle));
     }
     let has_end = columns.ops.iter().any(squall_history::Operation::is_final);
     let is_subscribed = columns.ops.iter().any(|op| op.f() == "subscribe");
@@ -261,7 +261,7 @@ fn undecided(reason: Reason) -> Outcome {
     outcome
 }
 
-fn values_not_unique(columns: &Columns<'_>, twice: &Twice) -> Reason {
+fn values_not_unique(columns: &Columns<'_>, twice: &DuplicateSend) -> Reason {
     let message = &columns.messages[twice.message as usize];
     let index = |op: u32| columns.ops[op as usize].last_event().index;
     let text = format!(

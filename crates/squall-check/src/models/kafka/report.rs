@@ -92,17 +92,17 @@ pub(super) struct Findings {
 
 impl Findings {
     /// Adds the cases of a class.
-    pub(super) fn tell<T>(
+    pub(super) fn add_cases<T>(
         &mut self,
         class: &'static Class,
         cases: &[T],
         build: impl Fn(&T) -> Anomaly,
     ) {
-        self.tell_most(class, cases, SHOWN_MAX, build);
+        self.add_cases_up_to(class, cases, SHOWN_MAX, build);
     }
 
     /// Adds the cases of a class, listing at most `shown_max` of them in the result.
-    pub(super) fn tell_most<T>(
+    pub(super) fn add_cases_up_to<T>(
         &mut self,
         class: &'static Class,
         cases: &[T],

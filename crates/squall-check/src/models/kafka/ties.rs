@@ -32,7 +32,7 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     for along in [Along::Polls, Along::Sends] {
         for row in rows(&columns, &orders, along) {
             row.steps.iter().for_each(|&(op, place)| {
-                all[op as usize].stand_in(row.name.clone(), place);
+                all[op as usize].add_to_row(row.name.clone(), place);
             });
         }
     }
@@ -52,9 +52,9 @@ fn tie_messages(columns: &Columns<'_>, all: &mut [Traffic]) {
                 traffic.need(key, value);
             }
         } else {
-            traffic.meet(key, value);
+            traffic.observe(key, value);
             if fate == Fate::Ok {
-                traffic.vouch(key, value);
+                traffic.supply(key, value);
             }
         }
     }
@@ -68,7 +68,7 @@ fn tie_subscribers(columns: &Columns<'_>, all: &mut [Traffic]) {
     let name = Value::from("subscribe");
     for (op, traffic) in columns.ops.iter().zip(all.iter_mut()) {
         if is_subscriber(op) {
-            traffic.vouch(&name, &Value::Nil);
+            traffic.supply(&name, &Value::Nil);
         }
     }
     for (op, _) in columns.all_steps().filter(|(_, step)| !step.is_send) {

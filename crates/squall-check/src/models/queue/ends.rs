@@ -50,7 +50,7 @@ pub(super) fn duplicates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
         });
         return;
     }
-    for done in job.deeds(Update::Complete).filter(|op| op.outcome() == Kind::Ok) {
+    for done in job.updates(Update::Complete).filter(|op| op.outcome() == Kind::Ok) {
         let is_later = |grant: &&Grant<'_>| done.end < Some(grant.op.start);
         if let Some(again) = job.grants.iter().filter(|_| is_one).find(is_later) {
             found.add(&DUPLICATE, || {
@@ -97,7 +97,7 @@ pub(super) fn dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
             });
             let is_done =
                 |op: &&Operation<'_>| op.outcome() == Kind::Ok && op.end < Some(list.start);
-            let done = job.and_then(|job| job.deeds(Update::Complete).find(is_done));
+            let done = job.and_then(|job| job.updates(Update::Complete).find(is_done));
             let (class, what) = match (job, listed.insert(value)) {
                 (None, _) => (&PHANTOM, "is a dead letter, but was never enqueued"),
                 (_, false) if is_one => (&DUPLICATE, "is listed twice as a dead letter"),
@@ -131,7 +131,7 @@ pub(super) fn is_accounted_for(
     jobs: &Jobs<'_>,
     found: &mut Anomalies,
 ) -> bool {
-    if !job.is_accepted() || job.is_dead || job.deeds(Update::Complete).next().is_some() {
+    if !job.is_accepted() || job.is_dead || job.updates(Update::Complete).next().is_some() {
         return true;
     }
     let Some(final_ns) = jobs.final_ns else { return false };
@@ -141,7 +141,7 @@ pub(super) fn is_accounted_for(
     }
     let puts = job.puts.iter().map(|put| put.op);
     let all = || puts.clone().chain(job.grants.iter().map(|it| it.op));
-    let all = || all().chain(job.deeds.iter().map(|(.., op)| *op));
+    let all = || all().chain(job.updates.iter().map(|(.., op)| *op));
     let last_ns = all().map(end_ns).fold(final_ns, u64::max);
     let delay_ns = job.puts.iter().map(|put| put.delay_ns).max().unwrap_or(0);
     let lease_ns = job.grants.iter().map(|grant| grant.lease_ns).fold(jobs.lease_ns, u64::max);
@@ -154,7 +154,11 @@ pub(super) fn is_accounted_for(
         let last = job.grants.iter().max_by_key(|grant| grant.token);
         let title = match last {
             None => format!("job {name} was accepted but never delivered to a worker"),
-            Some(last) if job.deeds_of(last.token).all(|(deed, _)| deed == Update::Heartbeat) => {
+            Some(last)
+                if job
+                    .updates_with_token(last.token)
+                    .all(|(update, _)| update == Update::Heartbeat) =>
+            {
                 let worker = client(last.op);
                 format!("job {name} was never completed or redelivered after {worker} received it")
             }

@@ -33,7 +33,7 @@ pub(super) struct Job<'h> {
     /// Successful deliveries, in order of invocation.
     pub(super) grants: Vec<Grant<'h>>,
     /// Workers' updates that were not rejected, each with its token.
-    pub(super) deeds: Vec<(Update, i64, &'h Operation<'h>)>,
+    pub(super) updates: Vec<(Update, i64, &'h Operation<'h>)>,
     /// Whether the job was listed as a dead letter.
     pub(super) is_dead: bool,
 }
@@ -145,7 +145,7 @@ impl<'h> Jobs<'h> {
                 self.lists.push(op);
             }
             f @ ("complete" | "fail" | "heartbeat") => {
-                let deed = match f {
+                let update = match f {
                     "complete" => Update::Complete,
                     "fail" => Update::Fail,
                     _ => Update::Heartbeat,
@@ -155,7 +155,7 @@ impl<'h> Jobs<'h> {
                     return Some(());
                 }
                 let job = self.by_value.entry(value.get("job")?).or_default();
-                job.deeds.push((deed, number("token")?, op));
+                job.updates.push((update, number("token")?, op));
             }
             _ => {}
         }
@@ -181,15 +181,18 @@ impl<'h> Job<'h> {
     }
 
     /// Returns the workers' updates of this kind, including those that got no response.
-    pub(super) fn deeds(&self, wanted: Update) -> impl Iterator<Item = &'h Operation<'h>> {
-        let deeds = self.deeds.iter().filter(move |(deed, ..)| *deed == wanted);
-        deeds.map(|(.., op)| *op)
+    pub(super) fn updates(&self, wanted: Update) -> impl Iterator<Item = &'h Operation<'h>> {
+        let updates = self.updates.iter().filter(move |(update, ..)| *update == wanted);
+        updates.map(|(.., op)| *op)
     }
 
     /// Returns the updates made with this token.
-    pub(super) fn deeds_of(&self, of: i64) -> impl Iterator<Item = (Update, &'h Operation<'h>)> {
-        let deeds = self.deeds.iter().filter(move |(_, token, _)| *token == of);
-        deeds.map(|(deed, _, op)| (*deed, *op))
+    pub(super) fn updates_with_token(
+        &self,
+        of: i64,
+    ) -> impl Iterator<Item = (Update, &'h Operation<'h>)> {
+        let updates = self.updates.iter().filter(move |(_, token, _)| *token == of);
+        updates.map(|(update, _, op)| (*update, *op))
     }
 }
 

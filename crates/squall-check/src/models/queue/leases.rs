@@ -72,9 +72,9 @@ pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
 /// released the job before `next` completed.
 fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64> {
     let mut since_ns = grant.op.invocation.time;
-    for (deed, op) in job.deeds_of(grant.token) {
+    for (update, op) in job.updates_with_token(grant.token) {
         let may_be_before = Some(op.start) < next.op.end;
-        match deed {
+        match update {
             Update::Complete | Update::Fail if may_be_before => return None,
             Update::Heartbeat if may_be_before && op.outcome() == Kind::Ok => {
                 since_ns = since_ns.max(op.invocation.time);
@@ -92,7 +92,7 @@ pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) 
         let next = job.grants.iter().filter(is_later).min_by_key(|next| next.op.end);
         let Some(next) = next else { continue };
         let obeyed = job
-            .deeds_of(grant.token)
+            .updates_with_token(grant.token)
             .find(|(_, op)| op.outcome() == Kind::Ok && next.op.end < Some(op.start));
         if let Some((_, late)) = obeyed {
             found.add(&LATE_WORKER, || {

@@ -101,7 +101,7 @@ fn judge(history: &History) -> Outcome {
     ends::dead_letters(&jobs, &mut anomalies);
     let first_fault = history.events.iter().find(|event| !event.process.is_client());
     refusals::check(&jobs, first_fault.map_or(u64::MAX, |event| event.time), &mut anomalies);
-    let is_done = |job: &&Job<'_>| job.deeds(Update::Complete).any(|op| op.outcome() == Kind::Ok);
+    let is_done = |job: &&Job<'_>| job.updates(Update::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
     };
@@ -151,20 +151,20 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
         let mut traffic = Traffic::default();
-        traffic.meet(&all, &all);
+        traffic.observe(&all, &all);
         match (op.f(), op.value().get("job")) {
             (f, Some(job)) => {
                 traffic.share(&all, &Value::list([job.clone()]));
                 // A rejection by a full queue depends on the other jobs.
                 match (f, op.outcome()) {
-                    ("enqueue", Kind::Fail) => traffic.meet(&all, &Value::from("full")),
+                    ("enqueue", Kind::Fail) => traffic.observe(&all, &Value::from("full")),
                     ("enqueue", _) => traffic.put(&all, &Value::from("full")),
                     _ => {}
                 }
             }
             ("dead_letters", None) => {
                 for job in op.value().as_list().unwrap_or_default() {
-                    traffic.meet(&all, &Value::list([job.clone()]));
+                    traffic.observe(&all, &Value::list([job.clone()]));
                 }
             }
             ("dequeue", None) if op.outcome() == Kind::Info => traffic.put(&all, &all),

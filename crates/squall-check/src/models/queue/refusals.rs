@@ -14,7 +14,7 @@ pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) 
     let job_starts =
         sorted(jobs.by_value.values().filter_map(|job| Some(job.puts.first()?.op.start)));
     let completion = |job: &Job<'_>| {
-        job.deeds(Update::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
+        job.updates(Update::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
     };
     let job_ends = sorted(jobs.by_value.values().filter_map(completion));
     for op in jobs.refused.iter().filter(|op| end_ns(op) < calm_until_ns) {
@@ -51,16 +51,18 @@ fn valid_lease<'h>(value: &Value, jobs: &Jobs<'h>, op: &'h Operation<'h>, found:
     let Some(job) = jobs.by_value.get(value) else { return };
     let token = op.value().get("token").and_then(Value::as_int);
     let Some(grant) = job.grants.iter().find(|grant| Some(grant.token) == token) else { return };
-    let earlier = || job.deeds.iter().filter(|(.., other)| Some(other.start) < op.end);
+    let earlier = || job.updates.iter().filter(|(.., other)| Some(other.start) < op.end);
     // A wrongly accepted late request may have ended the lease; that is a separate anomaly.
-    let is_released = earlier().any(|(deed, token, other)| {
-        *deed != Update::Heartbeat
+    let is_released = earlier().any(|(update, token, other)| {
+        *update != Update::Heartbeat
             && (*token == grant.token || other.end.is_none_or(|end| end > grant.op.start))
     });
     let is_regranted =
         job.grants.iter().any(|it| it.token > grant.token && Some(it.op.start) < op.end);
-    let renewals = job.deeds_of(grant.token).filter(|(deed, renewal)| {
-        *deed == Update::Heartbeat && renewal.outcome() == Kind::Ok && renewal.end < Some(op.start)
+    let renewals = job.updates_with_token(grant.token).filter(|(update, renewal)| {
+        *update == Update::Heartbeat
+            && renewal.outcome() == Kind::Ok
+            && renewal.end < Some(op.start)
     });
     let since_ns =
         renewals.map(|(_, it)| it.invocation.time).fold(grant.op.invocation.time, u64::max);

@@ -171,7 +171,7 @@ impl<'h> Elements<'h> {
             let id = values.ids.id_guessed(guess, value);
             guess = id.wrapping_add(1);
             let id = id as usize;
-            if values.meet(id, value, operation) > 1 {
+            if values.record_occurrence(id, value, operation) > 1 {
                 continue;
             }
             if id < watermark {
@@ -180,7 +180,7 @@ impl<'h> Elements<'h> {
                     _ => self.contents.push(guess - 1..guess),
                 }
                 self.prove(id, operation);
-            } else if values.is_new_intruder(id) {
+            } else if values.is_newly_unexpected(id) {
                 let failed = id.checked_sub(self.list.len()).and_then(|i| self.only_failed.get(i));
                 let why = match (self.list.get(id), failed) {
                     (Some(element), _) => Why::AddedLater(element.add),
@@ -210,7 +210,7 @@ struct Values<'h> {
     read: u32,
     /// For each id, the last read that contains it and its multiplicity there.
     stamps: Vec<(u32, u32)>,
-    is_intruder: Vec<bool>,
+    is_unexpected: Vec<bool>,
     duplicated: Vec<Option<(&'h Value, u64, &'h Operation<'h>)>>,
 }
 
@@ -220,7 +220,7 @@ impl<'h> Values<'h> {
             ids,
             read: 0,
             stamps: vec![(0, 0); count],
-            is_intruder: Vec::new(),
+            is_unexpected: Vec::new(),
             duplicated: Vec::new(),
         }
     }
@@ -230,7 +230,12 @@ impl<'h> Values<'h> {
     }
 
     /// Records an occurrence of the value, and returns its multiplicity in the current read so far.
-    fn meet(&mut self, id: usize, value: &'h Value, operation: &'h Operation<'h>) -> u64 {
+    fn record_occurrence(
+        &mut self,
+        id: usize,
+        value: &'h Value,
+        operation: &'h Operation<'h>,
+    ) -> u64 {
         if id >= self.stamps.len() {
             self.stamps.resize(id + 1, (0, 0));
         }
@@ -250,10 +255,10 @@ impl<'h> Values<'h> {
         count
     }
 
-    fn is_new_intruder(&mut self, id: usize) -> bool {
-        if id >= self.is_intruder.len() {
-            self.is_intruder.resize(id + 1, false);
+    fn is_newly_unexpected(&mut self, id: usize) -> bool {
+        if id >= self.is_unexpected.len() {
+            self.is_unexpected.resize(id + 1, false);
         }
-        !std::mem::replace(&mut self.is_intruder[id], true)
+        !std::mem::replace(&mut self.is_unexpected[id], true)
     }
 }

@@ -133,11 +133,11 @@ impl<'a, 'h> Report<'a, 'h> {
         ] {
             pairs.extend(latencies.map(|latencies| (key, latencies)));
         }
-        pairs.extend(self.pairs_of_intruders());
+        pairs.extend(self.pairs_of_unexpected());
         pairs
     }
 
-    fn pairs_of_intruders(&self) -> Vec<(&'static str, Value)> {
+    fn pairs_of_unexpected(&self) -> Vec<(&'static str, Value)> {
         let elements = self.elements;
         let duplicated = &elements.duplicated;
         let multiplicities = duplicated.iter().map(|&(v, n, _)| (v.clone(), Value::uint(n)));

@@ -37,14 +37,14 @@ const CLOSED: Duration = Duration::from_millis(150);
 /// One incarnation of a process.
 #[derive(Debug)]
 pub(super) struct Process {
-    pub(super) speaker: NodeInfo,
+    pub(super) node_info: NodeInfo,
     pub(super) end: Mutex<End>,
     pub(super) stdin: Mutex<Stdin>,
     pub(super) stdout: Mutex<Stdout>,
     pub(super) stderr: Mutex<(ReadEnd, Stderr)>,
     pub(super) log: Arc<Mutex<Log>>,
     inbox: Mutex<Inbox>,
-    bell: (Doorbell, usize),
+    doorbell: (Doorbell, usize),
     /// Whether the process runs in turns, where the World waits after each line and reads the
     /// output itself.
     is_in_turns: bool,
@@ -61,7 +61,7 @@ pub(super) struct ReadEnd {
 
 #[derive(Debug)]
 pub(super) struct Stdout {
-    pub(super) mouth: ReadEnd,
+    pub(super) read_end: ReadEnd,
     pub(super) lines: Lines,
     pub(super) speech: StdoutParser,
     /// The time since which a partial line has not grown, and whether it has been tried as a
@@ -83,7 +83,7 @@ enum Closed {
 struct Inbox {
     outputs: Vec<Output>,
     bytes: usize,
-    has_rung: bool,
+    has_notified: bool,
     is_full: bool,
 }
 
@@ -122,10 +122,10 @@ impl Process {
     /// Wraps a child that has just been spawned with three pipes.
     pub(super) fn new(
         mut child: Child,
-        speaker: NodeInfo,
-        bell: (Doorbell, usize),
+        node_info: NodeInfo,
+        doorbell: (Doorbell, usize),
         log: Arc<Mutex<Log>>,
-        (rooms, is_in_turns): (&Budgets, bool),
+        (budgets, is_in_turns): (&Budgets, bool),
     ) -> io::Result<Self> {
         let missing = || io::Error::other("the process has no pipe");
         let (stdin, stdout, stderr) =
@@ -139,20 +139,20 @@ impl Process {
         stdout.set_nonblocking(true)?;
         stderr.set_nonblocking(true)?;
         let stdout = Stdout {
-            mouth: ReadEnd::new(stdout),
-            lines: Lines::new(rooms.lines.share(), LINE_BYTES_MAX),
-            speech: StdoutParser::new(speaker.clone()),
+            read_end: ReadEnd::new(stdout),
+            lines: Lines::new(budgets.lines.share(), LINE_BYTES_MAX),
+            speech: StdoutParser::new(node_info.clone()),
             quiet: None,
         };
         Ok(Self {
-            speaker,
+            node_info,
             end: Mutex::new(end),
-            stdin: Mutex::new(Stdin::new(stdin, rooms.writes.share())),
+            stdin: Mutex::new(Stdin::new(stdin, budgets.writes.share())),
             stdout: Mutex::new(stdout),
-            stderr: Mutex::new((ReadEnd::new(stderr), Stderr::new(rooms.lines.share()))),
+            stderr: Mutex::new((ReadEnd::new(stderr), Stderr::new(budgets.lines.share()))),
             log,
             inbox: Mutex::default(),
-            bell,
+            doorbell,
             is_in_turns,
         })
     }
@@ -170,7 +170,7 @@ impl Process {
         if self.is_in_turns {
             return Ok(());
         }
-        if let Some(pipe) = &mut lock(&self.stdout).mouth.pipe {
+        if let Some(pipe) = &mut lock(&self.stdout).read_end.pipe {
             registry.register(pipe, token(Part::Stdout), readable)?;
         }
         if let Some(pipe) = &mut lock(&self.stderr).0.pipe {
@@ -180,8 +180,8 @@ impl Process {
     }
 
     /// Queues a line, including its newline, for the process's stdin.
-    pub(super) fn say(&self, line: &[u8], is_init: bool) -> Written {
-        lock(&self.stdin).say(line, is_init)
+    pub(super) fn send_line(&self, line: &[u8], is_init: bool) -> Written {
+        lock(&self.stdin).send_line(line, is_init)
     }
 
     /// Returns `true` if the process has not read all of its input.
@@ -206,79 +206,79 @@ impl Process {
         let mut inbox = lock(&self.inbox);
         out.append(&mut inbox.outputs);
         inbox.bytes = 0;
-        inbox.has_rung = false;
+        inbox.has_notified = false;
         std::mem::take(&mut inbox.is_full)
     }
 
     /// Hands outputs to the World's thread.
-    pub(super) fn tell(&self, outputs: &mut Vec<Output>, bytes: usize) {
+    pub(super) fn push_outputs(&self, outputs: &mut Vec<Output>, bytes: usize) {
         if outputs.is_empty() {
             return;
         }
         let mut inbox = lock(&self.inbox);
         inbox.outputs.append(outputs);
         inbox.bytes += bytes;
-        if !std::mem::replace(&mut inbox.has_rung, true) {
-            self.bell.0.ring(self.bell.1);
+        if !std::mem::replace(&mut inbox.has_notified, true) {
+            self.doorbell.0.ring(self.doorbell.1);
         }
     }
 
     /// Reads once from stdout.
-    pub(super) fn read_stdout(&self, loan: &mut ReadBuffers<'_>) -> Turn {
+    pub(super) fn read_stdout(&self, buffers: &mut ReadBuffers<'_>) -> Turn {
         if self.is_full() {
             return Turn::Dry;
         }
         let mut stdout = lock(&self.stdout);
-        let (read, turn) = stdout.mouth.read(loan);
-        stdout.hear(read, loan);
+        let (read, turn) = stdout.read_end.read(buffers);
+        stdout.parse_output(read, buffers);
         drop(stdout);
-        self.tell(loan.outputs, read);
+        self.push_outputs(buffers.outputs, read);
         turn
     }
 
     /// Reads once from stderr.
-    pub(super) fn read_stderr(&self, loan: &mut ReadBuffers<'_>) -> Turn {
-        let (mouth, stderr) = &mut *lock(&self.stderr);
-        let (read, turn) = mouth.read(loan);
+    pub(super) fn read_stderr(&self, buffers: &mut ReadBuffers<'_>) -> Turn {
+        let (read_end, stderr) = &mut *lock(&self.stderr);
+        let (read, turn) = read_end.read(buffers);
         let mut log = lock(&self.log);
-        let with = (&mut *log, &self.speaker);
-        stderr.feed(&loan.buffer[..read], loan.now, with, loan.outputs);
+        let with = (&mut *log, &self.node_info);
+        stderr.feed(&buffers.buffer[..read], buffers.now, with, buffers.outputs);
         drop(log);
-        self.tell(loan.outputs, 0);
+        self.push_outputs(buffers.outputs, 0);
         turn
     }
 
-    /// Waits up to `patience` for output from the process, and reads it. Returns `false` if the
+    /// Waits up to `timeout` for output from the process, and reads it. Returns `false` if the
     /// process has closed its stdout. Only for a process that runs in turns, whose pipes the poller
     /// does not read.
-    pub(super) fn listen(&self, patience: Duration, loan: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn listen(&self, timeout: Duration, buffers: &mut ReadBuffers<'_>) -> bool {
         let mut stdout = lock(&self.stdout);
         let mut stderr = lock(&self.stderr);
-        let Some(voice) = &stdout.mouth.pipe else { return false };
+        let Some(voice) = &stdout.read_end.pipe else { return false };
         let mut fds = vec![PollFd::new(voice, PollFlags::IN)];
         fds.extend(stderr.0.pipe.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)));
-        let patience = Timespec { tv_sec: 0, tv_nsec: i64::from(patience.subsec_nanos()) };
+        let timeout = Timespec { tv_sec: 0, tv_nsec: i64::from(timeout.subsec_nanos()) };
         // Ignore interruptions: the caller checks its deadline and calls again.
-        poll(&mut fds, Some(&patience)).ok();
+        poll(&mut fds, Some(&timeout)).ok();
         let [has_said, has_logged] =
             [0, 1].map(|at| fds.get(at).is_some_and(|fd| !fd.revents().is_empty()));
         drop(fds);
         if has_logged {
-            let (mouth, lines) = &mut *stderr;
-            let (read, _) = mouth.read(loan);
+            let (read_end, lines) = &mut *stderr;
+            let (read, _) = read_end.read(buffers);
             let mut log = lock(&self.log);
-            let with = (&mut *log, &self.speaker);
-            lines.feed(&loan.buffer[..read], loan.now, with, loan.outputs);
+            let with = (&mut *log, &self.node_info);
+            lines.feed(&buffers.buffer[..read], buffers.now, with, buffers.outputs);
         }
         if has_said {
-            let (read, _) = stdout.mouth.read(loan);
-            stdout.hear(read, loan);
+            let (read, _) = stdout.read_end.read(buffers);
+            stdout.parse_output(read, buffers);
         }
-        stdout.mouth.pipe.is_some()
+        stdout.read_end.pipe.is_some()
     }
 
     /// Returns the start of the last line sent to the process.
-    pub(super) fn last_told(&self) -> String {
+    pub(super) fn last_sent(&self) -> String {
         lock(&self.stdin).last()
     }
 
@@ -288,37 +288,47 @@ impl Process {
     }
 
     /// Runs the periodic checks that no pipe event triggers: unterminated lines and closed pipes.
-    pub(super) fn look(&self, loan: &mut ReadBuffers<'_>) {
-        let now = loan.now;
+    pub(super) fn look(&self, buffers: &mut ReadBuffers<'_>) {
+        let now = buffers.now;
         let is_refused = lock(&self.stdin).is_refused(now, CLOSED);
         let mut stdout = lock(&self.stdout);
-        stdout.look(loan);
-        let is_mute = stdout.mouth.is_closed_since(now);
+        stdout.look(buffers);
+        let is_mute = stdout.read_end.is_closed_since(now);
         drop(stdout);
         let is_silent = lock(&self.stderr).0.is_closed_since(now);
         if is_mute {
             let what = "the process closed its stdout but is still running: it can no longer send \
                  messages";
             let help = "keep stdout open; a library that redirects it may have closed it";
-            loan.outputs.push(self.speaker.finding("SQ07", String::new(), what.to_owned(), help));
+            buffers.outputs.push(self.node_info.finding(
+                "SQ07",
+                String::new(),
+                what.to_owned(),
+                help,
+            ));
         }
         if is_refused {
             let what = "the process closed its stdin but is still running: it can no longer \
                  receive messages";
             let help = "read stdin in a loop until end of file";
-            loan.outputs.push(self.speaker.finding("SQ07", String::new(), what.to_owned(), help));
+            buffers.outputs.push(self.node_info.finding(
+                "SQ07",
+                String::new(),
+                what.to_owned(),
+                help,
+            ));
         }
         if is_silent {
             let text = "(the process closed its stderr)".to_owned();
-            loan.outputs.push(self.speaker.remark(text));
+            buffers.outputs.push(self.node_info.remark(text));
         }
-        self.tell(loan.outputs, 0);
+        self.push_outputs(buffers.outputs, 0);
     }
 
     /// Records that the other end of a pipe has been closed.
     pub(super) fn hang_up(&self, part: Part) {
         match part {
-            Part::Stdout => lock(&self.stdout).mouth.is_hung_up = true,
+            Part::Stdout => lock(&self.stdout).read_end.is_hung_up = true,
             Part::Stderr => lock(&self.stderr).0.is_hung_up = true,
             Part::Stdin => lock(&self.stdin).refuse(),
             Part::End => {}
@@ -334,37 +344,37 @@ impl Process {
 
 impl Stdout {
     /// Parses the bytes that were just read.
-    pub(super) fn hear(&mut self, read: usize, loan: &mut ReadBuffers<'_>) {
+    pub(super) fn parse_output(&mut self, read: usize, buffers: &mut ReadBuffers<'_>) {
         if read > 0 {
             self.quiet = None;
         }
-        let (speech, outputs) = (&mut self.speech, &mut *loan.outputs);
-        self.lines.feed(&loan.buffer[..read], &mut |piece, no| {
-            speech.hear(piece, no, outputs);
+        let (speech, outputs) = (&mut self.speech, &mut *buffers.outputs);
+        self.lines.feed(&buffers.buffer[..read], &mut |piece, no| {
+            speech.parse_output(piece, no, outputs);
         });
     }
 
     /// Accepts a pending message if its newline has not arrived in time.
-    fn look(&mut self, loan: &mut ReadBuffers<'_>) {
+    fn look(&mut self, buffers: &mut ReadBuffers<'_>) {
         if self.lines.partial().is_empty() {
             return;
         }
         // More of the line has arrived but has not been read yet.
-        if self.mouth.pipe.as_ref().is_some_and(has_more) {
+        if self.read_end.pipe.as_ref().is_some_and(has_more) {
             self.quiet = None;
             return;
         }
-        let (since, was_tried) = self.quiet.get_or_insert((loan.now, false));
-        if !*was_tried && loan.now.duration_since(*since) >= QUIET {
+        let (since, was_tried) = self.quiet.get_or_insert((buffers.now, false));
+        if !*was_tried && buffers.now.duration_since(*since) >= QUIET {
             *was_tried = true;
-            self.finish_line(loan);
+            self.finish_line(buffers);
         }
     }
 
     /// Accepts the current partial line if it is a complete message that lacks only its newline.
-    pub(super) fn finish_line(&mut self, loan: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn finish_line(&mut self, buffers: &mut ReadBuffers<'_>) -> bool {
         let (line, no) = (self.lines.partial(), self.lines.partial_no());
-        let is_message = self.speech.unfinished(line, no, loan.outputs);
+        let is_message = self.speech.unfinished(line, no, buffers.outputs);
         if is_message {
             self.lines.forget();
         }
@@ -378,19 +388,19 @@ impl ReadEnd {
     }
 
     /// Reads once into the loan's buffer.
-    pub(super) fn read(&mut self, loan: &mut ReadBuffers<'_>) -> (usize, Turn) {
+    pub(super) fn read(&mut self, buffers: &mut ReadBuffers<'_>) -> (usize, Turn) {
         let Some(pipe) = &mut self.pipe else { return (0, Turn::Dry) };
-        match pipe.read(loan.buffer) {
+        match pipe.read(buffers.buffer) {
             Ok(0) => {}
             // A short read means that the pipe is empty; later data will raise a new event.
-            Ok(n) if n < loan.buffer.len() && !self.is_hung_up => return (n, Turn::Dry),
+            Ok(n) if n < buffers.buffer.len() && !self.is_hung_up => return (n, Turn::Dry),
             Ok(n) => return (n, Turn::More),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return (0, Turn::More),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return (0, Turn::Dry),
             Err(_) => {}
         }
         self.pipe = None;
-        self.closed = Closed::Since(loan.now);
+        self.closed = Closed::Since(buffers.now);
         (0, Turn::Dry)
     }
 

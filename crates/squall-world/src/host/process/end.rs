@@ -67,13 +67,13 @@ impl End {
         }
     }
 
-    /// Waits up to `patience` for the process to die.
-    fn reap(&mut self, patience: Duration) -> Option<ExitStatus> {
+    /// Waits up to `timeout` for the process to die.
+    fn reap(&mut self, timeout: Duration) -> Option<ExitStatus> {
         let (mut waited, mut pause) = (Duration::ZERO, PAUSE_MIN);
         loop {
             match self.child.try_wait() {
                 Ok(Some(status)) => return Some(status),
-                Ok(None) if waited < patience => {
+                Ok(None) if waited < timeout => {
                     std::thread::sleep(pause);
                     waited += pause;
                     pause = (pause * 2).min(PAUSE_MAX);
@@ -123,14 +123,14 @@ impl Process {
 
     /// The poller's variant of [`Process::ended`]. It ignores a process in turns that exited on its
     /// own, because the World's thread must detect that.
-    pub(super) fn has_died(&self, loan: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn has_died(&self, buffers: &mut ReadBuffers<'_>) -> bool {
         let is_ours = !self.is_in_turns() || lock(&self.end).was_killed;
-        is_ours && self.ended(loan)
+        is_ours && self.ended(buffers)
     }
 
     /// Checks whether the process has exited, and reports an unprompted exit. Returns `true` if the
     /// incarnation is over.
-    pub(super) fn ended(&self, loan: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn ended(&self, buffers: &mut ReadBuffers<'_>) -> bool {
         let mut end = lock(&self.end);
         // A killed process has no more output, so it only needs to be reaped.
         if !end.is_over && end.was_killed {
@@ -139,39 +139,39 @@ impl Process {
         if end.is_over || !end.has_ended() {
             return end.is_over;
         }
-        let status = self.bury(&mut end, KILL_TIMEOUT, loan);
-        let status = status.map_or_else(|| "unknown".to_owned(), told);
-        loan.outputs.push(Output::Exit { actor: self.speaker.actor, status });
-        self.tell(loan.outputs, 0);
+        let status = self.await_exit(&mut end, KILL_TIMEOUT, buffers);
+        let status = status.map_or_else(|| "unknown".to_owned(), describe_status);
+        buffers.outputs.push(Output::Exit { actor: self.node_info.actor, status });
+        self.push_outputs(buffers.outputs, 0);
         true
     }
 
     /// Kills the process and waits for it to die, keeping the output that it printed earlier.
     /// Returns `true` if it is dead. Its pipes are closed in either case.
-    pub(super) fn finish(&self, patience: Duration, loan: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn finish(&self, timeout: Duration, buffers: &mut ReadBuffers<'_>) -> bool {
         self.kill_group();
         let mut end = lock(&self.end);
         if !end.is_over {
-            self.bury(&mut end, patience, loan);
-            self.tell(loan.outputs, 0);
+            self.await_exit(&mut end, timeout, buffers);
+            self.push_outputs(buffers.outputs, 0);
         }
         end.is_over
     }
 
     /// Reads what is left in the pipes, then closes everything.
-    fn bury(
+    fn await_exit(
         &self,
         end: &mut End,
-        patience: Duration,
-        loan: &mut ReadBuffers<'_>,
+        timeout: Duration,
+        buffers: &mut ReadBuffers<'_>,
     ) -> Option<ExitStatus> {
         // Children that outlive the process must not keep acting as the node.
         end.kill();
-        let status = end.reap(patience);
+        let status = end.reap(timeout);
         end.is_over = status.is_some();
         let is_own_end = !end.was_killed;
-        self.drain_pipes(is_own_end, loan);
-        let last_told = {
+        self.drain_pipes(is_own_end, buffers);
+        let last_sent = {
             let mut stdin = lock(&self.stdin);
             stdin.end();
             stdin.last()
@@ -179,51 +179,51 @@ impl Process {
         if let Some(status) = status
             && is_own_end
         {
-            let finding = self.death(status, &last_told);
+            let finding = self.death(status, &last_sent);
             if !end.input_was_closed {
-                loan.outputs.push(finding);
+                buffers.outputs.push(finding);
             }
         }
-        if status.is_none() && patience == KILL_TIMEOUT {
+        if status.is_none() && timeout == KILL_TIMEOUT {
             let text = "(the process could not be killed within 5 s)".to_owned();
-            loan.outputs.push(self.speaker.remark(text));
+            buffers.outputs.push(self.node_info.remark(text));
         }
         lock(&self.log).flush();
         status
     }
 
     /// Reads the output that remains in the pipes.
-    fn drain_pipes(&self, is_own_end: bool, loan: &mut ReadBuffers<'_>) {
+    fn drain_pipes(&self, is_own_end: bool, buffers: &mut ReadBuffers<'_>) {
         let mut stdout = lock(&self.stdout);
         for _ in 0..LAST_READS_MAX {
-            let (read, turn) = stdout.mouth.read(loan);
-            stdout.hear(read, loan);
+            let (read, turn) = stdout.read_end.read(buffers);
+            stdout.parse_output(read, buffers);
             if turn == Turn::Dry {
                 break;
             }
         }
         let has_more = !stdout.lines.partial().is_empty();
-        if is_own_end && has_more && !stdout.finish_line(loan) {
+        if is_own_end && has_more && !stdout.finish_line(buffers) {
             let Stdout { lines, speech, .. } = &mut *stdout;
-            speech.cut_off(lines.partial(), lines.partial_no(), loan.outputs);
+            speech.cut_off(lines.partial(), lines.partial_no(), buffers.outputs);
         }
         stdout.lines.forget();
-        stdout.speech.summary(loan.outputs);
-        stdout.mouth.close();
+        stdout.speech.summary(buffers.outputs);
+        stdout.read_end.close();
         drop(stdout);
         for _ in 0..LAST_READS_MAX {
-            if self.read_stderr(loan) == Turn::Dry {
+            if self.read_stderr(buffers) == Turn::Dry {
                 break;
             }
         }
-        let (mouth, stderr) = &mut *lock(&self.stderr);
+        let (read_end, stderr) = &mut *lock(&self.stderr);
         stderr.end();
-        mouth.close();
+        read_end.close();
     }
 
     /// Logs an unexpected exit and returns the finding for it.
-    fn death(&self, status: ExitStatus, last_told: &str) -> Output {
-        let status = told(status);
+    fn death(&self, status: ExitStatus, last_sent: &str) -> Output {
+        let status = describe_status(status);
         let stdout = lock(&self.stdout).speech.tail.all();
         let stderr = lock(&self.stderr).1.tail.last(LAST_LINES);
         let note = format!("squall: the process exited unexpectedly: {status}\n");
@@ -232,10 +232,10 @@ impl Process {
         log.write(note.as_bytes());
         log.write(last.as_bytes());
         drop(log);
-        let when = if last_told.is_empty() {
+        let when = if last_sent.is_empty() {
             "it had not been sent any message yet".to_owned()
         } else {
-            format!("the last message sent to it was {last_told}")
+            format!("the last message sent to it was {last_sent}")
         };
         let what = format!("the process exited unexpectedly: {status}; {when}");
         let help = if stderr.is_empty() {
@@ -243,7 +243,7 @@ impl Process {
         } else {
             "read the last lines of its stderr; the rest is in its log"
         };
-        self.speaker.finding("SQ06", stderr, what, help)
+        self.node_info.finding("SQ06", stderr, what, help)
     }
 }
 
@@ -264,7 +264,7 @@ const SIGNALS: [(i32, &str); 12] = [
 ];
 
 /// Describes an exit status.
-fn told(status: ExitStatus) -> String {
+fn describe_status(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit status {code}"),
         (None, Some(signal)) => match SIGNALS.iter().find(|(known, _)| *known == signal) {

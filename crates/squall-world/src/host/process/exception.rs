@@ -39,7 +39,7 @@ enum State {
 
 impl Exceptions {
     /// Scans one line, and returns the exception if the line completes one.
-    pub(super) fn hear(&mut self, line: &[u8]) -> Option<Exception> {
+    pub(super) fn scan_line(&mut self, line: &[u8]) -> Option<Exception> {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
         let is_frame = is_indented && is_frame(line.trim_ascii());
         let found = match self.state {
@@ -101,7 +101,7 @@ mod tests {
 
     fn found(text: &str) -> Vec<String> {
         let mut exceptions = Exceptions::default();
-        let found = text.lines().filter_map(|line| exceptions.hear(line.as_bytes()));
+        let found = text.lines().filter_map(|line| exceptions.scan_line(line.as_bytes()));
         found.map(|it| it.text + &it.message).collect()
     }
 

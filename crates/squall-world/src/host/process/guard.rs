@@ -54,7 +54,7 @@ impl Guard {
     /// Fails if the process cannot be spawned.
     pub fn spawn(mut command: Command) -> io::Result<Self> {
         // The guard must not inherit another run's mark.
-        let _alone = linux::start_alone();
+        let _alone = linux::lock_spawn();
         let mut child = command
             .current_dir("/")
             .env_remove(RUN_VARIABLE)
@@ -74,23 +74,23 @@ impl Guard {
         let path = folder.as_os_str().as_bytes();
         // The protocol is line-based, so a directory with a newline in its path is not removed.
         if !path.contains(&b'\n') {
-            self.tell(&[b"folder ", path, b"\n"].concat());
+            self.send_command(&[b"folder ", path, b"\n"].concat());
         }
     }
 
     pub(super) fn run(&mut self, run: &str) {
-        self.tell(format!("run {run}\n").as_bytes());
+        self.send_command(format!("run {run}\n").as_bytes());
     }
 
     pub(super) fn begun(&mut self, group: Pid) {
-        self.tell(format!("+{}\n", group.as_raw_nonzero()).as_bytes());
+        self.send_command(format!("+{}\n", group.as_raw_nonzero()).as_bytes());
     }
 
     pub(super) fn gone(&mut self, group: Pid) {
-        self.tell(format!("-{}\n", group.as_raw_nonzero()).as_bytes());
+        self.send_command(format!("-{}\n", group.as_raw_nonzero()).as_bytes());
     }
 
-    fn tell(&mut self, line: &[u8]) {
+    fn send_command(&mut self, line: &[u8]) {
         // If the guard was killed, the run continues without it.
         if let Some(pipe) = &mut self.pipe
             && pipe.write_all(line).is_err()
@@ -101,7 +101,7 @@ impl Guard {
 
     /// Tells the guard to exit once everything has been cleaned up.
     pub(super) fn end(mut self) {
-        self.tell(b"end\n");
+        self.send_command(b"end\n");
         self.pipe = None;
         for _ in 0..GUARD_PAUSES_MAX {
             match self.child.try_wait() {

@@ -201,10 +201,10 @@ mod tests {
 
     #[test]
     fn lines_that_never_end_leave_room_for_those_of_others() {
-        let rooms = Budgets::new();
+        let budgets = Budgets::new();
         let chunk = vec![b'x'; LINE_BYTES_MAX / 16];
-        (0..7).for_each(|_| rooms.admit());
-        let new = || Lines::new(rooms.lines.share(), LINE_BYTES_MAX);
+        (0..7).for_each(|_| budgets.admit());
+        let new = || Lines::new(budgets.lines.share(), LINE_BYTES_MAX);
         let mut endless: Vec<Lines> = (0..6).map(|_| new()).collect();
         let mut skipped = Vec::new();
         for lines in &mut endless {

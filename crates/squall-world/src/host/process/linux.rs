@@ -68,7 +68,7 @@ pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
         }
     }
 
-    let _alone = start_alone();
+    let _alone = lock_spawn();
     let own = Own(getrlimit(Resource::Rttime));
     let lent = Rlimit { current: Some(micros), maximum: own.0.maximum };
     // If this fails, the environment variable still marks the process.
@@ -82,7 +82,7 @@ pub(super) fn start_bound<T>(_: u64, start: impl FnOnce() -> T) -> T {
 }
 
 /// Returns a lock guard. While it is held, no run's limit is temporarily set on this process.
-pub(super) fn start_alone() -> MutexGuard<'static, ()> {
+pub(super) fn lock_spawn() -> MutexGuard<'static, ()> {
     static ONE: Mutex<()> = Mutex::new(());
     ONE.lock().unwrap_or_else(PoisonError::into_inner)
 }

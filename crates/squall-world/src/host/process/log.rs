@@ -75,7 +75,7 @@ impl Log {
     }
 
     /// Counts an exception, and returns whether it is within the reporting limit.
-    fn may_tell_exception(&mut self) -> bool {
+    fn may_report_exception(&mut self) -> bool {
         self.exceptions += 1;
         self.exceptions <= EXCEPTIONS_MAX
     }
@@ -104,7 +104,7 @@ impl Stderr {
         &mut self,
         chunk: &[u8],
         now: Instant,
-        (log, speaker): (&mut Log, &NodeInfo),
+        (log, node_info): (&mut Log, &NodeInfo),
         out: &mut Vec<Output>,
     ) {
         log.write(chunk);
@@ -112,8 +112,8 @@ impl Stderr {
         self.lines.feed(chunk, &mut |piece, _| {
             let (Piece::Line(line) | Piece::TooLong(line) | Piece::NoRoom(line, _)) = piece;
             tail.push(line);
-            if let Some(Exception { text, message }) = exceptions.hear(line)
-                && log.may_tell_exception()
+            if let Some(Exception { text, message }) = exceptions.scan_line(line)
+                && log.may_report_exception()
             {
                 let what = format!("the node printed an exception: {text}");
                 let (raw, help) = if message.is_empty() {
@@ -124,14 +124,14 @@ impl Stderr {
                     let help = "compare the fields that this line reads with the message";
                     (format!("message {message}"), help)
                 };
-                out.push(speaker.finding("SQ12", raw, what, help));
+                out.push(node_info.finding("SQ12", raw, what, help));
             }
             if log.may_trace(now) {
                 let line = &line[..line.len().min(TRACED_BYTES_MAX)];
-                out.push(speaker.remark(String::from_utf8_lossy(line).into_owned()));
+                out.push(node_info.remark(String::from_utf8_lossy(line).into_owned()));
             } else if !std::mem::replace(&mut log.has_left_out, true) {
                 let text = "(further stderr output appears only in its log)".to_owned();
-                out.push(speaker.remark(text));
+                out.push(node_info.remark(text));
             }
         });
     }

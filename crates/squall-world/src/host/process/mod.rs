@@ -113,7 +113,7 @@ pub struct ProcessHost {
     births: Births,
     spec: ProcessSpec,
     place: Place,
-    speaker: NodeInfo,
+    node_info: NodeInfo,
     log: Arc<Mutex<Log>>,
     life: Option<(usize, Arc<Process>)>,
     /// An incarnation that was killed by a fault but has not died yet.
@@ -148,16 +148,16 @@ impl Processes {
     /// stderr, up to [`LOG_BYTES_MAX`].
     #[must_use]
     pub fn host(&self, spec: ProcessSpec, place: Place, log: Box<dyn Write + Send>) -> ProcessHost {
-        self.poller.shared.rooms.admit();
+        self.poller.shared.budgets.admit();
         let language = Language::guess(&spec.program, &spec.args);
-        let speaker = NodeInfo { actor: place.actor, name: Arc::clone(&place.name), language };
+        let node_info = NodeInfo { actor: place.actor, name: Arc::clone(&place.name), language };
         ProcessHost {
             shared: Arc::clone(&self.poller.shared),
             run: Arc::clone(&self.run),
             births: self.births,
             spec,
             place,
-            speaker,
+            node_info,
             log: Arc::new(Mutex::new(Log::new(log))),
             life: None,
             dying: None,
@@ -189,7 +189,7 @@ impl Processes {
         self.poller.stop();
         kill_groups(&shared);
         for (number, process) in shared.all() {
-            with_buffers(|loan| process.finish(KILL_TIMEOUT, loan));
+            with_buffers(|buffers| process.finish(KILL_TIMEOUT, buffers));
             shared.remove(number);
         }
         let left = shared.sweep(&self.run);
@@ -271,14 +271,14 @@ impl ProcessHost {
         let doorbell = match &mut self.turns {
             Some(turns) => {
                 turns.begin();
-                Doorbell::deaf()
+                Doorbell::disconnected()
             }
             None => self.place.doorbell.clone(),
         };
         let bell = (doorbell, self.place.place);
-        let (speaker, log) = (self.speaker.clone(), Arc::clone(&self.log));
-        let with = (&self.shared.rooms, self.turns.is_some());
-        let begun = Process::new(child, speaker, bell, log, with);
+        let (node_info, log) = (self.node_info.clone(), Arc::clone(&self.log));
+        let with = (&self.shared.budgets, self.turns.is_some());
+        let begun = Process::new(child, node_info, bell, log, with);
         let added = begun.and_then(|process| {
             let process = Arc::new(process);
             self.shared.add(&process).map(|number| (number, process))
@@ -294,16 +294,16 @@ impl ProcessHost {
     }
 
     fn not_started(&self, why: &Unstartable, out: &mut Vec<Output>) {
-        out.push(self.speaker.finding("SQ09", String::new(), why.what.clone(), &why.help));
+        out.push(self.node_info.finding("SQ09", String::new(), why.what.clone(), &why.help));
         out.push(Output::Exit { actor: self.place.actor, status: "not started".to_owned() });
     }
 
-    /// Kills the current incarnation, if any, and waits up to `patience` for it and the previous
+    /// Kills the current incarnation, if any, and waits up to `timeout` for it and the previous
     /// one to die. Output that they printed earlier is kept.
-    fn finish(&mut self, patience: Duration, out: &mut Vec<Output>) {
+    fn finish(&mut self, timeout: Duration, out: &mut Vec<Output>) {
         let lives = [self.dying.take(), self.life.take()];
         for (number, process) in lives.into_iter().flatten() {
-            let is_dead = with_buffers(|loan| process.finish(patience, loan));
+            let is_dead = with_buffers(|buffers| process.finish(timeout, buffers));
             process.collect(out);
             if is_dead {
                 self.shared.remove(number);
@@ -313,7 +313,7 @@ impl ProcessHost {
         }
     }
 
-    fn say(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) {
+    fn send_line(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) {
         let HostInput::Message { envelope, name, src, .. } = input else { return };
         let Some((_, process)) = &self.life else {
             out.stale = true;
@@ -332,9 +332,10 @@ impl ProcessHost {
         let body = heard.as_deref().unwrap_or(body);
         write_line(&mut self.line, envelope.id, src, &self.place.name, body);
         if self.watch.is_ours() {
-            tell_time(&mut self.line, self.watch.now_ms(at));
+            add_time(&mut self.line, self.watch.now_ms(at));
         }
-        if let Written::FirstDropped(full, waiting) = process.say(&self.line, name == "init") {
+        if let Written::FirstDropped(full, waiting) = process.send_line(&self.line, name == "init")
+        {
             let (waiting, size) = (Size(waiting), Size(self.line.len()));
             let what = match full {
                 Full::Queue => format!(
@@ -347,23 +348,23 @@ impl ProcessHost {
                 ),
             };
             let help = "keep reading stdin while requests are being handled";
-            out.list.push(self.speaker.finding("SQ07", String::new(), what, help));
+            out.list.push(self.node_info.finding("SQ07", String::new(), what, help));
         }
         stdin::release(&mut self.line);
-        self.hear_turn(out);
+        self.collect_turn(out);
     }
 
     /// In virtual time, collects the process's output for the line that it was just sent.
-    fn hear_turn(&mut self, out: &mut Outputs) {
+    fn collect_turn(&mut self, out: &mut Outputs) {
         let (Some(turns), Some((number, process))) = (&mut self.turns, &self.life) else { return };
-        turns.tell();
+        turns.count_sent_line();
         // Messages before `init` are held back, so there is nothing to wait for yet.
         if !process.is_initialised() {
             return;
         }
         process.flush();
         let first = out.list.len();
-        if !turns.hear(process, &self.speaker, &mut out.list) {
+        if !turns.hear(process, &self.node_info, &mut out.list) {
             self.shared.remove(*number);
         }
         self.translate(&mut out.list[first..]);
@@ -385,14 +386,14 @@ impl ProcessHost {
 }
 
 /// Adds the time to the envelope of a line, in ms since the start of the run.
-fn tell_time(line: &mut Vec<u8>, now_ms: u64) {
+fn add_time(line: &mut Vec<u8>, now_ms: u64) {
     line.truncate(line.len() - "}\n".len());
     line.extend_from_slice(format!(",\"now\":{now_ms}}}\n").as_bytes());
 }
 
 impl Host for ProcessHost {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
-        self.say(at, input, out);
+        self.send_line(at, input, out);
         self.progress()
     }
 
@@ -449,7 +450,7 @@ impl Host for ProcessHost {
             (Life::CloseInput, Some((_, process))) => {
                 process.close_input();
                 if let Some(turns) = &mut self.turns {
-                    turns.bury(process, &mut out.list);
+                    turns.await_exit(process, &mut out.list);
                 }
             }
             (Life::Pause | Life::Resume | Life::CloseInput, None) => {}

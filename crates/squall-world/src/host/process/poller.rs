@@ -39,7 +39,7 @@ pub(super) struct Shared {
     next: AtomicUsize,
     is_over: AtomicBool,
     guard: Mutex<Option<Guard>>,
-    pub(super) rooms: Budgets,
+    pub(super) budgets: Budgets,
 }
 
 /// A handle to the poller thread.
@@ -61,7 +61,7 @@ impl Poller {
             next: AtomicUsize::new(0),
             is_over: AtomicBool::new(false),
             guard: Mutex::new(guard),
-            rooms: Budgets::new(),
+            budgets: Budgets::new(),
         });
         let of_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
@@ -196,16 +196,16 @@ impl Loop {
     /// Services one pipe once, so that no pipe can starve the others.
     fn turn(&mut self, number: usize, part: Part, now: Instant) -> Turn {
         let Some(process) = self.shared.get(number) else { return Turn::Dry };
-        let mut loan = self.loan(now);
+        let mut buffers = self.buffers(now);
         match part {
             Part::Stdin => {
                 lock(&process.stdin).drain();
                 Turn::Dry
             }
-            Part::Stdout => process.read_stdout(&mut loan),
-            Part::Stderr => process.read_stderr(&mut loan),
+            Part::Stdout => process.read_stdout(&mut buffers),
+            Part::Stderr => process.read_stderr(&mut buffers),
             Part::End => {
-                if process.has_died(&mut loan) {
+                if process.has_died(&mut buffers) {
                     self.shared.remove(number);
                 }
                 Turn::Dry
@@ -216,16 +216,16 @@ impl Loop {
     fn look(&mut self, now: Instant) {
         for (number, process) in self.shared.all() {
             if !process.is_in_turns() {
-                process.look(&mut self.loan(now));
+                process.look(&mut self.buffers(now));
             }
             // Poll for the exit, for platforms where it raises no event.
-            if process.has_died(&mut self.loan(now)) {
+            if process.has_died(&mut self.buffers(now)) {
                 self.shared.remove(number);
             }
         }
     }
 
-    fn loan(&mut self, now: Instant) -> ReadBuffers<'_> {
+    fn buffers(&mut self, now: Instant) -> ReadBuffers<'_> {
         ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs }
     }
 

@@ -42,7 +42,7 @@ pub(super) struct Budgets {
 /// - `borrowed <= taken`, and `borrowed` is at most the amount taken beyond the node's own share.
 #[derive(Debug)]
 pub(super) struct Share {
-    room: Arc<Budget>,
+    budget: Arc<Budget>,
     taken: usize,
     borrowed: usize,
 }
@@ -72,7 +72,7 @@ impl Budget {
     }
 
     pub(super) fn share(self: &Arc<Self>) -> Share {
-        Share { room: Arc::clone(self), taken: 0, borrowed: 0 }
+        Share { budget: Arc::clone(self), taken: 0, borrowed: 0 }
     }
 
     /// Returns each node's guaranteed share.
@@ -98,9 +98,9 @@ impl Budget {
 impl Share {
     /// Reserves `bytes`. Returns `false` if the budget is exhausted.
     pub(super) fn take(&mut self, bytes: usize) -> bool {
-        let beyond = (self.taken + bytes).saturating_sub(self.room.own());
+        let beyond = (self.taken + bytes).saturating_sub(self.budget.own());
         let more = beyond.saturating_sub(self.borrowed);
-        if more > 0 && !self.room.lend(more) {
+        if more > 0 && !self.budget.lend(more) {
             return false;
         }
         self.taken += bytes;
@@ -112,8 +112,8 @@ impl Share {
     pub(super) fn give(&mut self, bytes: usize) {
         assert!(bytes <= self.taken, "cannot release more than was reserved");
         self.taken -= bytes;
-        let still = self.borrowed.min(self.taken.saturating_sub(self.room.own()));
-        self.room.lent.fetch_sub(self.borrowed - still, Ordering::Relaxed);
+        let still = self.borrowed.min(self.taken.saturating_sub(self.budget.own()));
+        self.budget.lent.fetch_sub(self.borrowed - still, Ordering::Relaxed);
         self.borrowed = still;
     }
 }
@@ -142,22 +142,22 @@ impl fmt::Display for Size {
 mod tests {
     use super::*;
 
-    fn room(divided: usize, lent_max: usize, nodes: usize) -> Arc<Budget> {
-        let room = Arc::new(Budget::new(divided, lent_max));
-        (0..nodes).for_each(|_| room.admit());
-        room
+    fn budget(divided: usize, lent_max: usize, nodes: usize) -> Arc<Budget> {
+        let budget = Arc::new(Budget::new(divided, lent_max));
+        (0..nodes).for_each(|_| budget.admit());
+        budget
     }
 
     #[test]
     fn what_is_ones_own_no_other_takes() {
-        let room = room(100, 50, 4);
-        let mut greedy = [room.share(), room.share(), room.share()];
+        let budget = budget(100, 50, 4);
+        let mut greedy = [budget.share(), budget.share(), budget.share()];
         for share in &mut greedy {
             while share.take(1) {}
         }
         let taken: Vec<_> = greedy.iter().map(|share| share.taken).collect();
-        assert_eq!((taken, room.lent()), (vec![75, 25, 25], 50), "first come, first served");
-        let mut modest = room.share();
+        assert_eq!((taken, budget.lent()), (vec![75, 25, 25], 50), "first come, first served");
+        let mut modest = budget.share();
         assert!(modest.take(20) && modest.take(5) && !modest.take(1));
         greedy[0].give(10);
         assert!(modest.take(10) && !modest.take(1));
@@ -165,18 +165,18 @@ mod tests {
 
     #[test]
     fn what_was_lent_comes_back() {
-        let room = room(100, 50, 2);
-        let mut share = room.share();
+        let budget = budget(100, 50, 2);
+        let mut share = budget.share();
         assert!(share.take(60) && share.take(30) && !share.take(11));
-        assert_eq!(room.lent(), 40);
+        assert_eq!(budget.lent(), 40);
         share.give(50);
-        assert_eq!((share.taken, room.lent()), (40, 0));
+        assert_eq!((share.taken, budget.lent()), (40, 0));
         assert!(share.take(60));
         // Adding a node shrinks every share, but the accounting stays correct.
-        room.admit();
+        budget.admit();
         share.give(1);
-        assert_eq!(room.lent(), 50);
+        assert_eq!(budget.lent(), 50);
         drop(share);
-        assert_eq!(room.lent(), 0);
+        assert_eq!(budget.lent(), 0);
     }
 }

@@ -48,10 +48,10 @@ impl NodeInfo {
 /// The stdout parser for one incarnation.
 #[derive(Debug)]
 pub(super) struct StdoutParser {
-    pub(super) speaker: NodeInfo,
+    pub(super) node_info: NodeInfo,
     pub(super) tail: Tail,
     bad_lines: u64,
-    said_without_newline: bool,
+    reported_missing_newline: bool,
     /// The number of end-of-turn lines. Users never look for these, so line numbers skip them.
     turns: u64,
     /// The number of open braces and brackets in a JSON value that spans several lines.
@@ -59,23 +59,23 @@ pub(super) struct StdoutParser {
 }
 
 impl StdoutParser {
-    pub(super) fn new(speaker: NodeInfo) -> Self {
+    pub(super) fn new(node_info: NodeInfo) -> Self {
         Self {
-            speaker,
+            node_info,
             tail: Tail::default(),
             bad_lines: 0,
-            said_without_newline: false,
+            reported_missing_newline: false,
             turns: 0,
             open: 0,
         }
     }
 
     /// Handles a complete line, or the start of one that was too long.
-    pub(super) fn hear(&mut self, piece: Piece<'_>, no: u64, out: &mut Vec<Output>) {
+    pub(super) fn parse_output(&mut self, piece: Piece<'_>, no: u64, out: &mut Vec<Output>) {
         match piece {
             // This is the late newline of a message that was already accepted without it.
             Piece::Line(line)
-                if self.said_without_newline && line.trim_ascii_start().is_empty() => {}
+                if self.reported_missing_newline && line.trim_ascii_start().is_empty() => {}
             Piece::Line(line) => self.line(line, no, out),
             Piece::TooLong(head) => {
                 self.tail.push(head);
@@ -94,7 +94,7 @@ impl StdoutParser {
                 self.report(("SQ01", what, help.to_owned()), (head, no, None), out);
             }
         }
-        self.said_without_newline = false;
+        self.reported_missing_newline = false;
     }
 
     fn line(&mut self, line: &[u8], no: u64, out: &mut Vec<Output>) {
@@ -149,7 +149,7 @@ impl StdoutParser {
         if is_whole {
             self.line(line, no, out);
             self.newline_is_missing((line, no, Some(line.len())), out);
-            self.said_without_newline = true;
+            self.reported_missing_newline = true;
         }
         is_whole
     }
@@ -168,7 +168,7 @@ impl StdoutParser {
         if more > 0 {
             let what = format!("{more} more lines on its stdout were not messages");
             let help = "only the first ones are reported individually";
-            out.push(self.speaker.finding("SQ01", String::new(), what, help));
+            out.push(self.node_info.finding("SQ01", String::new(), what, help));
         }
     }
 
@@ -196,7 +196,7 @@ impl StdoutParser {
             (name.to_owned(), Form::Json, Bytes::from(body))
         };
         out.push(Output::Spoken(Spoken {
-            by: self.speaker.actor,
+            by: self.node_info.actor,
             src: message.src.clone().into_owned(),
             dest: message.dest.clone().into_owned(),
             name,
@@ -210,7 +210,7 @@ impl StdoutParser {
 
     fn newline_is_missing(&mut self, place: (&[u8], u64, Option<usize>), out: &mut Vec<Output>) {
         let what = "a newline is missing after a message".to_owned();
-        let help = match self.speaker.language.print_a_line() {
+        let help = match self.node_info.language.print_a_line() {
             Some(fix) => format!("end each message with a newline: {fix}"),
             None => "end each message with a newline and flush".to_owned(),
         };
@@ -219,7 +219,7 @@ impl StdoutParser {
 
     fn help(&self, error: &LineError, line: &[u8]) -> String {
         if matches!(error.fault, LineFault::NotJson(_)) && is_message_in_other_notation(line) {
-            return match self.speaker.language.print_json() {
+            return match self.node_info.language.print_json() {
                 Some(fix) => format!("print the message as JSON: {fix}"),
                 None => "print the message as JSON, with double quotes around keys".to_owned(),
             };
@@ -228,7 +228,7 @@ impl StdoutParser {
             error.fault,
             LineFault::Empty | LineFault::NotUtf8 | LineFault::NotJson(_) | LineFault::NotObject(_)
         );
-        match self.speaker.language.print_to_stderr() {
+        match self.node_info.language.print_to_stderr() {
             Some(fix) if is_text => format!("stdout is only for messages; print to stderr: {fix}"),
             Some(_) | None => error.hint(),
         }
@@ -246,7 +246,7 @@ impl StdoutParser {
         }
         let finding = Finding {
             code,
-            node: self.speaker.name.to_string(),
+            node: self.node_info.name.to_string(),
             line_no: Some(no),
             column: column.map(|column| column as u64 + 1),
             raw: shown(line),
@@ -254,7 +254,7 @@ impl StdoutParser {
             help,
         };
         let text = finding.raw.clone();
-        out.push(Output::Line(Line { actor: self.speaker.actor, text, finding: Some(finding) }));
+        out.push(Output::Line(Line { actor: self.node_info.actor, text, finding: Some(finding) }));
     }
 }
 

@@ -99,7 +99,7 @@ impl Stdin {
 
     /// Queues a line, including its newline. It is written by the next [`Self::flush`] at the
     /// latest.
-    pub(super) fn say(&mut self, line: &[u8], is_init: bool) -> Written {
+    pub(super) fn send_line(&mut self, line: &[u8], is_init: bool) -> Written {
         if self.pipe.is_none() || self.closes_when_written {
             return Written::Taken;
         }
@@ -232,13 +232,13 @@ mod tests {
     use super::*;
 
     /// Writes to a pipe that is never read, until the first line is dropped.
-    fn deaf(rooms: &Budgets) -> (Stdin, Receiver, Full, usize) {
+    fn deaf(budgets: &Budgets) -> (Stdin, Receiver, Full, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
-        let mut stdin = Stdin::new(sender, rooms.writes.share());
-        assert_eq!(stdin.say(b"{}\n", true), Written::Taken);
+        let mut stdin = Stdin::new(sender, budgets.writes.share());
+        assert_eq!(stdin.send_line(b"{}\n", true), Written::Taken);
         let line = vec![b'x'; 1 << 20];
         loop {
-            if let Written::FirstDropped(full, waiting) = stdin.say(&line, false) {
+            if let Written::FirstDropped(full, waiting) = stdin.send_line(&line, false) {
                 return (stdin, receiver, full, waiting >> 20);
             }
         }
@@ -246,17 +246,17 @@ mod tests {
 
     #[test]
     fn nodes_that_do_not_read_leave_room_for_others() {
-        let rooms = Budgets::new();
-        (0..4).for_each(|_| rooms.admit());
-        let deaf: Vec<_> = (0..3).map(|_| deaf(&rooms)).collect();
+        let budgets = Budgets::new();
+        (0..4).for_each(|_| budgets.admit());
+        let deaf: Vec<_> = (0..3).map(|_| deaf(&budgets)).collect();
         let told: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();
         assert_eq!(told, [(Full::Queue, 63), (Full::Budget, 62), (Full::Budget, 31)]);
         let (sender, _receiver) = pipe().expect("a pipe");
-        let mut right = Stdin::new(sender, rooms.writes.share());
-        assert_eq!(right.say(b"{\"init\":1}\n", true), Written::Taken);
+        let mut right = Stdin::new(sender, budgets.writes.share());
+        assert_eq!(right.send_line(b"{\"init\":1}\n", true), Written::Taken);
         let line = vec![b'y'; 1 << 20];
         for _ in 0..31 {
-            assert_eq!(right.say(&line, false), Written::Taken, "the node has its own share");
+            assert_eq!(right.send_line(&line, false), Written::Taken, "the node has its own share");
         }
     }
 }

@@ -47,7 +47,7 @@ pub(super) struct Turns {
     /// Whether a process that uses its own clock ends the run.
     is_strict: bool,
     /// The number of lines sent to the process.
-    told: u64,
+    lines_sent: u64,
     /// Whether the process has exited or timed out.
     is_lost: bool,
     /// Whether the finding that the process uses its own clock has been reported.
@@ -72,7 +72,7 @@ impl Turns {
     pub(super) fn new(is_strict: bool) -> Self {
         Self {
             is_strict,
-            told: 0,
+            lines_sent: 0,
             is_lost: false,
             has_own_time: false,
             waited: None,
@@ -83,12 +83,12 @@ impl Turns {
 
     /// Resets the state for a new incarnation.
     pub(super) fn begin(&mut self) {
-        (self.told, self.is_lost, self.waited) = (0, false, None);
+        (self.lines_sent, self.is_lost, self.waited) = (0, false, None);
     }
 
     /// Counts a line that was sent to the process.
-    pub(super) fn tell(&mut self) {
-        self.told += 1;
+    pub(super) fn count_sent_line(&mut self) {
+        self.lines_sent += 1;
     }
 
     /// Collects the process's output until it has read every line. Returns `true` if it is still
@@ -96,7 +96,7 @@ impl Turns {
     pub(super) fn hear(
         &mut self,
         process: &Process,
-        speaker: &NodeInfo,
+        node_info: &NodeInfo,
         out: &mut Vec<Output>,
     ) -> bool {
         if self.is_lost {
@@ -104,41 +104,41 @@ impl Turns {
         }
         let begun = poller::now();
         loop {
-            let loan = &mut ReadBuffers {
+            let buffers = &mut ReadBuffers {
                 now: begun,
                 buffer: &mut self.buffer,
                 outputs: &mut self.outputs,
             };
-            let is_open = process.listen(LOOK, loan);
-            if self.is_over(speaker, out) {
-                self.look_for_sleep(process, speaker, begun, out);
+            let is_open = process.listen(LOOK, buffers);
+            if self.is_over(node_info, out) {
+                self.look_for_sleep(process, node_info, begun, out);
                 return true;
             }
             let waited = poller::now().duration_since(begun);
             if !is_open {
                 self.is_lost = true;
-                self.bury(process, out);
+                self.await_exit(process, out);
                 return false;
             }
-            if waited >= TURN_MAX && waited >= patience(process) {
+            if waited >= TURN_MAX && waited >= turn_timeout(process) {
                 self.is_lost = true;
-                self.give_up(process, speaker, out);
+                self.give_up(process, node_info, out);
                 return false;
             }
         }
     }
 
     /// Forwards the collected output. Returns `true` if the turn is over.
-    fn is_over(&mut self, speaker: &NodeInfo, out: &mut Vec<Output>) -> bool {
+    fn is_over(&mut self, node_info: &NodeInfo, out: &mut Vec<Output>) -> bool {
         let mut is_over = false;
         for output in std::mem::take(&mut self.outputs) {
             match &output {
                 Output::Spoken(spoken) if is_end_of_turn(&spoken.name, &spoken.dest) => {
                     let turn: Option<Turn<'_>> = serde_json::from_slice(&spoken.body).ok();
                     let Some(Turn { read, own }) = turn else { continue };
-                    is_over = read >= self.told;
+                    is_over = read >= self.lines_sent;
                     if let Some(own) = own {
-                        self.keeps_time(speaker, &own, out);
+                        self.keeps_time(node_info, &own, out);
                     }
                 }
                 _ => out.push(output),
@@ -151,7 +151,7 @@ impl Turns {
     fn look_for_sleep(
         &mut self,
         process: &Process,
-        speaker: &NodeInfo,
+        node_info: &NodeInfo,
         begun: Instant,
         out: &mut Vec<Output>,
     ) {
@@ -171,35 +171,35 @@ impl Turns {
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > SLEPT_MAX && slept > *waited / 2 {
             let own = format!("it waited for {} ms while handling messages", slept.as_millis());
-            self.keeps_time(speaker, &own, out);
+            self.keeps_time(node_info, &own, out);
         }
     }
 
-    fn keeps_time(&mut self, speaker: &NodeInfo, own: &str, out: &mut Vec<Output>) {
+    fn keeps_time(&mut self, node_info: &NodeInfo, own: &str, out: &mut Vec<Output>) {
         if std::mem::replace(&mut self.has_own_time, true) {
             return;
         }
         let what = format!("the node keeps its own time: {own}");
         let help = "use the library's timers to wait, or run in real time: --clock wall";
-        out.push(speaker.finding(OWN_TIME, String::new(), what, help));
+        out.push(node_info.finding(OWN_TIME, String::new(), what, help));
         if self.is_strict {
             out.push(Output::Done);
         }
     }
 
     /// Waits briefly for a process that has closed its stdout to exit.
-    pub(super) fn bury(&mut self, process: &Process, out: &mut Vec<Output>) {
+    pub(super) fn await_exit(&mut self, process: &Process, out: &mut Vec<Output>) {
         let begun = poller::now();
         let pause = Duration::from_micros(200);
         loop {
             let now = poller::now();
-            let loan =
+            let buffers =
                 &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
-            if process.ended(loan) {
+            if process.ended(buffers) {
                 break;
             }
             if now.duration_since(begun) > END_MAX {
-                process.look(loan);
+                process.look(buffers);
                 break;
             }
             std::thread::sleep(pause);
@@ -207,11 +207,11 @@ impl Turns {
         process.collect(out);
     }
 
-    fn give_up(&mut self, process: &Process, speaker: &NodeInfo, out: &mut Vec<Output>) {
+    fn give_up(&mut self, process: &Process, node_info: &NodeInfo, out: &mut Vec<Output>) {
         process.kill_group();
         if self.is_strict {
             let own = format!("it was busy with a message for {} s", TURN_MAX.as_secs());
-            return self.keeps_time(speaker, &own, out);
+            return self.keeps_time(node_info, &own, out);
         }
         let what = format!(
             "the node was killed: it was still busy with a message after {} s",
@@ -223,7 +223,7 @@ impl Turns {
                 "it never reported the end of a turn, as squall's libraries do: try --clock wall"
             }
         };
-        out.push(speaker.finding("SQ07", process.last_told(), what, help));
+        out.push(node_info.finding("SQ07", process.last_sent(), what, help));
     }
 }
 
@@ -235,7 +235,7 @@ fn awake_time(process: &Process) -> Option<Duration> {
 }
 
 /// Returns the timeout for one turn of a process.
-fn patience(process: &Process) -> Duration {
+fn turn_timeout(process: &Process) -> Duration {
     let [_, queued] = busy_time(process.group()).unwrap_or([BUSY_MACHINE_MAX; 2]);
     (TURN_MAX + queued).min(BUSY_MACHINE_MAX)
 }

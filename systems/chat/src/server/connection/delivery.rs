@@ -15,9 +15,10 @@ use crate::server::hub::{News, now_ms};
 impl Client {
     /// Sends the messages after each cursor, and any presence changes.
     pub(super) async fn send_news(&mut self) -> Done {
-        for at in 0..self.seats.len() {
+        for at in 0..self.subscriptions.len() {
             self.send_messages(at).await?;
-            if self.seats[at].feed.people().changes != self.seats[at].people.changes {
+            if self.subscriptions[at].feed.people().changes != self.subscriptions[at].people.changes
+            {
                 self.send_people(at).await?;
             }
         }
@@ -25,7 +26,7 @@ impl Client {
     }
 
     pub(super) async fn send_people(&mut self, at: usize) -> Done {
-        let seat = &mut self.seats[at];
+        let seat = &mut self.subscriptions[at];
         let people = seat.feed.people();
         if seat.feed.room.starts_with(PRIVATE) {
             seat.people = people;
@@ -40,7 +41,7 @@ impl Client {
 
     pub(super) async fn send_messages(&mut self, at: usize) -> Done {
         loop {
-            let seat = &mut self.seats[at];
+            let seat = &mut self.subscriptions[at];
             match seat.feed.after(seat.cursor, BATCH) {
                 News::None => return Ok(()),
                 News::Frames(frames) => {
@@ -65,7 +66,8 @@ impl Client {
     /// Sends messages that are no longer cached. Notifies the client if it lagged so far that some
     /// were evicted.
     pub(super) async fn catch_up(&mut self, at: usize) -> Done {
-        let (room, cursor) = (Arc::clone(&self.seats[at].feed.room), self.seats[at].cursor);
+        let (room, cursor) =
+            (Arc::clone(&self.subscriptions[at].feed.room), self.subscriptions[at].cursor);
         let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {
             sleep(RETRY_DELAY).await;
             return Ok(());
@@ -81,7 +83,7 @@ impl Client {
             let text = frames::Frame::new(&room, message).text(self.way);
             self.send(Message::Text(text)).await?;
         }
-        self.seats[at].cursor = last;
+        self.subscriptions[at].cursor = last;
         Ok(())
     }
 }

@@ -20,7 +20,7 @@ const DEFERRED_MAX: usize = 1 + ROOMS_MAX;
 /// A client's deferred requests, in arrival order.
 #[derive(Default)]
 pub(super) struct Deferred {
-    wishes: Vec<Request>,
+    requests: Vec<Request>,
     /// Time of the next retry.
     at: Option<Instant>,
     /// Whether a retry is in progress, in which case the client has already been notified of the
@@ -31,7 +31,7 @@ pub(super) struct Deferred {
 impl Deferred {
     /// Returns whether no requests are deferred.
     pub(super) const fn is_empty(&self) -> bool {
-        self.wishes.is_empty()
+        self.requests.is_empty()
     }
 
     /// Waits until the next retry, or forever if no requests are deferred.
@@ -47,7 +47,7 @@ impl Deferred {
     /// the same name: the group may have stored that token, although the client never received it.
     pub(super) fn replace(&mut self, wish: &Request) -> Option<String> {
         let mut secret = None;
-        self.wishes.retain(|before| match (before, wish) {
+        self.requests.retain(|before| match (before, wish) {
             (Request::Hello { user: before, token, .. }, Request::Hello { user, .. }) => {
                 secret = (before == user).then(|| token.clone());
                 false
@@ -65,8 +65,8 @@ impl Deferred {
 impl Client {
     /// Defers a request and sends the client the reason for the delay.
     pub(super) async fn postpone(&mut self, wish: Request, refusal: &Refusal) -> Done {
-        if self.due.wishes.len() < DEFERRED_MAX {
-            self.due.wishes.push(wish);
+        if self.due.requests.len() < DEFERRED_MAX {
+            self.due.requests.push(wish);
         }
         self.due.at = Some(Instant::now() + RETRY_DELAY);
         if self.due.is_again { Ok(()) } else { self.refuse(&refusal.text, "unavailable").await }
@@ -76,11 +76,11 @@ impl Client {
     pub(super) async fn retry_deferred(&mut self) -> Done {
         (self.due.at, self.due.is_again) = (None, true);
         let mut done = Ok(());
-        for wish in std::mem::take(&mut self.due.wishes) {
+        for wish in std::mem::take(&mut self.due.requests) {
             if done.is_ok() && self.due.is_empty() {
                 done = Box::pin(self.grant(wish)).await;
             } else {
-                self.due.wishes.push(wish);
+                self.due.requests.push(wish);
             }
         }
         self.due.is_again = false;

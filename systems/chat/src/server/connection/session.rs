@@ -47,8 +47,9 @@ impl Client {
         let has_last = last.is_some();
         let last = last.map_or(newest, |last| last.min(newest));
         let is_renamed = *self.user != *name;
-        let seats = if is_renamed { std::mem::take(&mut self.seats) } else { Vec::new() };
-        for seat in &seats {
+        let subscriptions =
+            if is_renamed { std::mem::take(&mut self.subscriptions) } else { Vec::new() };
+        for seat in &subscriptions {
             self.leave(seat).await;
         }
         self.user = name.into();
@@ -58,14 +59,14 @@ impl Client {
             }});
             self.say(&connected).await?;
         }
-        for seat in seats.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
+        for seat in subscriptions.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
             self.subscribe(&seat.feed.room, seat.cursor).await;
         }
         match self.seat(&own) {
             None => self.subscribe(&own, last).await,
             Some(at) if has_last => {
-                self.seats[at].cursor = last;
-                self.bell.notify_one();
+                self.subscriptions[at].cursor = last;
+                self.update_notify.notify_one();
             }
             Some(_) => {}
         }
@@ -82,7 +83,7 @@ impl Client {
 
     pub(super) async fn join(&mut self, room: &str) -> Done {
         let is_there = self.seat(room).is_some();
-        if !is_there && self.seats.len() >= ROOMS_MAX {
+        if !is_there && self.subscriptions.len() >= ROOMS_MAX {
             return self.refuse("Too many rooms", "too_many").await;
         }
         let part = match self.hub.part(room, None, NEWEST).await {
@@ -130,24 +131,29 @@ impl Client {
         }});
         self.say(&resumed).await?;
         match self.seat(room) {
-            Some(at) => self.seats[at].cursor = cursor,
+            Some(at) => self.subscriptions[at].cursor = cursor,
             None => self.subscribe(room, cursor).await,
         }
-        self.bell.notify_one();
+        self.update_notify.notify_one();
         Ok(())
     }
 
     pub(super) async fn subscribe(&mut self, room: &str, cursor: u64) {
-        let (feed, is_new) = self.hub.enter(room, &self.bell, &self.user);
-        self.seats.push(Subscription { feed, cursor, people: Arc::default(), typing: None });
+        let (feed, is_new) = self.hub.enter(room, &self.update_notify, &self.user);
+        self.subscriptions.push(Subscription {
+            feed,
+            cursor,
+            people: Arc::default(),
+            typing: None,
+        });
         if is_new {
             self.hub.report_presence(room, &self.user).await;
         }
-        self.bell.notify_one();
+        self.update_notify.notify_one();
     }
 
     pub(super) async fn leave(&mut self, seat: &Subscription) {
-        if self.hub.leave(&seat.feed, &self.bell) {
+        if self.hub.leave(&seat.feed, &self.update_notify) {
             self.hub.report_presence(&seat.feed.room, &self.user).await;
         }
     }

@@ -77,14 +77,14 @@ impl<'h> Transactions<'h> {
         if same_count < list.len() {
             let odd = number(self.lists.odd.len());
             for value in items {
-                let element = self.met(key, value, mop);
+                let element = self.observed_element(key, value, mop);
                 self.lists.odd.push(element);
             }
             self.lists.odd_reads.push(mop);
             return Access::List { len, odd };
         }
         for value in &items[same_count..] {
-            let element = self.met(key, value, mop);
+            let element = self.observed_element(key, value, mop);
             let longest = &mut self.lists.by_key[key as usize];
             let place = number(longest.elements.len());
             longest.elements.push(element);

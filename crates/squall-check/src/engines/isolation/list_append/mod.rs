@@ -25,7 +25,7 @@ impl<'a, 'h> ListAppend<'a, 'h> {
     }
 
     /// Adds the anomalies that need no graph.
-    pub(super) fn find_alone(&self, found: &mut Anomalies) {
+    pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
         let finder = Finder { txns: self.txns, words: self.words() };
         finder.find(true, found);
         alone::find(&finder, &self.orders, found);
@@ -102,28 +102,28 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         reads.map(|(key, version)| self.orders.after(key, version).len() as u64).sum()
     }
 
-    fn each(&self, tell: &mut dyn FnMut(CandidateEdge)) {
+    fn each(&self, emit: &mut dyn FnMut(CandidateEdge)) {
         let writer = |element: u32| self.txns.possible_writer(element);
         for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
             for read in &self.txns.mops[self.txns.mops_of(txn)] {
                 let Some(version) = self.txns.version(*read) else { continue };
                 let key = read.key;
                 if let Some(element) = version {
-                    tell(CandidateEdge { from: writer(element), to: Some(txn), kind: WR, key });
+                    emit(CandidateEdge { from: writer(element), to: Some(txn), kind: WR, key });
                 }
                 for &next in self.orders.after(key, version) {
-                    tell(CandidateEdge { from: Some(txn), to: writer(next), kind: RW, key });
+                    emit(CandidateEdge { from: Some(txn), to: writer(next), kind: RW, key });
                 }
             }
         }
         for key in 0..number(self.txns.keys_count()) {
             let order = self.orders.of_key(key);
             for pair in order.windows(2) {
-                tell(CandidateEdge { from: writer(pair[0]), to: writer(pair[1]), kind: WW, key });
+                emit(CandidateEdge { from: writer(pair[0]), to: writer(pair[1]), kind: WW, key });
             }
             if let Some(&last) = order.last() {
                 for &next in self.orders.unread_of_key(key) {
-                    tell(CandidateEdge { from: writer(last), to: writer(next), kind: WW, key });
+                    emit(CandidateEdge { from: writer(last), to: writer(next), kind: WW, key });
                 }
             }
         }

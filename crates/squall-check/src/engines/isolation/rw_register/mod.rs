@@ -68,12 +68,12 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Adds the anomalies that need no dependency graph.
-    pub(super) fn find_alone(&self, found: &mut Anomalies) {
+    pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
         let finder = Finder { txns: self.txns, words: self.words() };
         finder.find(self.is_strict, found);
         self.walk(&finder, found);
-        for circle in &self.versions.circles {
-            found.add(&CYCLIC_VERSIONS, || self.circle(&finder, circle));
+        for version_cycle in &self.versions.circles {
+            found.add(&CYCLIC_VERSIONS, || self.version_cycle(&finder, version_cycle));
         }
     }
 
@@ -119,13 +119,13 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Builds the anomaly for a cycle of versions, listing their writers and readers.
-    fn circle(&self, finder: &Finder<'_, '_>, circle: &VersionCycle) -> Anomaly {
-        let key = self.txns.key_name(circle.key);
+    fn version_cycle(&self, finder: &Finder<'_, '_>, version_cycle: &VersionCycle) -> Anomaly {
+        let key = self.txns.key_name(version_cycle.key);
         let mut txns = Vec::new();
         let mut values = Vec::new();
-        for &version in circle.versions.iter().take(OPS_MAX) {
+        for &version in version_cycle.versions.iter().take(OPS_MAX) {
             let element = self.versions.element(version);
-            values.push(self.text(Some(circle.key), element));
+            values.push(self.text(Some(version_cycle.key), element));
             let Some(element) = element else { continue };
             let known = &self.txns.elements[element as usize];
             let reader = (known.reader_mop != NONE).then(|| self.txns.txn_of(known.reader_mop));
@@ -138,12 +138,12 @@ impl<'a, 'h> RwRegister<'a, 'h> {
             "versions {} of key {} have a cyclic order{}",
             named.join(", "),
             key.to_edn(),
-            self.proviso(circle.sources)
+            self.assumption_clause(version_cycle.sources)
         );
         let details = [
             ("key", key.clone()),
             ("scc", Value::list(values)),
-            ("sources", names(circle.sources)),
+            ("sources", names(version_cycle.sources)),
         ];
         finder.about(&CYCLIC_VERSIONS, title, txns, &details)
     }
@@ -244,7 +244,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns a clause that states the assumption behind these sources.
-    fn proviso(&self, sources: u8) -> &'static str {
+    fn assumption_clause(&self, sources: u8) -> &'static str {
         if sources & GIVEN != 0 {
             ", according to the given version order"
         } else if sources & SEQUENTIAL != 0 && self.order == KeyOrder::Sessions {
@@ -285,26 +285,26 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         reads.map(|read| self.versions.after(read.version).len() as u64).sum()
     }
 
-    fn each(&self, tell: &mut dyn FnMut(CandidateEdge)) {
+    fn each(&self, emit: &mut dyn FnMut(CandidateEdge)) {
         let writer = |version: u32| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
         };
         for txn in 0..number(self.txns.count()) {
             for Read { key, version, .. } in self.versions.reads_of(txn) {
-                tell(CandidateEdge { from: writer(version), to: Some(txn), kind: WR, key });
+                emit(CandidateEdge { from: writer(version), to: Some(txn), kind: WR, key });
                 for arc in self.versions.after(version) {
-                    tell(CandidateEdge { from: Some(txn), to: writer(arc.to), kind: RW, key });
+                    emit(CandidateEdge { from: Some(txn), to: writer(arc.to), kind: RW, key });
                 }
             }
             for again in self.versions.rereads_of(txn) {
                 let key = self.txns.mops[again.mop as usize].key;
-                tell(CandidateEdge { from: Some(txn), to: self.missed(again), kind: RW, key });
+                emit(CandidateEdge { from: Some(txn), to: self.missed(again), kind: RW, key });
             }
         }
         for element in 0..number(self.txns.elements.len()) {
             let key = self.txns.elements[element as usize].key;
             for arc in self.versions.after(element) {
-                tell(CandidateEdge { from: writer(element), to: writer(arc.to), kind: WW, key });
+                emit(CandidateEdge { from: writer(element), to: writer(arc.to), kind: WW, key });
             }
         }
     }
@@ -328,13 +328,15 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         let text = |element: Option<u32>| self.text(proof.key, element).to_edn();
         let (before, after) = (text(proof.before), text(proof.after));
         let sources = self.sources_of(proof);
-        let proviso = self.proviso(sources);
+        let assumption_clause = self.assumption_clause(sources);
         match kind {
             EdgeKind::Wr => format!("{b} read {before} from key {k}, which {a} wrote"),
             EdgeKind::Ww if sources & WFR != 0 => {
                 format!("{b} read {a}'s {before} from key {k} and then wrote {after}")
             }
-            EdgeKind::Ww => format!("{b} wrote {after} to key {k} after {a}'s {before}{proviso}"),
+            EdgeKind::Ww => {
+                format!("{b} wrote {after} to key {k} after {a}'s {before}{assumption_clause}")
+            }
             _ if sources & WFR != 0 && proof.before.is_some() => {
                 format!("{a} read {before} from key {k}, as did {b}, which then wrote {after}")
             }
@@ -342,7 +344,9 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
                 format!("{a} read key {k} without {b}'s {after}")
             }
             _ if sources == 0 => format!("{a} read {before} from key {k}, and then {b}'s {after}"),
-            _ => format!("{a} read {before} from key {k}, and {b}'s {after} came later{proviso}"),
+            _ => format!(
+                "{a} read {before} from key {k}, and {b}'s {after} came later{assumption_clause}"
+            ),
         }
     }
 
@@ -376,8 +380,11 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         if self.order == KeyOrder::Sessions && !class.starts_with("G2") {
             return "G-single-item-process";
         }
-        let by_wfr =
-            self.versions.circles.iter().all(|circle| circle.sources & !WFR == INITIAL_FIRST);
+        let by_wfr = self
+            .versions
+            .circles
+            .iter()
+            .all(|version_cycle| version_cycle.sources & !WFR == INITIAL_FIRST);
         match class {
             "G0" if self.sources & WFR != 0 => "G1c",
             "G0-process" if self.sources & WFR != 0 => "G1c-process",

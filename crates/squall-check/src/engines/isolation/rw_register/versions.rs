@@ -369,8 +369,8 @@ impl Versions {
     ) -> Vec<u8> {
         let mut accepted = vec![sources; txns.keys_count()];
         let all = self.circles(txns, orders, begun, &accepted);
-        for circle in &all {
-            accepted[circle.key as usize] = 0;
+        for version_cycle in &all {
+            accepted[version_cycle.key as usize] = 0;
         }
         for (source, _) in SOURCES.iter().filter(|(source, _)| sources & source != 0) {
             if all.is_empty() {
@@ -382,9 +382,9 @@ impl Versions {
                 .collect();
             let circles = self.circles(txns, orders, begun, &tried);
             let before = std::mem::replace(&mut accepted, tried);
-            for circle in circles {
-                accepted[circle.key as usize] = before[circle.key as usize];
-                self.circles.push(circle);
+            for version_cycle in circles {
+                accepted[version_cycle.key as usize] = before[version_cycle.key as usize];
+                self.circles.push(version_cycle);
             }
         }
         accepted
@@ -399,15 +399,15 @@ impl Versions {
         sources: &[u8],
     ) -> Vec<VersionCycle> {
         let versions_count = txns.elements.len() + txns.keys_count();
-        let graph = Graph::of(versions_count, usize::MAX, |tell| {
+        let graph = Graph::of(versions_count, usize::MAX, |emit| {
             for element in (0..self.elements_count).filter(|&element| begun(element)) {
                 let key = txns.elements[element as usize].key;
-                tell(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+                emit(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
             }
             for order in orders {
                 let key = self.key_of(txns, order.from) as usize;
                 if order.sources & sources[key] != 0 {
-                    tell(order.from, Arc { to: order.to, kinds: order.sources });
+                    emit(order.from, Arc { to: order.to, kinds: order.sources });
                 }
             }
         });
@@ -417,11 +417,11 @@ impl Versions {
             *cursor += 1;
             Some(arc.to)
         });
-        let circle = |versions: Vec<u32>| {
+        let version_cycle = |versions: Vec<u32>| {
             let key = self.key_of(txns, versions[0]);
             VersionCycle { key, versions, sources: sources[key as usize] }
         };
-        groups(&component, versions_count).into_iter().map(circle).collect()
+        groups(&component, versions_count).into_iter().map(version_cycle).collect()
     }
 
     /// Marks the elements whose position is known.
@@ -459,13 +459,13 @@ impl Versions {
         };
         let next: Vec<u32> = (0..self.elements_count).filter(is_next).collect();
         let versions_count = txns.elements.len() + txns.keys_count();
-        let graph = Graph::of(versions_count, usize::MAX, |tell| {
+        let graph = Graph::of(versions_count, usize::MAX, |emit| {
             for &element in &next {
                 let key = txns.elements[element as usize].key;
-                tell(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+                emit(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
             }
             for order in orders {
-                tell(order.from, Arc { to: order.to, kinds: order.sources });
+                emit(order.from, Arc { to: order.to, kinds: order.sources });
             }
         });
         self.graph = graph.expect("the number of edges is bounded by the size of the columns");
