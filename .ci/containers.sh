@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs the Compose files of the queue and the chat on a private Docker engine, as root. It kills a
-# worker and the queue's leader during 100 tasks, and the chat server that a client is using.
+# Runs the queue and chat Compose files on a private Docker engine, as root. Kills a worker and the
+# queue's leader while 100 tasks are processed, then the chat server that a client is using.
 #
 #   .ci/containers.sh SQUALL
 #   .ci/containers.sh --missing-feature    print a required kernel feature that is missing, if any
 set -euo pipefail
 
-# Each probe runs in a network namespace of its own, and so leaves nothing behind.
+# Each probe runs in its own network namespace, so it leaves nothing behind.
 missing_feature() {
   if ! unshare --net true; then
     echo 'network namespaces'
@@ -49,7 +49,7 @@ for _ in $(seq 100); do
 done
 if ! docker version >/dev/null 2>&1; then
   tail -3 "$dir/log"
-  echo 'the engine did not start'
+  echo 'the Docker engine did not start'
   exit 1
 fi
 
@@ -105,12 +105,12 @@ queue() {
   for _ in $(seq 150); do
     stats=$(curl -s "localhost:$other/stats" || true)
     if [[ $stats == *'"completed":100,'* ]]; then
-      echo "100 tasks were done, though a worker and the leader were killed: $stats"
+      echo "all 100 tasks completed although a worker and the leader were killed: $stats"
       return
     fi
     sleep 0.2
   done
-  echo "not every task was done: $stats"
+  echo "some tasks did not complete: $stats"
   exit 1
 }
 
@@ -128,7 +128,7 @@ COUNT = 20
 
 
 async def speak(port, numbers, token=""):
-    """Says each line until it is acknowledged. Returns what proves that the name is ours."""
+    """Sends each line until it is acknowledged. Returns the token proving name ownership."""
     async with websockets.connect(f"ws://127.0.0.1:{port}/ws") as chat:
         await chat.send(json.dumps({"type": "hello", "user": "Ada", "token": token}))
         while not token:
@@ -149,7 +149,7 @@ async def main():
     token = await speak(first, range(COUNT // 2))
     kill = ["docker-compose", "--file", compose, "--project-name", "squall-ci", "kill", member]
     subprocess.run(kill, check=True)
-    # The last message once more: its id keeps it from being there twice.
+    # Resend the last message. Its ID must prevent a duplicate.
     await speak(second, range(COUNT // 2 - 1, COUNT), token)
 
 
@@ -158,10 +158,10 @@ END
   local said
   said=$(curl -s "localhost:$other/rooms/lobby/messages?since=0&limit=100")
   if [[ $(grep -o '"content":"line ' <<<"$said" | wc -l) -ne 20 ]]; then
-    echo "not every message is there once: $said"
+    echo "some messages are missing or duplicated: $said"
     exit 1
   fi
-  echo '20 messages of the chat are there once, though a server was killed'
+  echo 'all 20 chat messages were stored exactly once although a server was killed'
 }
 
 # Stay below the ephemeral port range.

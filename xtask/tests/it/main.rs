@@ -1,7 +1,7 @@
-//! Checks the layout of this repository, where no lint can.
+//! Checks the repository conventions that lints cannot enforce.
 //!
-//! Each of the [`rules::RULES`] inspects all tracked files. It has samples that it must reject and
-//! accept, so that a rule that can no longer fail is noticed.
+//! Each rule in [`rules::RULES`] inspects all tracked files. It also has samples that it must
+//! reject and samples that it must accept, which exposes a rule that can no longer fail.
 
 mod rules;
 mod source;
@@ -10,7 +10,7 @@ mod tree;
 use crate::rules::{RULES, Rule};
 use crate::tree::{Finding, Tree};
 
-/// The repository as it is.
+/// Runs every rule on the working tree.
 #[test]
 fn the_repository_keeps_its_rules() {
     let tree = Tree::of_this_repository();
@@ -22,7 +22,7 @@ fn the_repository_keeps_its_rules() {
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
-/// A rule that cannot fail is no rule: each sample of `bad` changes a tree that is tidy.
+/// Every rule must reject each of its `bad` samples, applied to an otherwise tidy tree.
 #[test]
 fn every_rule_can_fail() {
     for rule in RULES {
@@ -34,7 +34,7 @@ fn every_rule_can_fail() {
     }
 }
 
-/// A rule that always fails is no rule either.
+/// Every rule must accept the tidy sample tree and each of its `good` samples.
 #[test]
 fn every_rule_can_hold() {
     for rule in RULES {
@@ -49,11 +49,11 @@ fn every_rule_can_hold() {
 fn rules_have_names_of_their_own() {
     for (place, rule) in RULES.iter().enumerate() {
         let twice = RULES[..place].iter().any(|other| other.name == rule.name);
-        assert!(!twice, "two rules are called {:?}", rule.name);
+        assert!(!twice, "two rules are named {:?}", rule.name);
     }
 }
 
-/// What the rule says of the tidy sample tree with these files written over it.
+/// Returns the rule's findings for the tidy sample tree overlaid with the files in `sample`.
 fn check(rule: &Rule, sample: &[(&str, &str)]) -> Vec<Finding> {
     let mut tree = Tree::tidy_sample();
     for (path, text) in sample {

@@ -1,52 +1,52 @@
-//! A Rust file, taken apart as far as the rules need it: code, comments, strings, tests.
+//! A minimal Rust scanner for the rules: it distinguishes code, comments, strings and tests.
 
 use std::ops::Range;
 
-/// A file and three texts of the same length and lines: as it is, without comments, and without
-/// comments and the insides of strings. What is left out is blank.
+/// Three views of a Rust file: verbatim, without comments, and without comments or string contents.
+/// Omitted text is blanked, so all three have the same length and line breaks.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// Path from the root.
+    /// The path, relative to the repository root.
     pub(crate) path: String,
-    /// The file.
+    /// The original text.
     pub(crate) text: String,
-    /// Without comments.
+    /// The text with comments blanked.
     pub(crate) uncommented: String,
-    /// Without comments and insides of strings.
+    /// The text with comments and string contents blanked.
     pub(crate) code: String,
-    /// Whether all of it is test code.
+    /// Whether the entire file is test code.
     pub(crate) is_test: bool,
     tests: Vec<Range<usize>>,
 }
 
-/// What a line is to those who count.
+/// The classification of a line, for line counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LineKind {
-    /// Nothing.
+    /// An empty or whitespace-only line.
     Blank,
-    /// Nothing but a comment.
+    /// A line that contains only a comment.
     Comment,
-    /// Code of a test.
+    /// Test code.
     Test,
-    /// Code.
+    /// Production code.
     Production,
 }
 
-/// Where the files of a module lie that exists only in tests.
+/// The location of a test-only module's files.
 #[derive(Clone, Debug)]
 pub(crate) struct TestModule {
     prefix: String,
 }
 
 impl TestModule {
-    /// Whether this file belongs to the module.
+    /// Returns `true` if the file at `path` belongs to this module.
     pub(crate) fn holds(&self, path: &str) -> bool {
         path.strip_prefix(&self.prefix).is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
     }
 }
 
 impl Source {
-    /// Takes a file apart.
+    /// Scans a file for comments, strings and test items.
     pub(crate) fn new(path: &str, text: &str) -> Self {
         let (uncommented, code) = blank_out(text);
         let tests = test_items(&code);
@@ -54,7 +54,7 @@ impl Source {
         Self { path: path.into(), text: text.into(), uncommented, code, is_test, tests }
     }
 
-    /// The lines with what they are, numbered from 1.
+    /// Returns an iterator over the 1-based number, kind and text of each line.
     pub(crate) fn lines(&self) -> impl Iterator<Item = (usize, LineKind, &str)> {
         let starts = self.text.match_indices('\n').map(|(at, _)| at + 1);
         let starts = std::iter::once(0).chain(starts);
@@ -73,27 +73,27 @@ impl Source {
         })
     }
 
-    /// The number of lines of a kind.
+    /// Returns the number of lines of the given kind.
     pub(crate) fn count(&self, kind: LineKind) -> usize {
         self.lines().filter(|(_, of, _)| *of == kind).count()
     }
 
-    /// The line of a place, from 1.
+    /// Returns the 1-based line number of a byte offset.
     pub(crate) fn line_of(&self, place: usize) -> usize {
         self.text[..place].matches('\n').count() + 1
     }
 
-    /// Whether a place lies in code of a test.
+    /// Returns `true` if the byte offset is inside test code.
     pub(crate) fn is_test_at(&self, place: usize) -> bool {
         self.is_test || self.tests.iter().any(|test| test.contains(&place))
     }
 
-    /// Where a word or path stands in the code, not as a part of a longer word.
+    /// Returns the byte offsets of all whole-word matches of a word or path in the code.
     pub(crate) fn places_of<'s>(&'s self, word: &'s str) -> impl Iterator<Item = usize> + 's {
         places_in(&self.code, word)
     }
 
-    /// As [`Source::places_of`], outside tests only.
+    /// Like [`Source::places_of`], but skips test code.
     pub(crate) fn production_places_of<'s>(
         &'s self,
         word: &'s str,
@@ -101,7 +101,7 @@ impl Source {
         self.places_of(word).filter(|&place| !self.is_test_at(place))
     }
 
-    /// The modules that this file declares for tests only, in files of their own.
+    /// Returns the test-only, out-of-line modules that this file declares.
     pub(crate) fn modules_of_tests(&self) -> Vec<TestModule> {
         let (folder, name) = self.path.rsplit_once('/').unwrap_or(("", &self.path));
         let inside = match name {
@@ -116,7 +116,7 @@ impl Source {
     }
 }
 
-/// Where `word` stands in `text`, not as a part of a longer word.
+/// Returns the byte offsets of all whole-word matches of `word` in `text`.
 pub(crate) fn places_in<'s>(text: &'s str, word: &'s str) -> impl Iterator<Item = usize> + 's {
     let part_of_word = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(word).map(|(place, _)| place).filter(move |&place| {
@@ -128,7 +128,7 @@ pub(crate) fn places_in<'s>(text: &'s str, word: &'s str) -> impl Iterator<Item 
     })
 }
 
-/// The items under `#[cfg(test)]` or `#[test]`, from the attribute to their end.
+/// Returns the span of each `#[cfg(test)]` or `#[test]` item, starting at the attribute.
 fn test_items(code: &str) -> Vec<Range<usize>> {
     let mut items = Vec::new();
     for attribute in ["#[cfg(test)]", "#[cfg(all(test", "#[test]"] {
@@ -140,8 +140,8 @@ fn test_items(code: &str) -> Vec<Range<usize>> {
     items
 }
 
-/// Where the item that begins at `from` ends: at its `;`, or with its braces. Brackets of its
-/// signature and of further attributes are passed over.
+/// Returns the offset just past the `;` or closing brace of the item that starts at `from`.
+/// Brackets in its signature and in any further attributes are skipped.
 fn item_end(code: &str, from: usize) -> usize {
     let mut at = from;
     while let Some(byte) = code.as_bytes().get(at) {
@@ -156,7 +156,7 @@ fn item_end(code: &str, from: usize) -> usize {
     code.len()
 }
 
-/// Where the bracket that opens at `open` is closed.
+/// Returns the offset of the bracket that closes the one at `open`.
 fn closing(code: &str, open: usize) -> Option<usize> {
     let mut depth = 0_usize;
     for (offset, byte) in code.as_bytes()[open..].iter().enumerate() {
@@ -174,8 +174,8 @@ fn closing(code: &str, open: usize) -> Option<usize> {
     None
 }
 
-/// The text without comments, and without comments and insides of strings. Line breaks stay, and
-/// every other byte that is left out becomes a space, so that places stay the same.
+/// Returns two copies of `text`: one without comments, and one without comments or string contents.
+/// Omitted bytes other than line breaks become spaces, which preserves offsets.
 fn blank_out(text: &str) -> (String, String) {
     let bytes = text.as_bytes();
     let mut uncommented = bytes.to_vec();
@@ -227,7 +227,7 @@ fn starts_word(bytes: &[u8], at: usize) -> bool {
     !before.is_some_and(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// The end of a comment that may hold others.
+/// Returns the end offset of a block comment, which may contain nested comments.
 fn comment_end(bytes: &[u8], from: usize) -> usize {
     let mut depth = 0_usize;
     let mut at = from;
@@ -256,7 +256,8 @@ fn string_end(bytes: &[u8], from: usize) -> usize {
     bytes.len()
 }
 
-/// The end of `r"…"`, `r#"…"#` and so on; nothing if this is a raw name such as `r#type`.
+/// Returns the end offset of a raw string such as `r"…"` or `r#"…"#`, or `None` for a raw
+/// identifier such as `r#type`.
 fn raw_end(bytes: &[u8], from: usize) -> Option<usize> {
     let marks = bytes[from + 1..].iter().take_while(|byte| **byte == b'#').count();
     let open = from + 1 + marks;
@@ -268,14 +269,14 @@ fn raw_end(bytes: &[u8], from: usize) -> Option<usize> {
     Some((find(bytes, open + 1, &end) + end.len()).min(bytes.len()))
 }
 
-/// The end of a character literal; `from` itself if this is a lifetime.
+/// Returns the end offset of a character literal, or `from` if the quote starts a lifetime.
 fn char_end(bytes: &[u8], from: usize) -> usize {
     match &bytes[from + 1..] {
         [b'\\', _, rest @ ..] => {
             let length = rest.iter().position(|byte| *byte == b'\'').unwrap_or(rest.len());
             (from + 3 + length + 1).min(bytes.len())
         }
-        // One character of up to four bytes and the closing quote.
+        // One character of up to four bytes, followed by the closing quote.
         rest => match rest.iter().take(5).skip(1).position(|byte| *byte == b'\'') {
             Some(0) => from + 3,
             Some(more) if rest[0] >= 0x80 => from + 3 + more,
@@ -331,7 +332,7 @@ mod tests {
     #[test]
     fn modules_of_tests_are_found() {
         let lib = Source::new("crates/x/src/lib.rs", "#[cfg(test)]\nmod oracle;\nmod real;\n");
-        let [module] = &lib.modules_of_tests()[..] else { panic!("one module") };
+        let [module] = &lib.modules_of_tests()[..] else { panic!("expected one module") };
         assert!(module.holds("crates/x/src/oracle.rs"));
         assert!(module.holds("crates/x/src/oracle/deep.rs"));
         assert!(!module.holds("crates/x/src/real.rs"));

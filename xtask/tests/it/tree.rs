@@ -1,4 +1,4 @@
-//! The files that the rules look at: those of this repository, or a sample in memory.
+//! The file tree that the rules inspect: either this repository or an in-memory sample.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use std::process::Command;
 
 use crate::source::Source;
 
-/// Paths with `/`, relative to the root, and what the files hold.
+/// File contents, keyed by `/`-separated paths relative to the repository root.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tree {
     files: BTreeMap<String, File>,
@@ -18,29 +18,29 @@ pub(crate) struct Tree {
 
 #[derive(Clone, Debug)]
 struct File {
-    /// Empty if the file is no text.
+    /// The contents, or an empty string if the file is not valid UTF-8.
     text: String,
     executable: bool,
 }
 
-/// A place where a rule is not kept.
+/// A violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
-    /// The file or folder; exceptions name it.
+    /// The offending file or directory. Exceptions refer to this path.
     pub(crate) path: String,
-    /// The line from 1, if there is one.
+    /// The 1-based line number, if any.
     pub(crate) line: Option<usize>,
-    /// A sentence of what is wrong and what to do.
+    /// A message that describes the problem and how to fix it.
     pub(crate) text: String,
 }
 
 impl Finding {
-    /// About a file as a whole.
+    /// Creates a finding for an entire file.
     pub(crate) fn about(path: &str, text: impl Into<String>) -> Self {
         Self { path: path.into(), line: None, text: text.into() }
     }
 
-    /// About a line, from 1.
+    /// Creates a finding for a 1-based line number.
     pub(crate) fn at(path: &str, line: usize, text: impl Into<String>) -> Self {
         Self { line: Some(line), ..Self::about(path, text) }
     }
@@ -56,18 +56,18 @@ impl fmt::Display for Finding {
 }
 
 impl Tree {
-    /// Everything that is or would be committed here.
+    /// Loads all tracked files of this repository, and all untracked files that are not ignored.
     pub(crate) fn of_this_repository() -> Self {
         let root = xtask::root();
         let mut tree = Self::default();
         for path in committed(&root).unwrap_or_else(|| walked(&root)) {
             let full = root.join(&path);
-            // A file that was deleted and not yet committed is still listed.
+            // Git still lists a deleted file until the deletion is staged.
             let Ok(bytes) = fs::read(&full) else { continue };
             let text = String::from_utf8(bytes).unwrap_or_default();
             tree.files.insert(path, File { text, executable: is_executable(&full) });
         }
-        assert!(tree.files.contains_key("Cargo.toml"), "{} is not the root", root.display());
+        assert!(tree.files.contains_key("Cargo.toml"), "{} is not the repo root", root.display());
         tree
     }
 
@@ -78,28 +78,28 @@ impl Tree {
         self.sources.take();
     }
 
-    /// The text of a file.
+    /// Returns the contents of a file.
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.files.get(path).map(|file| file.text.as_str())
     }
 
-    /// Whether the file may be executed.
+    /// Returns `true` if the file is executable.
     pub(crate) fn is_executable(&self, path: &str) -> bool {
         self.files.get(path).is_some_and(|file| file.executable)
     }
 
-    /// Whether a file, or a folder with files, has this path.
+    /// Returns `true` if `path` is a file or a non-empty directory.
     pub(crate) fn has(&self, path: &str) -> bool {
         let folder = format!("{}/", path.trim_end_matches('/'));
         self.files.contains_key(path) || self.files.keys().any(|file| file.starts_with(&folder))
     }
 
-    /// All files, by path.
+    /// Returns an iterator over all files, sorted by path.
     pub(crate) fn files(&self) -> impl Iterator<Item = (&str, &str)> {
         self.files.iter().map(|(path, file)| (path.as_str(), file.text.as_str()))
     }
 
-    /// All Rust files, taken apart.
+    /// Returns all Rust files, scanning them on first use.
     pub(crate) fn sources(&self) -> &[Source] {
         self.sources.get_or_init(|| {
             let rust = self.files().filter(|(path, _)| path.ends_with(".rs"));
@@ -122,7 +122,7 @@ fn committed(root: &Path) -> Option<Vec<String>> {
     Some(paths.collect::<Vec<_>>()).filter(|paths| !paths.is_empty())
 }
 
-/// Without git, for example in an archive of the sources: every file that no build made.
+/// Lists all files except build output. Used when Git is unavailable, as in a source archive.
 fn walked(root: &Path) -> Vec<String> {
     let mut paths = Vec::new();
     let mut folders = vec![PathBuf::new()];
@@ -149,7 +149,7 @@ fn is_executable(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o100 != 0)
 }
 
-/// Where files have no such mark, nothing can be wrong with it.
+/// Always returns `true`, because this platform has no executable bit to check.
 #[cfg(not(unix))]
 fn is_executable(_path: &Path) -> bool {
     true

@@ -1,10 +1,10 @@
-//! What lies beside the code.
+//! Rules for documentation and other supporting files.
 
 use super::Rule;
 use crate::source::places_in;
 use crate::tree::{Finding, Tree};
 
-/// What a reader can rely on finding.
+/// The files and directories that the repository must contain.
 pub(super) const DOCUMENTS: &[&str] = &[
     ".ci/run",
     "ARCHITECTURE.md",
@@ -17,7 +17,7 @@ pub(super) const DOCUMENTS: &[&str] = &[
     "docs/decisions",
 ];
 
-/// The documents are there.
+/// The required documents must exist and must not be empty.
 pub(crate) const PRESENT: Rule = Rule {
     name: "documents",
     check: present,
@@ -34,7 +34,7 @@ fn present(tree: &Tree) -> Vec<Finding> {
     missing.map(|path| Finding::about(path, "is missing or empty")).collect()
 }
 
-/// Both licences, whole.
+/// Both license texts must be complete.
 pub(crate) const LICENCES: Rule = Rule {
     name: "licences",
     check: licences,
@@ -53,14 +53,14 @@ fn licences(tree: &Tree) -> Vec<Finding> {
     ] {
         let text = tree.text(path).unwrap_or_default();
         for sentence in sentences.iter().filter(|sentence| !text.contains(**sentence)) {
-            findings.push(Finding::about(path, format!("lacks the words {sentence:?}")));
+            findings.push(Finding::about(path, format!("does not contain {sentence:?}")));
         }
     }
     findings
 }
 
-/// The README's two commands stand in it as people will type them, and `.ci/run` does what
-/// people do.
+/// The README must contain its two commands exactly as users type them, and `.ci/run` must run the
+/// same commands as developers do.
 pub(crate) const COMMANDS: Rule = Rule {
     name: "commands",
     check: commands,
@@ -89,7 +89,7 @@ fn commands(tree: &Tree) -> Vec<Finding> {
     ] {
         let text = tree.text(path).unwrap_or_default();
         for words in needed.iter().filter(|words| !text.contains(**words)) {
-            findings.push(Finding::about(path, format!("lacks `{words}`")));
+            findings.push(Finding::about(path, format!("does not contain `{words}`")));
         }
     }
     if !tree.is_executable(".ci/run") {
@@ -98,7 +98,7 @@ fn commands(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// A link leads somewhere.
+/// Relative links in Markdown files must point to existing paths.
 pub(crate) const LINKS: Rule = Rule {
     name: "links",
     check: links,
@@ -124,7 +124,7 @@ fn links(tree: &Tree) -> Vec<Finding> {
                 let link = spoken[at + 2..].split([')', ' ', '#']).next().unwrap_or_default();
                 let is_ours = !link.is_empty() && !link.contains(':');
                 if is_ours && !tree.has(&resolved(path, link)) {
-                    let text = format!("the link {link} leads nowhere");
+                    let text = format!("the link {link} is broken");
                     findings.push(Finding::at(path, number + 1, text));
                 }
             }
@@ -133,7 +133,7 @@ fn links(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The path from the root of a link in a file.
+/// Resolves a link in `file` to a path relative to the repository root.
 fn resolved(file: &str, link: &str) -> String {
     let mut parts = file.split('/').collect::<Vec<_>>();
     parts.pop();
@@ -147,7 +147,7 @@ fn resolved(file: &str, link: &str) -> String {
     parts.join("/")
 }
 
-/// An example in JSON is JSON: as a whole, or line by line.
+/// JSON examples must parse, either as a single value or as one value per line.
 pub(crate) const EXAMPLES: Rule = Rule {
     name: "examples",
     check: examples,
@@ -170,14 +170,14 @@ fn examples(tree: &Tree) -> Vec<Finding> {
             let example = example.split("```").next().unwrap_or(example);
             if !is_json(example) && !example.lines().all(is_json) {
                 let line = text[..place].matches('\n').count() + 1;
-                findings.push(Finding::at(path, line, "the example is no JSON"));
+                findings.push(Finding::at(path, line, "the example is not valid JSON"));
             }
         }
     }
     findings
 }
 
-/// Decisions are numbered from 001 without gaps, and their titles say the number.
+/// Decision records must be numbered consecutively from 001, with the number in the title.
 pub(crate) const DECISIONS: Rule = Rule {
     name: "decisions",
     check: decisions,
@@ -195,15 +195,15 @@ fn decisions(tree: &Tree) -> Vec<Finding> {
     for (place, (path, text)) in pages.enumerate() {
         let number = format!("{:03}", place + 1);
         if !path.starts_with(&format!("docs/decisions/{number}-")) {
-            findings.push(Finding::about(path, format!("the next number is {number}")));
+            findings.push(Finding::about(path, format!("expected number {number}")));
         } else if !text.starts_with(&format!("# {number}: ")) {
-            findings.push(Finding::about(path, format!("begin with `# {number}: ` and a title")));
+            findings.push(Finding::about(path, format!("start with `# {number}: ` and a title")));
         }
     }
     findings
 }
 
-/// Paths of the machine on which something was written.
+/// Files must not contain paths specific to the author's machine.
 pub(crate) const MACHINE_PATHS: Rule = Rule {
     name: "machine-paths",
     check: machine_paths,
@@ -226,7 +226,7 @@ fn machine_paths(tree: &Tree) -> Vec<Finding> {
     for (path, text) in tree.files() {
         for (number, line) in text.lines().enumerate() {
             if let Some(needle) = needles.iter().find(|needle| line.contains(**needle)) {
-                let text = format!("{needle} is a path of one machine");
+                let text = format!("{needle} is a machine-specific path");
                 findings.push(Finding::at(path, number + 1, text));
             }
         }
@@ -234,7 +234,7 @@ fn machine_paths(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// What is left open is an assertion of today's behaviour, marked `fixme:`.
+/// Unfinished work must be recorded as an assertion of the current behavior, marked `fixme:`.
 pub(crate) const OPEN_ENDS: Rule = Rule {
     name: "open-ends",
     check: open_ends,
@@ -255,7 +255,7 @@ fn open_ends(tree: &Tree) -> Vec<Finding> {
         for (number, line) in text.lines().enumerate() {
             for word in [concat!("TO", "DO"), concat!("FIX", "ME")] {
                 if places_in(line, word).next().is_some() {
-                    let text = format!("{word}: do it, or assert today's behaviour with `fixme:`");
+                    let text = format!("{word}: fix it, or assert current behavior with `fixme:`");
                     findings.push(Finding::at(path, number + 1, text));
                 }
             }

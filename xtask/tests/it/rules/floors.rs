@@ -1,10 +1,11 @@
-//! The floors: arrows between crates point down only.
+//! Crate layering. Each crate is assigned to a layer, or *floor*, and depends only on lower floors.
 
 use super::Rule;
 use super::manifests::{Kind, Member, members};
 use crate::tree::{Finding, Tree};
 
-/// A sample: the manifest of a member, in `crates/` unless said, with these lines.
+/// Builds a sample from a member manifest with the given lines. The member is placed in `crates/`
+/// unless a directory is specified.
 macro_rules! member {
     ($name:literal $(, $line:literal)*) => {
         &[(
@@ -20,9 +21,9 @@ macro_rules! member {
     };
 }
 
-/// Crates and their floors. Folders of `systems/` are on floor 8 without a line here. A new line
-/// is a decision: a crate is one sentence, on one floor, with two users or a reason to be
-/// published.
+/// The floor of each crate. Crates in `systems/` are on floor 8 and need no entry. Adding an entry
+/// is a design decision: a crate must have a one-sentence purpose, belong to one floor, and have
+/// either two users or a reason to be published.
 const FLOORS: &[(&str, u8)] = &[
     ("squall-node", 0),
     ("squall-history", 0),
@@ -54,15 +55,15 @@ const FLOORS: &[(&str, u8)] = &[
 
 const SYSTEMS_FLOOR: u8 = 8;
 
-/// The only arrows within a floor.
+/// The only dependencies allowed between crates on the same floor.
 const WITHIN_A_FLOOR: &[(&str, &str)] =
     &[("squall-replica", "squall-raft"), ("squall-store", "squall-raft-kv")];
 
-/// Crates that know less than their floor would let them.
+/// Crates whose workspace dependencies are more restricted than their floor requires.
 const KNOWS_ONLY: &[(&str, &[&str])] =
     &[("squall-check", &["squall-history"]), ("squall-view", &["squall-history"])];
 
-/// The floor of a member; `None` if it has none.
+/// Returns the floor of a member, or `None` if it has not been assigned one.
 fn floor_of(member: &Member) -> Option<u8> {
     if member.folder.starts_with("systems/") {
         return Some(SYSTEMS_FLOOR);
@@ -70,12 +71,12 @@ fn floor_of(member: &Member) -> Option<u8> {
     floor(&member.name)
 }
 
-/// The floor of a crate of the table.
+/// Returns the floor of a crate listed in [`FLOORS`].
 pub(super) fn floor(name: &str) -> Option<u8> {
     FLOORS.iter().find(|(listed, _)| *listed == name).map(|(_, floor)| *floor)
 }
 
-/// Arrows point down. Tests and `xtask` may look anywhere.
+/// Crates may depend only on lower floors. Dev-dependencies and `xtask` are exempt.
 pub(crate) const ARROWS: Rule = Rule {
     name: "arrows",
     check: arrows,
@@ -114,12 +115,12 @@ fn arrows(tree: &Tree) -> Vec<Finding> {
             let text = match (floor_of(from), to_floor) {
                 _ if to == "xtask" => String::from("nothing may depend on xtask"),
                 (Some(above), Some(below)) if below >= above && !within => format!(
-                    "{} is on floor {above} and may not know {to} on floor {below}: arrows \
-                     point down",
+                    "{} is on floor {above} and must not depend on {to} on floor {below}: \
+                     dependencies must point to lower floors",
                     from.name
                 ),
                 (_, Some(_)) if only.is_some_and(|(_, known)| !known.contains(&to.as_str())) => {
-                    format!("{} knows nothing of this workspace but histories, not {to}", from.name)
+                    format!("{} may use only squall-history in the workspace, not {to}", from.name)
                 }
                 _ => continue,
             };
@@ -129,7 +130,7 @@ fn arrows(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Every crate is in the table and in its folder.
+/// Every crate must be listed in [`FLOORS`] and located in the expected directory.
 pub(crate) const HOMES: Rule = Rule {
     name: "homes",
     check: homes,
@@ -157,7 +158,7 @@ fn homes(tree: &Tree) -> Vec<Finding> {
             None if name == "xtask" => String::from("xtask"),
             None if is_system(folder) => continue,
             None => {
-                let text = format!("{name} is not in the table of floors, {}", file!());
+                let text = format!("{name} is missing from the floor table in {}", file!());
                 findings.push(Finding::about(folder, text));
                 continue;
             }
@@ -173,7 +174,7 @@ fn is_system(folder: &str) -> bool {
     folder.strip_prefix("systems/").is_some_and(|name| !name.contains('/'))
 }
 
-/// Cores depend on nothing from outside.
+/// Core crates must not have third-party dependencies.
 pub(crate) const CORES: Rule = Rule {
     name: "cores",
     check: cores,
@@ -200,7 +201,7 @@ fn cores(tree: &Tree) -> Vec<Finding> {
             let to = dependency.package.as_str();
             let at_the_edge = to == "rand_core" && dependency.optional;
             if floor(to).is_none() && !at_the_edge {
-                let text = format!("{} is a core: it depends on nothing, not on {to}", core.name);
+                let text = format!("{} is a core crate and must not depend on {to}", core.name);
                 findings.push(Finding::about(&core.manifest_path(), text));
             }
         }
@@ -208,19 +209,20 @@ fn cores(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The contract, and the protocols on floor 2.
+/// Returns `true` for the core crates: the node contract and the protocols on floor 2.
 pub(super) fn is_core(name: &str) -> bool {
     name == "squall-node" || floor(name) == Some(2)
 }
 
-/// Crates from outside that only some may name.
+/// A group of third-party crates that only certain members may depend on.
 struct Few {
     names: &'static [&'static str],
     may: fn(&Member) -> bool,
     why: &'static str,
 }
 
-/// Who serves others by sockets: two crates for all systems, these, and the binary.
+/// Returns `true` if the member serves clients over sockets. This covers the two crates shared by
+/// all systems, the systems themselves, the other crates listed here, and the binary.
 fn serves(member: &Member) -> bool {
     let name = member.name.strip_prefix("squall-").unwrap_or(&member.name);
     ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"]
@@ -232,41 +234,41 @@ const FEW: &[Few] = &[
     Few {
         names: &["mio", "polling"],
         may: |member| ["squall-world", "squall-tcp"].contains(&member.name.as_str()),
-        why: "there is one poller for the pipes of all processes, and one for sockets",
+        why: "there is a single poller for all process pipes and a single one for sockets",
     },
     Few {
         names: &["tokio", "tokio-util", "async-std", "smol"],
         may: serves,
-        why: "only squall-tcp, squall-web, systems and the binary run on sockets",
+        why: "only squall-tcp, squall-web, systems and the binary use sockets",
     },
     Few {
         names: &["tonic", "axum", "hyper", "rustls", "tower"],
         may: serves,
-        why: "servers belong to systems and to the binary",
+        why: "servers belong in systems and in the binary",
     },
     Few {
         names: &["rand", "getrandom", "fastrand", "ahash", "chrono", "time", "uuid"],
         may: |member| floor_of(member) > Some(3),
-        why: "chance and time come from the World",
+        why: "randomness and time come from the World",
     },
     Few {
         names: &["rayon", "crossbeam", "parking_lot"],
         may: |member| floor_of(member) > Some(3),
-        why: "no thread decides anything below floor 4",
+        why: "behavior below floor 4 must not depend on thread scheduling",
     },
     Few {
         names: &["clap"],
         may: |member| floor_of(member) > Some(10) || member.name == "squall-cluster",
-        why: "only the crates of commands parse arguments",
+        why: "only the command crates parse arguments",
     },
     Few {
         names: &["proptest", "expect-test", "goldenscript"],
         may: |_| false,
-        why: "tools of tests are dev-dependencies",
+        why: "testing tools must be dev-dependencies",
     },
 ];
 
-/// Some crates from outside have few who may name them.
+/// Restricted third-party crates may be used only by the members that [`FEW`] allows.
 pub(crate) const OUTSIDERS: Rule = Rule {
     name: "outsiders",
     check: outsiders,
@@ -292,7 +294,7 @@ fn outsiders(tree: &Tree) -> Vec<Finding> {
             let to = dependency.package.as_str();
             for Few { names, may, why } in FEW {
                 if names.contains(&to) && !may(member) {
-                    let text = format!("{} may not name {to}: {why}", member.name);
+                    let text = format!("{} must not depend on {to}: {why}", member.name);
                     findings.push(Finding::about(&member.manifest_path(), text));
                 }
             }

@@ -1,11 +1,11 @@
-//! What every manifest of the workspace says.
+//! Rules for the manifests of workspace members.
 
 use toml::{Table, Value};
 
 use super::{Rule, floors};
 use crate::tree::{Finding, Tree};
 
-/// A crate of the workspace.
+/// A workspace member.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) name: String,
@@ -14,16 +14,16 @@ pub(super) struct Member {
     table: Table,
 }
 
-/// An arrow.
+/// A dependency declared in a manifest.
 #[derive(Debug)]
 pub(super) struct Dependency {
-    /// The package, whatever the crate calls it.
+    /// The real package name, even if the dependency is renamed.
     pub(super) package: String,
     pub(super) kind: Kind,
     pub(super) optional: bool,
 }
 
-/// When it is needed.
+/// The kind of a dependency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Normal,
@@ -32,13 +32,13 @@ pub(super) enum Kind {
 }
 
 impl Member {
-    /// Where its manifest lies.
+    /// Returns the path of this member's manifest.
     pub(super) fn manifest_path(&self) -> String {
         format!("{}/Cargo.toml", self.folder)
     }
 }
 
-/// Every crate but those that are workspaces of their own.
+/// Returns all crates except those that define their own workspace.
 pub(super) fn members(tree: &Tree) -> Vec<Member> {
     let root = parse("Cargo.toml", tree.text("Cargo.toml").unwrap_or_default());
     let shared = table_at(&root, &["workspace", "dependencies"]);
@@ -80,7 +80,7 @@ fn dependencies(table: &Table, shared: Option<&Table>) -> Vec<Dependency> {
 }
 
 fn parse(path: &str, text: &str) -> Table {
-    text.parse().unwrap_or_else(|error| panic!("{path} is no manifest: {error}"))
+    text.parse().unwrap_or_else(|error| panic!("{path} is not a valid manifest: {error}"))
 }
 
 fn value_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t Value> {
@@ -96,8 +96,8 @@ fn text_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t str> {
     value_at(table, keys)?.as_str()
 }
 
-/// Every member has a description and takes lints, edition, version of Rust and licence from the
-/// workspace.
+/// Every member must have a description, and must inherit its lints, edition, Rust version and
+/// license from the workspace.
 pub(crate) const MEMBERS: Rule = Rule {
     name: "members",
     check: check_members,
@@ -130,13 +130,13 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
             }
         };
         let inherits = |keys: &[&str]| value_at(&member.table, keys) == Some(&Value::Boolean(true));
-        expect(inherits(&["lints", "workspace"]), "say `[lints] workspace = true`");
+        expect(inherits(&["lints", "workspace"]), "set `[lints] workspace = true`");
         for key in ["edition", "rust-version", "license"] {
-            let text = format!("say `{key}.workspace = true`");
+            let text = format!("set `{key}.workspace = true`");
             expect(inherits(&["package", key, "workspace"]), &text);
         }
         let description = text_at(&member.table, &["package", "description"]);
-        expect(description.is_some_and(|text| !text.trim().is_empty()), "say what the crate is");
+        expect(description.is_some_and(|text| !text.trim().is_empty()), "add a `description`");
     }
     findings
 }
@@ -145,8 +145,8 @@ const METHODS: &[&str] =
     &["std::time::Instant::now", "std::time::SystemTime::now", "std::thread::spawn"];
 const TYPES: &[&str] = &["std::collections::HashMap", "std::collections::HashSet"];
 
-/// Crates below floor 4 ban clocks, threads and hash tables in a `clippy.toml` of their own. It
-/// replaces the root's, so that the sizes are in it too.
+/// Crates below floor 4 must ban clocks, threads and hash tables in their own `clippy.toml`. That
+/// file replaces the root configuration, so it must also repeat the size thresholds.
 pub(crate) const BANS: Rule = Rule {
     name: "bans",
     check: bans,
@@ -166,7 +166,7 @@ fn bans(tree: &Tree) -> Vec<Finding> {
         }
         let path = format!("{}/clippy.toml", member.folder);
         let Some(text) = tree.text(&path) else {
-            let text = "is missing: a crate below floor 4 bans clocks, threads, hash tables";
+            let text = "is missing: crates below floor 4 must ban clocks, threads and hash tables";
             findings.push(Finding::about(&path, text));
             continue;
         };
@@ -176,13 +176,13 @@ fn bans(tree: &Tree) -> Vec<Finding> {
             let mut with_reason = bans.filter(|ban| ban.get("reason").is_some());
             with_reason.any(|ban| ban.get("path").and_then(Value::as_str) == Some(path))
         };
-        // A checker may look things up by hash, with a fixed seed.
+        // Checkers may use hash tables with a fixed seed for lookups.
         let types = if member.name == "squall-check" { &[] } else { TYPES };
         let methods = METHODS.iter().map(|method| ("disallowed-methods", method));
         for (key, path_banned) in methods.chain(types.iter().map(|name| ("disallowed-types", name)))
         {
             if !banned(key, path_banned) {
-                let text = format!("`{key}` must have {path_banned}, with a reason");
+                let text = format!("`{key}` must list {path_banned}, with a reason");
                 findings.push(Finding::about(&path, text));
             }
         }
@@ -192,7 +192,7 @@ fn bans(tree: &Tree) -> Vec<Finding> {
             ("cognitive-complexity-threshold", 20),
         ] {
             if table.get(key).and_then(Value::as_integer).is_none_or(|value| value > most) {
-                findings.push(Finding::about(&path, format!("say `{key} = {most}`")));
+                findings.push(Finding::about(&path, format!("set `{key} = {most}`")));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The rules: each a name, a check over the tree, and samples that prove the check.
+//! The tidy rules. Each has a name, a check over the tree, and samples that test the check.
 
 mod documents;
 mod floors;
@@ -9,33 +9,33 @@ mod sources;
 
 use crate::tree::{Finding, Tree};
 
-/// Files written over the tidy sample tree.
+/// Files to overlay on the tidy sample tree.
 pub(crate) type Sample = &'static [(&'static str, &'static str)];
 
-/// One rule.
+/// A tidy rule.
 #[derive(Debug)]
 pub(crate) struct Rule {
-    /// The name that is shown with its findings.
+    /// The name shown next to each finding.
     pub(crate) name: &'static str,
-    /// Finds every place where it is not kept.
+    /// Returns all violations of the rule.
     pub(crate) check: fn(&Tree) -> Vec<Finding>,
-    /// Each must be rejected.
+    /// Samples that the rule must reject.
     pub(crate) bad: &'static [Sample],
-    /// Each must be accepted, as the tidy sample tree itself.
+    /// Samples that the rule must accept, in addition to the tidy sample tree itself.
     pub(crate) good: &'static [Sample],
 }
 
-/// All rules. A new one is a line here and a function with its samples.
+/// All rules. To add one, write its check function and samples, and list it here.
 pub(crate) const RULES: &[Rule] = &[
-    // Which crate may know which.
+    // Dependencies between crates.
     floors::ARROWS,
     floors::HOMES,
     floors::CORES,
     floors::OUTSIDERS,
-    // What every manifest says.
+    // Manifest contents.
     manifests::MEMBERS,
     manifests::BANS,
-    // How sources look.
+    // Source code conventions.
     sources::FILE_LINES,
     sources::LINE_WIDTH,
     sources::NAMES,
@@ -43,13 +43,13 @@ pub(crate) const RULES: &[Rule] = &[
     sources::UNSAFE,
     sources::NO_STD,
     sources::LAYERS,
-    // How tests look.
+    // Test conventions.
     proofs::INLINE_TESTS,
     proofs::BINARIES,
     proofs::IGNORE,
     proofs::TIME,
     proofs::PORTS,
-    // What lies beside the code.
+    // Documentation and other supporting files.
     documents::PRESENT,
     documents::LICENCES,
     documents::COMMANDS,

@@ -1,4 +1,4 @@
-//! How tests look.
+//! Rules for tests.
 
 use super::Rule;
 use crate::source::{LineKind, Source, places_in};
@@ -6,7 +6,7 @@ use crate::tree::{Finding, Tree};
 
 const INLINE_TEST_LINES_MAX: usize = 150;
 
-/// Long tests lie in a file of their own.
+/// Long test modules must be in a separate file.
 pub(crate) const INLINE_TESTS: Rule = Rule {
     name: "inline-tests",
     check: inline_tests,
@@ -29,14 +29,15 @@ fn inline_tests(tree: &Tree) -> Vec<Finding> {
     for source in tree.sources().iter().filter(|source| !source.is_test) {
         let lines = source.count(LineKind::Test);
         if lines > INLINE_TEST_LINES_MAX {
-            let text = format!("{lines} lines of tests: put them into a `tests.rs` beside it");
+            let text = format!("{lines} lines of inline tests: move them to a `tests.rs` file");
             findings.push(Finding::about(&source.path, text));
         }
     }
     findings
 }
 
-/// One integration binary a crate, and one for what needs processes, sockets or real time.
+/// A crate may have one integration test binary, plus one for tests that need processes, sockets or
+/// real time.
 pub(crate) const BINARIES: Rule = Rule {
     name: "test-binaries",
     check: binaries,
@@ -59,14 +60,14 @@ fn binaries(tree: &Tree) -> Vec<Finding> {
             || file.split_once('/').is_some_and(|(_, inside)| inside == "main.rs");
         let is_crate = tree.has(&format!("{folder}/Cargo.toml"));
         if is_crate && is_binary && !["it/main.rs", "real/main.rs"].contains(&file) {
-            let text = "each binary is linked anew: make it a module of tests/it or tests/real";
+            let text = "each binary is linked separately: move this into tests/it or tests/real";
             findings.push(Finding::about(path, text));
         }
     }
     findings
 }
 
-/// A test that does not run shows nothing.
+/// Tests must not be ignored, because a test that does not run proves nothing.
 pub(crate) const IGNORE: Rule = Rule {
     name: "ignore",
     check: ignore,
@@ -85,7 +86,7 @@ fn ignore(tree: &Tree) -> Vec<Finding> {
             let line_start = source.code[..place].rfind('\n').map_or(0, |at| at + 1);
             let line = source.code[line_start..place].trim_start();
             if line == "#[" || line.starts_with("#[cfg_attr(") {
-                let text = "assert what happens today, with `fixme:`, until it is mended";
+                let text = "assert the current behavior, marked `fixme:`, until it is fixed";
                 findings.push(Finding::at(&source.path, source.line_of(place), text));
             }
         }
@@ -93,7 +94,7 @@ fn ignore(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Tests that use no process wait for nothing. What needs real time is in `tests/real`.
+/// In-process tests must not wait. Tests that need real time belong in `tests/real`.
 pub(crate) const TIME: Rule = Rule {
     name: "time-in-tests",
     check: time,
@@ -116,7 +117,7 @@ fn time(tree: &Tree) -> Vec<Finding> {
     for source in tree.sources().iter().filter(|source| !source.path.contains("/tests/real/")) {
         for word in ["thread::sleep", "time::sleep", "Instant::now", "SystemTime::now"] {
             for place in source.places_of(word).filter(|&place| source.is_test_at(place)) {
-                let text = format!("{word}: what needs real time is in tests/real");
+                let text = format!("{word}: tests that need real time belong in tests/real");
                 findings.push(Finding::at(&source.path, source.line_of(place), text));
             }
         }
@@ -124,7 +125,7 @@ fn time(tree: &Tree) -> Vec<Finding> {
             let import = source.code[place..].split(';').next().unwrap_or_default();
             let slow = import.contains("thread::") || import.contains("time::");
             if slow && import.contains('{') && places_in(import, "sleep").next().is_some() {
-                let text = "sleep: what needs real time is in tests/real";
+                let text = "sleep: tests that need real time belong in tests/real";
                 findings.push(Finding::at(&source.path, source.line_of(place), text));
             }
         }
@@ -132,7 +133,7 @@ fn time(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Two runs of the tests can go on beside each other.
+/// Tests must not use fixed ports, so that two test runs can execute concurrently.
 pub(crate) const PORTS: Rule = Rule {
     name: "fixed-ports",
     check: ports,
@@ -165,11 +166,11 @@ fn ports(tree: &Tree) -> Vec<Finding> {
 }
 
 fn port_finding(source: &Source, place: usize) -> Finding {
-    let text = "a fixed port collides: bind port 0 and ask which it became";
+    let text = "fixed ports can collide: bind to port 0 and query the assigned port";
     Finding::at(&source.path, source.line_of(place), text)
 }
 
-/// The port behind a host, as `:8080` or `", 8080`.
+/// Parses the port that follows a host, written as `:8080` or `", 8080`.
 fn port(rest: &str) -> Option<u32> {
     let rest = rest.strip_prefix(':').or_else(|| rest.strip_prefix("\", "))?;
     let digits = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());

@@ -1,4 +1,4 @@
-//! A small tree in memory that keeps every rule, for samples to be written over.
+//! A small in-memory tree that satisfies every rule. Samples are overlaid on it.
 
 use crate::tree::Tree;
 
@@ -63,7 +63,7 @@ const CI: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --chec
                   cargo clippy\ncargo doc\ncargo test --workspace\n";
 
 impl Tree {
-    /// The tree.
+    /// Builds the tidy sample tree.
     pub(crate) fn tidy_sample() -> Self {
         let mut tree = Self::default();
         tree.write("Cargo.toml", ROOT);

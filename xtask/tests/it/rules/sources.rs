@@ -1,4 +1,4 @@
-//! How sources look.
+//! Rules for source files.
 
 use super::{Rule, floors};
 use crate::source::{LineKind, Source};
@@ -7,7 +7,7 @@ use crate::tree::{Finding, Tree};
 const PRODUCTION_LINES_MAX: usize = 800;
 const LINE_CHARS_MAX: usize = 100;
 
-/// A file that is too long is two files.
+/// A file with too many lines of production code must be split.
 pub(crate) const FILE_LINES: Rule = Rule {
     name: "file-lines",
     check: file_lines,
@@ -33,7 +33,7 @@ const LONG: &str = {
     const LINES: [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] = lines();
     match str::from_utf8(&LINES) {
         Ok(text) => text,
-        Err(_) => panic!("all of it is ASCII"),
+        Err(_) => panic!("the text is ASCII"),
     }
 };
 
@@ -42,14 +42,16 @@ fn file_lines(tree: &Tree) -> Vec<Finding> {
     for source in tree.sources() {
         let lines = source.count(LineKind::Production);
         if lines > PRODUCTION_LINES_MAX {
-            let text = format!("{lines} production lines are more than {PRODUCTION_LINES_MAX}");
+            let text =
+                format!("{lines} production lines exceed the limit of {PRODUCTION_LINES_MAX}");
             findings.push(Finding::about(&source.path, text));
         }
     }
     findings
 }
 
-/// A line fits beside another. Links, and rows of tables in comments, can't be broken.
+/// Lines must be short enough for side-by-side viewing. Links and table rows in comments are
+/// exempt, because they cannot be wrapped.
 pub(crate) const LINE_WIDTH: Rule = Rule {
     name: "line-width",
     check: line_width,
@@ -82,7 +84,7 @@ fn line_width(tree: &Tree) -> Vec<Finding> {
             let width = line.chars().count();
             let is_row = line.trim_start().trim_start_matches(['/', '!']).starts_with(" | ");
             if width > LINE_CHARS_MAX && !line.contains("://") && !is_row {
-                let text = format!("{width} characters are more than {LINE_CHARS_MAX}");
+                let text = format!("{width} characters exceed the limit of {LINE_CHARS_MAX}");
                 findings.push(Finding::at(path, number + 1, text));
             }
         }
@@ -90,7 +92,7 @@ fn line_width(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Names that say nothing about what is inside.
+/// File, directory and module names must describe their contents.
 pub(crate) const NAMES: Rule = Rule {
     name: "names",
     check: names,
@@ -117,7 +119,7 @@ fn names(tree: &Tree) -> Vec<Finding> {
         for part in path.split('/').filter(|_| is_code) {
             let name = part.split('.').next().unwrap_or(part);
             if says_nothing(name) {
-                let text = format!("{name:?} names nothing: say what is inside");
+                let text = format!("{name:?} is too vague: name it after its contents");
                 findings.push(Finding::about(path, text));
             }
         }
@@ -127,7 +129,7 @@ fn names(tree: &Tree) -> Vec<Finding> {
             let name = source.code[place + 4..].split(|c: char| c != '_' && !c.is_alphanumeric());
             let name = name.into_iter().next().unwrap_or_default();
             if says_nothing(name) {
-                let text = format!("{name:?} names nothing: say what is inside");
+                let text = format!("{name:?} is too vague: name it after its contents");
                 findings.push(Finding::at(&source.path, source.line_of(place), text));
             }
         }
@@ -135,7 +137,7 @@ fn names(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// A file begins by saying what it is.
+/// A file must start with a doc comment that describes its purpose.
 pub(crate) const PROSE: Rule = Rule {
     name: "prose",
     check: prose,
@@ -153,13 +155,13 @@ fn prose(tree: &Tree) -> Vec<Finding> {
     for source in tree.sources() {
         let must = !source.is_test || source.path.ends_with("/main.rs");
         if must && !source.text.starts_with("//! ") {
-            findings.push(Finding::about(&source.path, "begin with `//!` and what the file is"));
+            findings.push(Finding::about(&source.path, "add a `//!` summary as the first line"));
         }
     }
     findings
 }
 
-/// Only files and sockets need it.
+/// Only file and socket code may use `unsafe`.
 pub(crate) const UNSAFE: Rule = Rule {
     name: "unsafe",
     check: check_unsafe,
@@ -180,14 +182,14 @@ fn check_unsafe(tree: &Tree) -> Vec<Finding> {
             continue;
         }
         for place in source.places_of("unsafe") {
-            let text = "`unsafe` belongs to the file code of squall-disk and to squall-tcp";
+            let text = "`unsafe` is allowed only in squall-disk's file code and in squall-tcp";
             findings.push(Finding::at(&source.path, source.line_of(place), text));
         }
     }
     findings
 }
 
-/// Cores run anywhere, and compute with integers.
+/// Core crates must be `no_std`, so that they run anywhere, and use only integer arithmetic.
 pub(crate) const NO_STD: Rule = Rule {
     name: "no-std",
     check: no_std,
@@ -204,26 +206,26 @@ fn no_std(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources().iter().filter(|source| is_core(source)) {
         if source.path.ends_with("/src/lib.rs") && !source.code.contains("#![no_std]") {
-            findings.push(Finding::about(&source.path, "a core says `#![no_std]`"));
+            findings.push(Finding::about(&source.path, "a core crate must be `#![no_std]`"));
         }
     }
     findings.extend(production(
         tree,
         is_core,
         &["std::", "extern crate std"],
-        "a core has `core` and `alloc` only",
+        "a core crate may use only `core` and `alloc`",
     ));
-    let text = "a core computes with integers: floats differ between machines";
+    let text = "a core crate must use integers: floating-point results differ between machines";
     findings.extend(production(tree, is_core, &["f32", "f64"], text));
     findings
 }
 
-/// The crate that a file belongs to, for those in `crates/`.
+/// Returns the name of the crate that contains `path`, or an empty string outside `crates/`.
 fn crate_of(path: &str) -> &str {
     path.strip_prefix("crates/").and_then(|rest| rest.split('/').next()).unwrap_or_default()
 }
 
-/// The places of these words in the production code of some sources.
+/// Reports each occurrence of `words` in the production code of the sources selected by `of`.
 fn production(
     tree: &Tree,
     of: impl Fn(&Source) -> bool,
