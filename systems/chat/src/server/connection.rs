@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
-use futures_util::SinkExt;
 use serde_json::{Value, json};
 use squall_node::{Refusal, code};
 use tokio::sync::{Notify, mpsc};

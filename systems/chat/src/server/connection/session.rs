@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use futures_util::SinkExt;
 use serde_json::json;
 
 use super::{Client, Done, NEWEST, ROOMS_MAX, Subscription};
