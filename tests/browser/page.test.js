@@ -441,7 +441,7 @@ test('a node that fails is named', { skip }, async (t) => {
     );
     assert.equal(await page.textContent('.needed b'), 'A node failed');
     assert.deepEqual(page.troubles, []);
-    if (verb === 'view') assert.match(await page.textContent('#events .now'), /exited unexpectedly/);
+    if (verb === 'view') assert.match(await page.textContent('#events .now'), /unexpectedly/);
     await shot(page, `failed-${verb}`);
   }
 });

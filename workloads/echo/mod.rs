@@ -18,6 +18,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     checker: Some("echo"),
     former_promises: &["every echo comes back as it was sent"],
     wording,
+    independent: &["echo"],
     ..Descriptor::new(&client::ECHO, NODES)
 };
 

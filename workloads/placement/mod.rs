@@ -21,6 +21,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
         "each key has one place, servers get even shares, and few keys move to a new one",
     ],
     wording,
+    independent: &["ring"],
     ..Descriptor::new(&client::PLACEMENT, NODES)
 };
 

@@ -19,6 +19,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     checker: Some("unique-ids"),
     former_promises: &["no id is given out twice"],
     wording,
+    independent: &["unique-ids"],
     ..Descriptor::new(&client::UNIQUE_IDS, NODES)
 };
 
@@ -34,10 +35,10 @@ const NODES: &[Embedded] = &[
             |args| node::UniqueIds::new(args).map(plain)
         )
     },
-    built_in!("unique-ids", "tso", "gets its ids from the lin-tso service", |args| tso::Tso::new(
-        args
-    )
-    .map(plain)),
+    built_in!("unique-ids", "tso", "gets its ids from the lin-tso service", |args| {
+        let node = tso::Tso::new(args)?;
+        Ok(plain(node))
+    }),
 ];
 
 fn wording(f: &str, value: &squall_history::Value) -> Option<String> {

@@ -22,9 +22,9 @@ struct Demo {
     /// Description of the service, written so that its design sounds reasonable.
     service: &'static str,
     /// Explanation of the bug.
-    bug_explanation: &'static str,
+    bug: &'static str,
     /// Explanation of the fix.
-    fix_explanation: &'static str,
+    fix: &'static str,
     /// The flags for `squall test`, and the rule to disable.
     flags: &'static str,
     rule: &'static str,
@@ -36,8 +36,8 @@ static DEMOS: &[Demo] = &[
         name: "stale-read",
         service: "Five nodes sit in front of a database. To make reads fast, they notify each\n\
              other of writes and serve reads from memory.",
-        bug_explanation: "A partitioned node misses writes, but keeps serving reads from memory.",
-        fix_explanation: "Every read queries the database. A node that cannot reach it returns an error.",
+        bug: "A partitioned node misses writes, but keeps serving reads from memory.",
+        fix: "Every read queries the database. A node that cannot reach it returns an error.",
         flags: "lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 4",
         rule: "ask",
     },
@@ -45,8 +45,8 @@ static DEMOS: &[Demo] = &[
         name: "lost-broadcast",
         service: "Five nodes forward their clients' values until every node has them. Each\n\
              message is sent only once, on the assumption that the network is reliable.",
-        bug_explanation: "Messages sent during a network partition are lost forever.",
-        fix_explanation: "Each message is retransmitted until it is acknowledged.",
+        bug: "Messages sent during a network partition are lost forever.",
+        fix: "Each message is retransmitted until it is acknowledged.",
         flags: "broadcast --nemesis partition --nemesis-interval 2 --time-limit 10 --seed 1",
         rule: "push-again",
     },
@@ -54,8 +54,8 @@ static DEMOS: &[Demo] = &[
         name: "lost-update",
         service: "Five nodes share a counter in a database. To update it, a node reads the sum,\n\
              adds its number and writes the new sum back.",
-        bug_explanation: "Two nodes read the same sum and both write, so one of the additions is lost.",
-        fix_explanation: "A node writes the new sum only if the old one is unchanged (compare-and-set).",
+        bug: "Two nodes read the same sum and both write, so one of the additions is lost.",
+        fix: "A node writes the new sum only if the old one is unchanged (compare-and-set).",
         flags: "pn-counter --impl seq-counter --rate 10 --latency 50 --time-limit 2 --seed 3",
         rule: "compare",
     },
@@ -90,10 +90,10 @@ pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
         std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
     let watch = if has_page { "" } else { "watch it   squall view latest\n" };
     say(&if args.fixed {
-        format!("\n{}\n\n{watch}{next}", demo.fix_explanation)
+        format!("\n{}\n\n{watch}{next}", demo.fix)
     } else {
         let fixed = format!("with fix   squall demo {} --fixed", demo.name);
-        format!("\n{}\n\n{watch}{fixed}\n{next}", demo.bug_explanation)
+        format!("\n{}\n\n{watch}{fixed}\n{next}", demo.bug)
     })?;
     if has_page {
         let folder = runs::find(Path::new(&test.store), "latest")?;

@@ -108,8 +108,8 @@ impl Raft {
 
 /// Leadership transfer.
 impl Raft {
-    /// Transfers leadership to `transfer_target`, or by default to the most up-to-date voter. Proposals are
-    /// rejected until the transfer completes or an election timeout elapses.
+    /// Transfers leadership to `transfer_target`, or by default to the most up-to-date voter.
+    /// Proposals are rejected until the transfer completes or an election timeout elapses.
     ///
     /// # Errors
     /// Fails if this member is not the leader, or if `transfer_target` is not another voter.

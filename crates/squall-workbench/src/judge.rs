@@ -125,7 +125,11 @@ impl Judged {
 
     /// Returns a hint about communication between nodes that applies regardless of faults.
     fn advice_about_messages(&self, outcome: &Outcome) -> Option<Advice> {
-        outcome.anomalies.first().filter(|anomaly| Advice::needs_messages(anomaly.class))?;
+        outcome.anomalies.first().filter(|anomaly| {
+            // A workload's own classes have their own suggestions.
+            squall_check::ANOMALIES.contains(&anomaly.class)
+                && Advice::needs_messages(anomaly.class)
+        })?;
         let is_unhandled = |code| [requests::REFUSED_PEER, requests::EXCEPTION].contains(&code);
         if self.findings.iter().any(|(finding, _)| is_unhandled(finding.code)) {
             return Some(Advice::CorrectHandlers);

@@ -24,6 +24,8 @@ pub struct Descriptor {
     pub nodes: &'static [Embedded],
     /// The names of the built-in nodes that deduplicate retried requests by client and `msg_id`.
     pub deduplicating: &'static [&'static str],
+    /// The names of the built-in nodes that meet the guarantee without sending any messages.
+    pub independent: &'static [&'static str],
     /// The requests that users can make in `squall play`.
     pub manual: Manual,
     /// The incomplete node that `squall new` generates.
@@ -52,6 +54,7 @@ impl Descriptor {
             workload,
             nodes,
             deduplicating: &[],
+            independent: &[],
             manual: Manual::new(&[], |f, _| Request::bare(f)),
             starter: None,
             checker: None,

@@ -115,8 +115,8 @@ pub(crate) fn repository(inside: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(inside)
 }
 
-/// `$PATH`, with the real Python interpreter first. A version manager's shim would add over 100 ms to
-/// the start of every node.
+/// `$PATH`, with the real Python interpreter first. A version manager's shim would add over 100 ms
+/// to the start of every node.
 pub(crate) static PATH: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
     let path = std::env::var("PATH").unwrap_or_default();
     let script = "import os, sys; print(os.path.dirname(sys.executable))";

@@ -25,7 +25,7 @@ fn broken_run_reports_its_minimal_plan() {
     ended.assert_says("  reproduce  squall replay store/lin-kv/");
     let small = shell.run("replay store/latest/needed.json");
     small.assert_code(1).assert_says("  operations 3: 3 ok, 0 failed, 0 unknown");
-    small.assert_says("✓ the plan expects broken: each key is a linearizable register");
+    small.assert_says("✓ the plan expects broken: every key is a linearizable register");
 
     let held = shell.run("test echo --time-limit 2 --seed 1");
     assert!(!held.assert_code(0).out.contains("needed"), "{held:#?}");

@@ -83,7 +83,7 @@ const WRONG: &[(&str, i32, &[&str])] = &[
     (
         "test -w echo --bin /bin/sh --node-cwd plain.py",
         69,
-        &["plain.py, is not a directory; try: ls"],
+        &["plain.py is not a directory; try: ls"],
     ),
     ("test -w echo --bin ./short", 69, &["/short cannot be started: ", "; try: build it for"]),
     ("test -w echo --bin none-of-these", 69, &["--bin ./none-of-these, or install none-of-these"]),

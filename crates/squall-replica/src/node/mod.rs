@@ -148,8 +148,8 @@ struct Group<S: Service> {
     /// The last uncommitted command of each client, by hash of its name. The client's next read
     /// must see that command.
     latest: BTreeMap<u64, Index>,
-    /// Reads by number and by client. Once its read index is known, a read is added to `ready_reads` and
-    /// waits for that entry to be applied.
+    /// Reads by number and by client. Once its read index is known, a read is added to
+    /// `ready_reads` and waits for that entry to be applied.
     reads: BTreeMap<u64, Reading<S>>,
     reads_of: BTreeSet<(u64, u64, u64)>,
     ready_reads: BTreeSet<(Index, u64)>,

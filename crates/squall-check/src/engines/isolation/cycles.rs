@@ -320,8 +320,8 @@ impl Part {
         })
     }
 
-    /// Returns the shortest cycle of a class, in local numbering. `component_of` maps each vertex to its
-    /// component in this form's graph.
+    /// Returns the shortest cycle of a class, in local numbering. `component_of` maps each vertex
+    /// to its component in this form's graph.
     fn shortest(
         &self,
         search: &Search,

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use squall_workbench::nodes::Embedded;
-use squall_workbench::workloads::WORKLOADS;
+use squall_workbench::workloads::{DESCRIPTORS, WORKLOADS};
 use squall_workbench::{Settings, Word};
 
 use super::wrapped::{Conduct, Honest, Request, run};
@@ -112,8 +112,8 @@ fn replicated_nodes_survive_the_same_outages() {
 
 #[test]
 fn nodes_that_send_no_messages_are_rejected() {
-    // These nodes need no coordination.
-    assert_rejected(&["echo", "unique-ids", "ring"], |node| run(&calm(node), Silent).0.word);
+    let independent: Vec<_> = DESCRIPTORS.iter().flat_map(|it| it.independent).copied().collect();
+    assert_rejected(&independent, |node| run(&calm(node), Silent).0.word);
 }
 
 #[test]
