@@ -4,7 +4,7 @@
 //! test shows what remains to be done. Only the echo starter is complete.
 //!
 //! All templates are compiled into the binary. A workload's descriptor supplies its starters, and
-//! [`LANGUAGES`] describes how each language is built and run.
+//! `LANGUAGES` describes how each language is built and run.
 
 mod own;
 mod programs;

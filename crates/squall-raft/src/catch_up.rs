@@ -49,7 +49,7 @@ impl Raft {
         };
         match self.snapshots.part(cx.disk(), want) {
             Ok(Some(part)) => {
-                self.send_once_term_durable(cx, to, (self.term, Body::Snapshot(part)))
+                self.send_once_term_durable(cx, to, (self.term, Body::Snapshot(part)));
             }
             // The follower has every part, and will acknowledge the snapshot once it is durable.
             Ok(None) => {}

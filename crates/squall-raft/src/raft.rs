@@ -201,7 +201,7 @@ impl Raft {
             Input::Timer(Timer::Beat(term)) if self.leads(term) => self.beat(cx),
             Input::Timer(Timer::Quorum(term)) if self.leads(term) => self.count_followers(cx),
             Input::Timer(Timer::Transfer(term)) if self.leads(term) => {
-                self.abort_expired_transfer(cx)
+                self.abort_expired_transfer(cx);
             }
             Input::Timer(_) => {}
             // Durable writes let the member count its own vote or entries, or install a snapshot.

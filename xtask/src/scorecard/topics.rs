@@ -84,8 +84,9 @@ const METHODS: &[Method] = &[
     Method {
         topic: "processes",
         title: "Child processes",
-        text: "The cost of running nodes as child processes, from the `processes` benchmark and from `squall test -w echo --clock wall`. Overheads are medians \
-               of 3 runs with 5 nodes, and lateness is measured with 25 nodes.",
+        text: "The cost of running nodes as child processes, from the `processes` benchmark and \
+             from `squall test -w echo --clock wall`. Overheads are medians of 3 runs with 5 \
+             nodes, and lateness is measured with 25 nodes.",
     },
     Method {
         topic: "turns",
