@@ -61,8 +61,9 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
     text.push_str(&format!("{leader}\n\n{}", listed(system, args, &ports)));
     text.push_str(&workers::listed(&workers));
     text.push_str(&format!(
-        "\nCommands: kill n2, start n2, cut n1 n3, heal, {}, status.\nPress Ctrl-C to stop the \
-         members. Their data is kept.",
+        // Scripts wait for the first words, which show that the cluster has started.
+        "\nType what to do: kill n2, start n2, cut n1 n3, heal, {}, status.\nPress Ctrl-C to \
+         stop the members. Their data is kept.",
         system.clients.example
     ));
     say(&text)?;
