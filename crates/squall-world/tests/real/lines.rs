@@ -151,6 +151,15 @@ fn a_flood_of_bad_lines_is_counted() {
 }
 
 #[test]
+fn every_node_that_is_killed_at_the_end_reports_its_count_of_bad_lines() {
+    let flood = sh("", INIT, &format!("yes debug | head -n 150; {ECHO}"));
+    let outcome = Stage::of_all(&[flood.as_str(); 24]).run();
+    let findings = outcome.findings();
+    let counts = findings.iter().filter(|finding| finding.what.contains("50 more lines"));
+    assert_eq!(counts.count(), 24);
+}
+
+#[test]
 fn unterminated_lines_do_not_starve_other_nodes() {
     let endless = sh("", INIT, "head -c 16777216 /dev/zero | tr '\\0' x");
     // The last node splits a line across two reads, after all the other nodes have started their

@@ -35,6 +35,8 @@ pub(super) struct End {
     was_killed: bool,
     input_was_closed: bool,
     is_over: bool,
+    /// Whether the output that was left in the pipes has been read.
+    is_drained: bool,
 }
 
 impl End {
@@ -47,6 +49,7 @@ impl End {
             was_killed: false,
             input_was_closed: false,
             is_over: false,
+            is_drained: false,
         }
     }
 
@@ -132,7 +135,7 @@ impl Process {
     /// incarnation is over.
     pub(super) fn ended(&self, buffers: &mut ReadBuffers<'_>) -> bool {
         let mut end = lock(&self.end);
-        // A killed process has no more output, so it only needs to be reaped.
+        // Whoever killed the process reads its remaining output, so it only needs to be reaped.
         if !end.is_over && end.was_killed {
             end.is_over = end.reap(Duration::ZERO).is_some();
         }
@@ -151,7 +154,8 @@ impl Process {
     pub(super) fn finish(&self, timeout: Duration, buffers: &mut ReadBuffers<'_>) -> bool {
         self.kill_group();
         let mut end = lock(&self.end);
-        if !end.is_over {
+        // The poller may have reaped the process since it was killed.
+        if !end.is_over || !end.is_drained {
             self.await_exit(&mut end, timeout, buffers);
             self.push_outputs(buffers.outputs, 0);
         }
@@ -171,6 +175,7 @@ impl Process {
         end.is_over = status.is_some();
         let is_own_end = !end.was_killed;
         self.drain_pipes(is_own_end, buffers);
+        end.is_drained = true;
         let last_sent = {
             let mut stdin = lock(&self.stdin);
             stdin.end();
