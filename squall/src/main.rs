@@ -56,6 +56,9 @@ fn main() -> ExitCode {
         Some(Verb::Doctor(args)) => doctor::run(&args),
         Some(Verb::Node(args)) => node(&args),
         Some(Verb::Guard) => guard(),
+        Some(Verb::Holder { role }) => squall_servers::holder_main(&role)
+            .map(|()| 0)
+            .map_err(|error| Failure::environment(error.to_string())),
     };
     match done {
         Ok(code) => ExitCode::from(code),

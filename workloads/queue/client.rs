@@ -65,6 +65,8 @@ const LAST_MAX: u32 = 50;
 
 #[derive(Clone, Debug)]
 struct Work {
+    /// The optional request types and fields that the clients do not pass on to a real server.
+    omitted: Vec<&'static str>,
     lease_ms: u64,
     jobs_count: u64,
     /// The job that each process holds.
@@ -100,7 +102,17 @@ impl Work {
     fn new(plan: &Plan) -> Self {
         let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
         let gap_ms = (plan.ops.gap_max_ns / 2).saturating_mul(workers) / 1_000_000;
+        let functions = ["fail", "heartbeat", "dead_letters"].map(|name| ("functions", name));
+        let fields = ["priority", "delay_ms", "attempts", "key", "limit", "lease_ms"];
+        let optional = functions.into_iter().chain(fields.map(|name| ("fields", name)));
+        let omitted = optional.filter(|(knob, name)| !plan.passes_on(knob, name));
+        let mut omitted: Vec<_> = omitted.map(|(_, name)| name).collect();
+        if omitted.contains(&"dead_letters") {
+            // A job that ran out of attempts would look lost.
+            omitted.push("attempts");
+        }
         Self {
+            omitted,
             lease_ms: gap_ms.saturating_mul(LEASE).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
             jobs_count: 0,
             held: BTreeMap::new(),
@@ -115,13 +127,19 @@ impl Work {
     }
 
     fn enqueue(&mut self, at: Turn, random: &mut Random) -> Request {
-        if let Some(request) = self.doubtful.remove(&at.worker) {
+        // Without a key, a repeated enqueue would create a second job.
+        let repeated = self.doubtful.remove(&at.worker).filter(|_| !self.omitted.contains(&"key"));
+        if let Some(request) = repeated {
             return request;
         }
         self.jobs_count += 1;
         let job = self.jobs_count;
         let delay_ms = if random.below(6) == 0 { self.lease_ms / 2 + random.below(500) } else { 0 };
-        enqueue(&json!(job), random.below(3), delay_ms)
+        request("enqueue", &enqueue_fields(&json!(job), random.below(3), delay_ms), &self.omitted)
+    }
+
+    fn dequeue(&self) -> Request {
+        request("dequeue", &[("lease_ms", self.lease_ms.to_string())], &self.omitted)
     }
 
     /// Builds a `complete`, `fail` or `heartbeat` request for the job that `process` holds.
@@ -163,26 +181,29 @@ impl Work {
 
 /// Builds a request to enqueue a job.
 pub(crate) fn enqueue(job: &Value, priority: u64, delay_ms: u64) -> Request {
-    let fields = [
+    request("enqueue", &enqueue_fields(job, priority, delay_ms), &[])
+}
+
+fn enqueue_fields(job: &Value, priority: u64, delay_ms: u64) -> [(&'static str, String); 6] {
+    [
         ("job", job.to_string()),
         ("priority", priority.to_string()),
         ("delay_ms", delay_ms.to_string()),
         ("attempts", ATTEMPTS.to_string()),
         ("key", json!(format!("k{job}")).to_string()),
         ("limit", LIMIT.to_string()),
-    ];
-    request("enqueue", &fields)
+    ]
 }
 
 /// Builds a request to lease a job for `lease_ms`.
 pub(crate) fn dequeue(lease_ms: u64) -> Request {
-    request("dequeue", &[("lease_ms", lease_ms.to_string())])
+    request("dequeue", &[("lease_ms", lease_ms.to_string())], &[])
 }
 
 /// Builds a request whose value in the history has the same fields as its body.
-fn request(f: &'static str, fields: &[(&str, String)]) -> Request {
-    let fields: Vec<String> =
-        fields.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect();
+fn request(f: &'static str, fields: &[(&str, String)], omitted: &[&str]) -> Request {
+    let fields = fields.iter().filter(|(name, _)| !omitted.contains(name));
+    let fields: Vec<String> = fields.map(|(name, value)| format!("\"{name}\":{value}")).collect();
     let fields = fields.join(",");
     Request { f, value: format!("{{{fields}}}"), fields }
 }
@@ -197,7 +218,8 @@ fn job_of(request: &Request) -> Option<String> {
 fn with(request: &Request, reply: &Body<'_>, keys: &[&str]) -> Result<String, String> {
     let mut value = request.value.trim_end_matches('}').to_owned();
     for key in keys {
-        value.push_str(&format!(",\"{key}\":{}", field(reply, key)?.get()));
+        let comma = if value == "{" { "" } else { "," };
+        value.push_str(&format!("{comma}\"{key}\":{}", field(reply, key)?.get()));
     }
     reply.only(keys)?;
     Ok(value + "}")
@@ -226,18 +248,19 @@ impl Machine for Work {
                     });
                 }
             };
+            let f = if self.omitted.contains(&f) { "complete" } else { f };
             let request = self.say(at.process, f)?;
             return Some(self.asks(at, request));
         }
         let puts = random.below(2) == 0;
-        let request = if puts { self.enqueue(at, random) } else { dequeue(self.lease_ms) };
+        let request = if puts { self.enqueue(at, random) } else { self.dequeue() };
         Some(self.asks(at, request))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
         self.handle_unfinished(at);
         self.held.remove(&at.process);
-        Some(dequeue(self.lease_ms))
+        Some(self.dequeue())
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
@@ -251,7 +274,7 @@ impl Machine for Work {
             self.drained += 1;
             let known = self.open.len() + self.settled.len() + LAST_MAX as usize;
             let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
-            return (self.drained <= jobs).then(|| (Duration::ZERO, dequeue(self.lease_ms)));
+            return (self.drained <= jobs).then(|| (Duration::ZERO, self.dequeue()));
         }
         let empty_responses = self.empty_responses.entry(at.worker).or_default();
         *empty_responses += 1;
@@ -261,7 +284,7 @@ impl Machine for Work {
             return Some((Duration::ZERO, request));
         }
         let is_over = self.open.is_empty() || *empty_responses > 2 * LAST_MAX;
-        (!is_over).then(|| (PAUSE, dequeue(self.lease_ms)))
+        (!is_over).then(|| (PAUSE, self.dequeue()))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -331,7 +354,11 @@ impl Machine for Work {
 
     /// A retried `dequeue` may lease a second job, and a retried `fail` is rejected.
     fn may_repeat(&self, f: &str) -> bool {
-        f != "dequeue" && f != "fail"
+        f != "dequeue" && f != "fail" && (f != "enqueue" || !self.omitted.contains(&"key"))
+    }
+
+    fn assumed_response(&self, f: &str) -> Option<&'static str> {
+        (f == "dead_letters" && self.omitted.contains(&f)).then_some(r#"{"jobs":[]}"#)
     }
 
     fn is_result(&self, f: &str, error: &str) -> bool {

@@ -60,6 +60,7 @@ struct Keys {
     read_upto: Vec<u64>,
     /// Whether each key belongs to one worker, as pipelining requires.
     has_private_keys: bool,
+    has_delete: bool,
 }
 
 fn of_key(f: &'static str, key: u64) -> Request {
@@ -71,7 +72,13 @@ impl Keys {
         let workers = plan.knobs.get("concurrency").and_then(serde_json::Value::as_u64);
         let workers = workers.and_then(|count| usize::try_from(count).ok());
         let read_upto = vec![0; workers.unwrap_or(2 * plan.nodes.len())];
-        Self { keys: 0, read_upto, has_private_keys: plan.knobs.contains_key("pipeline") }
+        let has_private_keys = plan.knobs.contains_key("pipeline");
+        Self {
+            keys: 0,
+            read_upto,
+            has_private_keys,
+            has_delete: plan.passes_on("functions", "delete"),
+        }
     }
 
     fn final_read(&mut self, worker: usize) -> Option<Request> {
@@ -94,8 +101,8 @@ impl Machine for Keys {
         self.keys = self.keys.max(key + 1);
         let value = at.slot + 1;
         let request = match random.below(8) {
-            0 => of_key("delete", key),
-            1..4 => {
+            0 if self.has_delete => of_key("delete", key),
+            0..4 => {
                 let fields = format!("\"key\":{key},\"value\":{value}");
                 Request { f: "write", value: format!("[{key},{value}]"), fields }
             }

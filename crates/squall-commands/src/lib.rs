@@ -19,5 +19,6 @@ pub mod view;
 mod about;
 mod needed;
 mod saved;
+mod servers;
 mod simulation;
 mod story;

@@ -55,8 +55,10 @@ pub fn source(args: PlayArgs) -> Result<Handle, Failure> {
             "--seeds applies only to squall test; squall play shows a single run",
         ));
     }
-    request.timing = Timing::tried(&test.clock, &request.settings)?;
-    if !request.timing.is_virtual() {
+    if request.cluster.is_none() {
+        request.timing = Timing::tried(&test.clock, &request.settings)?;
+    }
+    if !request.timing.is_virtual() && request.cluster.is_none() {
         let timing = std::mem::take(&mut request.timing);
         request = Request { timing, ..Request::of(&slow_test)? };
         if let Some(why) = &request.timing.why {

@@ -94,6 +94,9 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
 fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
     let mut plan = read(file)?;
     check_memory(plan.nodes.len())?;
+    if args.bin.is_some() && plan.has_servers() {
+        return Err(Failure::usage("--bin does not apply to real servers; edit the cluster file"));
+    }
     if args.bin.is_some() {
         // These knobs describe the nodes that the program replaces.
         let replaced = ["bin", "bins", "impl", "functions", "progress", "vouched"];
@@ -204,8 +207,8 @@ fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
-    let (judged, wall) =
-        perform(plan, &kept, LogOptions::default()).inspect_err(|_| kept.abandon())?;
+    let (judged, wall) = perform(&mut Arc::clone(plan), &kept, LogOptions::default())
+        .inspect_err(|_| kept.abandon())?;
     Ok((judged, wall, Some(kept)))
 }
 

@@ -6,6 +6,7 @@
 //! All templates are compiled into the binary. A workload's descriptor supplies its starters, and
 //! `LANGUAGES` describes how each language is built and run.
 
+mod clusters;
 mod own;
 mod programs;
 
@@ -225,7 +226,7 @@ fn manifest() -> String {
 
 /// Writes a starter and prints the next steps.
 pub fn run(args: &NewArgs) -> Result<u8, Failure> {
-    if let Some(done) = programs::run(args) {
+    if let Some(done) = clusters::run(args).or_else(|| programs::run(args)) {
         return done;
     }
     let language = LANGUAGES
@@ -236,7 +237,7 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
         not_known(
             "workload",
             &args.workload,
-            starters().map(|it| it.workload).chain(programs::names()),
+            starters().map(|it| it.workload).chain(programs::names()).chain([clusters::ADAPTER]),
         )
     })?;
     let starter = &starter;

@@ -11,6 +11,8 @@ use squall_history::trace::Line;
 pub enum Action {
     /// `kill n2`: stops a node abruptly, like `kill -9` or a power loss.
     Kill(String),
+    /// `power n2`: kills a real server and discards its unsynced writes.
+    Power(String),
     /// `start n2`: starts a node that was killed.
     Start(String),
     /// `restart n2`: kills a node and starts it again immediately.
@@ -113,6 +115,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kill(node) => write!(f, "kill {node}"),
+            Self::Power(node) => write!(f, "power {node}"),
             Self::Start(node) => write!(f, "start {node}"),
             Self::Restart(node) => write!(f, "restart {node}"),
             Self::Pause(node) => write!(f, "pause {node}"),
@@ -215,6 +218,7 @@ impl Action {
         };
         match verb.as_str() {
             "kill" => one(Self::Kill),
+            "power" => one(Self::Power),
             "start" => one(Self::Start),
             "restart" => one(Self::Restart),
             "pause" => one(Self::Pause),

@@ -291,6 +291,7 @@ const CODES: &[&str] = &[
     "SQ13",
     "SQ14",
     "SQ16",
+    squall_world::real::BYPASS,
     OWN_TIME,
     "always",
     "replicated",

@@ -12,6 +12,9 @@ use squall_world::{ClockKind, Plan, Recorded, RecordedWhat, Turn, node_id};
 use crate::clients::Timeouts;
 use crate::run::is_program;
 
+/// For real servers, the name of a kill with power loss, which they have as a separate fault.
+pub const POWER: &str = "power";
+
 /// Returns the periods in which faults were in force.
 ///
 /// - A fault is in force from its start to its end, provided that it affects a node.
@@ -86,7 +89,9 @@ pub(crate) fn told(plan: &Plan, event: usize) -> String {
     let (what, whom) = (&event.what, squall_view::whom(&words.to_string()));
     match event.load(&|name| node_id(&plan.nodes, name)) {
         Ok(Act::Disturb(_)) => format!("{what} messages of {whom}"),
-        Ok(Act::Down { power: true, .. }) if plan.clock == ClockKind::Virtual => {
+        Ok(Act::Down { power: true, .. })
+            if plan.clock == ClockKind::Virtual || plan.has_servers() =>
+        {
             format!("power loss {whom}")
         }
         // The description of the targets already shows the partition's shape.
@@ -110,7 +115,10 @@ pub(crate) fn counts(plan: &Plan, recorded: &[Recorded]) -> BTreeMap<String, u64
     let mut counts = BTreeMap::new();
     for entry in recorded {
         if let RecordedWhat::Fault { event, begins: true, strikes: true } = entry.what {
-            *counts.entry(plan.events[event].what.clone()).or_insert(0) += 1;
+            let event = &plan.events[event];
+            let is_power = plan.has_servers() && event.words.get("power") == Some(&true.into());
+            let name = if is_power { POWER } else { &event.what };
+            *counts.entry(name.to_owned()).or_insert(0) += 1;
         }
     }
     counts
@@ -141,7 +149,9 @@ pub(crate) fn not_exercised_outcome(
     let asked: BTreeSet<_> = plan.events.iter().map(|event| event.what.as_str()).collect();
     let asked: Vec<_> = asked.into_iter().collect();
     let waited = plan.events.iter().all(|event| event.when.is_some());
-    let how_to_decide = if waited {
+    let how_to_decide = if plan.has_servers() {
+        "network faults affect only traffic between nodes; use kill, pause or power, or run longer"
+    } else if waited {
         "make sure that the faults' triggers occur: compare \"when\" in the plan with the trace"
     } else if asked.iter().all(|name| is_impossible(plan, name)) {
         "choose other faults: disk faults do not apply to external programs"

@@ -22,6 +22,7 @@ use crate::progress::shows_progress;
 use crate::recovery;
 use crate::requests;
 use crate::results::{self, Parts, Word};
+use crate::servers;
 use crate::workloads::{self, Evidence, Workload};
 
 /// A run with its verdict and results.
@@ -88,7 +89,8 @@ impl Judged {
     /// the faults that preceded its first anomaly.
     #[must_use]
     pub fn advice(&self, outcome: &Outcome) -> Vec<Advice> {
-        let Some(anomaly) = outcome.anomalies.first() else { return Vec::new() };
+        let anomaly = outcome.anomalies.first().filter(|_| !self.has_servers());
+        let Some(anomaly) = anomaly else { return Vec::new() };
         let about_messages = self.advice_about_messages(outcome);
         if about_messages == Some(Advice::CorrectHandlers) {
             return vec![Advice::CorrectHandlers];
@@ -125,7 +127,7 @@ impl Judged {
 
     /// Returns a hint about communication between nodes that applies regardless of faults.
     fn advice_about_messages(&self, outcome: &Outcome) -> Option<Advice> {
-        outcome.anomalies.first().filter(|anomaly| {
+        outcome.anomalies.first().filter(|_| !self.has_servers()).filter(|anomaly| {
             // A workload's own classes have their own suggestions.
             squall_check::ANOMALIES.contains(&anomaly.class)
                 && Advice::needs_messages(anomaly.class)
@@ -146,6 +148,13 @@ impl Judged {
         let results = std::mem::take(&mut self.results);
         self.results = results::conclude(results, &self.asserted, advice, self.word);
         self
+    }
+
+    /// Returns whether the nodes were real servers. Their messages are not observed, so there is
+    /// no basis for advice about them.
+    #[must_use]
+    pub fn has_servers(&self) -> bool {
+        self.results.get(results::NETWORK).is_some()
     }
 
     /// Returns whether clients used several nodes, yet no node ever sent a message to another.
@@ -355,7 +364,9 @@ fn promised(plan: &Plan, run: &Account, cores: Cores) -> CheckResults {
         if !is_by_hand || outcome.verdict != Verdict::NotExercised {
             promises.push((ANSWERS, outcome));
         }
-        if !run.has_storm() {
+        if plan.has_servers() {
+            promises.extend(servers::promises(plan, workload, run));
+        } else if !run.has_storm() {
             let has_faults = !faults.is_empty();
             findings.extend(refused.iter().flat_map(|it| it.findings(workload, has_faults)));
             findings.extend(unanswered);

@@ -70,6 +70,9 @@ struct Knobs {
     _vouched: Option<bool>,
     #[serde(rename = "finish_us")]
     _finish_us: Option<u64>,
+    cluster: Option<serde_json::Value>,
+    #[serde(rename = "fields")]
+    _fields: Option<String>,
     pipeline: Option<u64>,
     outage: Option<String>,
     #[serde(rename = "random_clients")]
@@ -126,6 +129,9 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     }
     if let Some(kind) = knobs.outage.as_deref().filter(|kind| !OUTAGE_KINDS.contains(kind)) {
         return Err(wrong("outage", kind, OUTAGE_KINDS));
+    }
+    if knobs.cluster.is_some() && !plan.nodes.iter().any(|node| plan.is_target(node)) {
+        return Err(RunError::Plan("the plan's knob cluster has no node as a target".to_owned()));
     }
     if knobs.pipeline.is_some() {
         crate::clients::check_pipeline(plan, workload).map_err(RunError::Node)?;

@@ -3,11 +3,15 @@
 use squall_check::text::Advice;
 use squall_check::{FaultSpan, Outcome, Verdict};
 use squall_history::{Kind, Value};
+use squall_world::real::CLUSTER;
 use squall_world::{Counts, End, Finding, Plan};
 
 use crate::account::Account;
 use crate::judge::{ANSWERS, Asserted};
 use crate::perf;
+
+/// The key for the back end. Only runs of real servers have it.
+pub(crate) const NETWORK: &str = "network";
 
 /// Closing line of a run in which all guarantees held.
 const CLOSING_HELD: &str = "Everything looks good! ヽ(‘ー`)ノ";
@@ -123,6 +127,9 @@ pub(crate) fn map(parts: &Parts<'_>) -> Value {
     }
     if let Some(functions) = parts.plan.text_knob("functions") {
         pairs.push(("functions", functions.split(',').map(Value::str).collect()));
+    }
+    if let Some(cluster) = parts.plan.knobs.get(CLUSTER) {
+        pairs.push((NETWORK, Value::str(cluster[NETWORK].as_str().unwrap_or_default())));
     }
     pairs.push(("seed", Value::str(format!("0x{:x}", parts.plan.seed))));
     pairs.push(("hash", Value::str(format!("{:016x}", parts.run.hash))));

@@ -69,6 +69,9 @@ pub fn build(plan: &Arc<Plan>) -> Result<World, RunError> {
 
 /// Like [`build`], but with the given bounds.
 pub(crate) fn build_within(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, RunError> {
+    if plan.has_servers() {
+        return Err(RunError::Plan("real servers cannot run in virtual time".to_owned()));
+    }
     let build = Build::new(plan, bounds)?;
     if has_program(plan) { sandbox::settle(build, plan) } else { build.embedded() }
 }
@@ -395,12 +398,14 @@ fn embedded(plan: &Plan) -> Result<&'static Embedded, RunError> {
 #[must_use]
 pub fn has_program(plan: &Plan) -> bool {
     let bins = plan.knobs.get("bins").and_then(serde_json::Value::as_object);
-    plan.text_knob("bin").is_some() || bins.is_some_and(|bins| !bins.is_empty())
+    plan.text_knob("bin").is_some()
+        || plan.has_servers()
+        || bins.is_some_and(|bins| !bins.is_empty())
 }
 
 /// Returns whether `node` is an external program.
 pub(crate) fn is_program(plan: &Plan, node: &str) -> bool {
-    program_of(plan, node).is_some()
+    plan.has_servers() || program_of(plan, node).is_some()
 }
 
 /// Returns the path of a node's program, or `None` for a built-in node.

@@ -94,6 +94,13 @@ pub trait Machine {
         false
     }
 
+    /// Returns the response fields, as a JSON object, to assume for a request type that the plan's
+    /// clients do not pass on to a real server.
+    fn assumed_response(&self, f: &str) -> Option<&'static str> {
+        let _: &str = f;
+        None
+    }
+
     /// Clones the state machine.
     fn copy(&self) -> Box<dyn Machine>;
 }

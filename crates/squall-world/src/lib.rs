@@ -33,6 +33,7 @@ mod link;
 mod queue;
 
 pub mod faults;
+pub mod real;
 
 mod journal;
 mod wall;

@@ -31,6 +31,7 @@ injects network and node faults, and checks the results that clients observe.
   squall serve                      browse all saved runs
   squall check history.edn          check a history from another tool
   squall bench --vary rate=10,100   compare latencies and message counts
+  squall new cluster etcd           test real servers, starting from an example
   squall run raft-kv                start a replicated store for Redis clients
 
   squall test --help                list all test flags
@@ -96,4 +97,7 @@ pub(crate) enum Verb {
     /// Clean up the remaining child processes after squall exits.
     #[command(name = "__guard", hide = true)]
     Guard,
+    /// Hold one machine of a cluster of real servers.
+    #[command(name = "__holder", hide = true)]
+    Holder { role: String },
 }

@@ -153,9 +153,10 @@ impl Bench {
         for (at, Combination { values, request }) in combinations.iter().enumerate() {
             let what = self.named(values);
             status.set(&format!("{} of {}: {what}", at + 1, combinations.len()));
-            let plan = Arc::new(plan(&request.settings, request.seed.unwrap_or(seed)));
+            let plan = plan(&request.settings, request.seed.unwrap_or(seed));
+            let mut plan = Arc::new(request.cluster.iter().fold(plan, |plan, it| it.adapt(plan)));
             let kept = Store::new(&request.store).begin(&plan.workload, &stamp())?;
-            let done = perform(&plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
+            let done = perform(&mut plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
             let judged = done.0;
             let row = Row {
                 values: values.clone(),

@@ -28,6 +28,7 @@ pub use self::errors::parse_error_line;
 pub use self::play::PlayArgs;
 pub use self::replay::ReplayArgs;
 pub use self::serve::ServeArgs;
+pub(crate) use self::test::FROM_FILE;
 pub use self::test::TestArgs;
 pub use self::view::ViewArgs;
 

@@ -8,6 +8,7 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   squall play lin-kv --impl raft              a Raft cluster in a browser
   squall play broadcast --bin ./node.py       your own node
+  squall play --cluster etcd.toml             real servers
   squall play lin-kv --no-page < script.txt   run a script without a browser";
 
 pub(super) const AFTER: &str = "\
@@ -64,8 +65,10 @@ impl PlayArgs {
         let with = |latency: &str| {
             let mut test = self.test.clone();
             if test.latency == SLOW {
-                latency.clone_into(&mut test.latency);
+                // The packets of real servers are not shown.
+                if test.cluster.is_some() { "0" } else { latency }.clone_into(&mut test.latency);
             }
+            test.is_interactive = true;
             test
         };
         (with("10"), with("100"))

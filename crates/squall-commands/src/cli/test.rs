@@ -3,6 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::ArgPredicate::IsPresent;
+
+/// The value of a flag that was not given, and that the cluster file may therefore set.
+pub(crate) const FROM_FILE: &str = "from the file";
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -10,7 +14,8 @@ Examples:
   squall test broadcast --nemesis partition,kill --seeds 0..200
   squall test echo --bin ./node.py --node-count 1 --time-limit 10
   squall test lin-kv --bin python3 -- node.py --verbose
-  squall test broadcast --bin ./node.py --latency 100 --assert 'msgs-per-op<30'";
+  squall test broadcast --bin ./node.py --latency 100 --assert 'msgs-per-op<30'
+  squall test --cluster compose.yaml --client etcd --nemesis partition,kill";
 
 pub(super) const AFTER: &str = "\
 Built-in nodes run in virtual time, which is much faster than real time and fully determined by the
@@ -81,11 +86,36 @@ pub struct TestArgs {
     #[arg(last = true, value_name = "ARG")]
     pub(crate) args: Vec<String>,
 
+    /// Test the real servers that this TOML or Docker Compose file describes. The defaults become
+    /// 30 s and 50 requests per second, and the fault power is available. For examples, see squall
+    /// new cluster.
+    #[arg(
+        long,
+        value_name = "FILE",
+        help_heading = "Real servers",
+        conflicts_with_all = [
+            "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "node_cwd",
+            "law_breaker", "lww_replicas", "double", "log_stderr"
+        ]
+    )]
+    pub(crate) cluster: Option<PathBuf>,
+    /// Built-in client to use instead of the file's, such as etcd, postgres or redis.
+    #[arg(long, value_name = "NAME", help_heading = "Real servers", requires = "cluster")]
+    pub(crate) client: Option<String>,
+    /// Network back end: auto, namespaces, compose or proxies [default: auto].
+    #[arg(long, value_name = "KIND", help_heading = "Real servers", requires = "cluster")]
+    pub(crate) network: Option<String>,
+    /// Whether the flags are those of `squall play`.
+    #[arg(skip)]
+    pub(crate) is_interactive: bool,
+
     /// Total requests per second across all clients.
     #[arg(long, default_value = "5", value_name = "RATE", help_heading = "Load")]
+    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) rate: String,
     /// How long clients send requests, in seconds.
     #[arg(long, default_value = "60", value_name = "S", help_heading = "Load")]
+    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) time_limit: String,
     /// Number of clients; 2n means two per node [default: 1n; lin-kv: 2n].
     #[arg(long, value_name = "N", help_heading = "Load")]
@@ -174,6 +204,7 @@ pub struct TestArgs {
     pub(crate) clock: String,
     /// How long a node may take to respond to init, in seconds.
     #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
+    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) init_timeout: String,
     /// How long a client waits for a response, in seconds [default: 5; lin-kv: 10 times the
     /// latency, at least 1].
@@ -181,6 +212,7 @@ pub struct TestArgs {
     pub(crate) rpc_timeout: Option<String>,
     /// Time allowed for the nodes to recover from faults before the final reads, in seconds.
     #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
+    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) recovery: String,
 
     /// Directory in which runs are saved.

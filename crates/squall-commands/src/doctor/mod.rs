@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
+use squall_servers::{Backend, Unavailable};
 
 use crate::cli::{DoctorArgs, SERVE_PORT};
 use squall_terminal::exit::{ENVIRONMENT, Failure};
@@ -53,6 +54,7 @@ pub fn run(args: &DoctorArgs) -> Result<u8, Failure> {
         vec![store(Path::new(&args.store)), check_data_dirs(), open_files(), proc(), port()];
     all.extend([terminal(), letters()]);
     all.extend(languages::find());
+    all.extend(backends());
     let is_able = all.iter().all(|found| found.state != State::Missing);
     let exit = if is_able { 0 } else { ENVIRONMENT };
     say(&if args.json { json_lines(&all, exit) } else { text(&all, is_able) })?;
@@ -176,6 +178,23 @@ fn proc() -> CheckResult {
         text,
         "use Linux, or avoid starting daemons from nodes",
     )
+}
+
+/// Checks the back ends of `squall test --cluster`.
+fn backends() -> Vec<CheckResult> {
+    let namespaces = Backend::Namespaces.check();
+    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_power());
+    let checks = [
+        (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
+        ("power", power, "--cluster can discard unsynced writes"),
+        (Backend::Compose.name(), Backend::Compose.check(), "--cluster can run Compose files"),
+        (Backend::Proxies.name(), Backend::Proxies.check(), "--cluster can use loopback proxies"),
+    ];
+    let result = |(name, check, text): (_, Result<(), Unavailable>, &str)| match check {
+        Ok(()) => CheckResult::ok(name, text),
+        Err(it) => CheckResult::not(State::Without, name, it.why, it.remedy),
+    };
+    checks.into_iter().map(result).collect()
 }
 
 fn port() -> CheckResult {

@@ -24,8 +24,12 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), Stri
     refuse_if_ended(plan, at_us, deed)?;
     let mut hands = PlanEditor { plan, at_us };
     match deed {
-        Action::Kill(node) => hands.kill(node, None),
-        Action::Restart(node) => hands.kill(node, Some(0)),
+        Action::Kill(node) => hands.kill(node, None, false),
+        Action::Power(_) if !can_lose_power(hands.plan) => {
+            Err("these nodes have no disk that can lose power; use kill".to_owned())
+        }
+        Action::Power(node) => hands.kill(node, None, true),
+        Action::Restart(node) => hands.kill(node, Some(0), false),
         Action::Start(node) => {
             let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
             hands.end_all("kill", node, &else_why)
@@ -68,6 +72,11 @@ fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Action) -> Result<(), String>
         return Err("all faults have ended, and the run can no longer be changed".to_owned());
     }
     Ok(())
+}
+
+/// Returns whether the nodes can lose their unsynced writes.
+pub(super) fn can_lose_power(plan: &Plan) -> bool {
+    plan.clock == ClockKind::Virtual || squall_servers::Knob::of(plan).is_some_and(|it| it.power)
 }
 
 /// Returns the links that are cut at `at_us`.
@@ -144,11 +153,10 @@ impl PlanEditor<'_> {
         Err(format!("{node} is down; try: start {node}"))
     }
 
-    fn kill(&mut self, node: &str, for_us: Option<u64>) -> Result<(), String> {
+    fn kill(&mut self, node: &str, for_us: Option<u64>, power: bool) -> Result<(), String> {
         self.refuse_if_down(node)?;
-        // A kill cannot simulate a power loss for an external program; only cutting its machine's
-        // power would.
-        let power = self.plan.clock == ClockKind::Virtual;
+        // In the simulator, every kill is a power loss.
+        let power = power || self.plan.clock == ClockKind::Virtual;
         // An explicit start also revives a node that exited on its own.
         let words = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
         self.begin("kill", words, for_us);

@@ -223,6 +223,9 @@ impl Source for Live {
         let from = self.watch.said.len();
         let over = || "this run is over".to_owned();
         match &deed {
+            Action::Help(text) if actions::can_lose_power(&self.base) => {
+                return Ok(format!("{text}, wait 2s, power {}", self.base.nodes[0]));
+            }
             Action::Help(text) => return Ok(format!("{text}, wait 2s")),
             Action::Status => {
                 let now = self.with(|running| (Arc::clone(&running.plan), running.plan_us()));
@@ -324,8 +327,15 @@ fn run(
     let kept = Store::new(store).begin(&plan.workload, &stamp())?;
     let mut ready = Some(ready);
     let perform = || -> Result<Ended, Failure> {
-        let homes = DataDirs::new(kept.node_logs()?, shows_stderr)?;
-        let (mut world, processes) = with_processes(&plan, &homes)?;
+        let (mut plan, logs) = (plan, kept.node_logs()?);
+        let (mut world, servers, programs) = if plan.has_servers() {
+            let (world, servers) = crate::servers::start(&mut plan, &logs)?;
+            (world, Some(servers), None)
+        } else {
+            let homes = DataDirs::new(logs, shows_stderr)?;
+            let (world, processes) = with_processes(&plan, &homes)?;
+            (world, None, Some((processes, homes)))
+        };
         let trace = TeeWriter(kept.trace()?, inbox);
         world.record(Box::new(trace), &squall_workbench::header(&plan));
         let doorbell = world.doorbell();
@@ -348,8 +358,11 @@ fn run(
         // Close the channel so that no caller blocks on a job while the run is being checked.
         drop(jobs);
         let Running { world, plan, .. } = running;
-        let report = world.run_on();
-        processes.end();
+        let mut report = world.run_on();
+        drop(programs);
+        if let Some(servers) = servers {
+            servers.finish(&mut report);
+        }
         kept.plan(&plan)?;
         name_plan(&kept.path.join("trace.jsonl"), &plan)?;
         let judged = judge(&plan, written(report, &kept)?);

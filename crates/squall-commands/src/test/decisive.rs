@@ -109,7 +109,8 @@ impl Request {
     fn told(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<Decisive, Failure> {
         let plan = Arc::new(make(self));
         let kept = Store::new(&self.store).begin(&plan.workload, &stamp())?;
-        let (judged, wall) = perform(&plan, &kept, self.loud).inspect_err(|_| kept.abandon())?;
+        let (judged, wall) =
+            perform(&mut Arc::clone(&plan), &kept, self.loud).inspect_err(|_| kept.abandon())?;
         if let Some(real) = self.timing.after(&judged) {
             kept.abandon();
             self.timing = real;

@@ -34,12 +34,12 @@ use self::next::Next;
 pub(crate) use self::program::find_program;
 pub use self::program::node_without_typescript;
 pub(crate) use self::report::Shown;
-use self::running::with_programs;
 pub(crate) use self::running::{DataDirs, with_processes};
 pub use self::running::{guard, in_virtual_time};
+use self::running::{with_programs, with_servers};
 pub(crate) use self::settings::{Request, check_memory};
 use self::typed::CommandLine;
-pub(crate) use self::values::millionths;
+pub(crate) use self::values::{millionths, seconds};
 use crate::cli::TestArgs;
 use crate::needed::MinimalPlan;
 use squall_terminal::exit::{Failure, INTERRUPTED};
@@ -72,7 +72,9 @@ fn run_request(args: &TestArgs, mut request: Request) -> Result<u8, Failure> {
         nearby.remark(request.settings.workload.name);
     }
     stop::listen();
-    request.timing = Timing::of(&args.clock, &request.settings)?;
+    if request.cluster.is_none() {
+        request.timing = Timing::of(&args.clock, &request.settings)?;
+    }
     if let Some(seeds) = request.seeds.clone().filter(|_| request.settings.has_program()) {
         if request.timing.is_virtual()
             && let Some(real) = real_time_of(&request, seeds.start)?
@@ -128,13 +130,13 @@ fn once(
     seed: u64,
     junit: Option<&mut Junit>,
 ) -> Result<(Word, String), Failure> {
-    let plan = Arc::new(request.plan(seed));
+    let mut plan = Arc::new(request.plan(seed));
     let store = Store::new(&request.store);
     let kept = store.begin(&plan.workload, &stamp())?;
     if request.is_json {
         say(&report::start(&plan))?;
     }
-    let (judged, wall) = perform(&plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
+    let (judged, wall) = perform(&mut plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
     if let Some(real) = request.timing.after(&judged) {
         kept.abandon();
         request.timing = real;
@@ -177,16 +179,21 @@ fn once(
     Ok((judged.word, again))
 }
 
-/// Runs a plan, checks the result, and saves it with its diagrams in the run's directory.
+/// Runs a plan, checks the result, and saves it with its diagrams in the run's directory. For real
+/// servers, the plan is first restricted to the requests that their client supports.
 pub(crate) fn perform(
-    plan: &Arc<Plan>,
+    plan: &mut Arc<Plan>,
     kept: &Kept,
     loud: LogOptions,
 ) -> Result<(Judged, Duration), Failure> {
     let begun = now();
     kept.plan(plan)?;
     let trace = Some(MessageLogger::of(kept.trace()?, loud));
-    let report = if has_program(plan) {
+    let report = if plan.has_servers() {
+        let started = crate::servers::start(plan, &kept.node_logs()?)?;
+        kept.plan(plan)?;
+        with_servers(plan, trace, started)
+    } else if has_program(plan) {
         let homes = DataDirs::new(kept.node_logs()?, loud.stderr)?;
         with_programs(plan, trace, &homes)?
     } else {

@@ -25,7 +25,8 @@ impl Nearby {
     /// If no node was selected, looks for one in the current directory and in the directory that
     /// `squall new` creates for the workload.
     pub(super) fn find(args: &TestArgs, workload: &str) -> Option<Self> {
-        let is_chosen = !args.bin.is_empty() || args.implementation.is_some();
+        let is_chosen =
+            !args.bin.is_empty() || args.implementation.is_some() || args.cluster.is_some();
         if is_chosen || !args.args.is_empty() {
             return None;
         }

@@ -7,6 +7,7 @@ use squall_world::{End, Plan};
 use super::report::{explains, is_flawed};
 use super::settings::Request;
 use super::typed::CommandLine;
+use crate::servers::Cluster;
 
 /// Suggested seed ranges for programs, which may run sequentially in real time, and for built-in
 /// nodes.
@@ -63,7 +64,11 @@ impl Next {
         };
         let (why, command) = match judged.word {
             Word::Held if is_flawed(judged) => return None,
-            Word::Held => harder(typed, settings),
+            Word::Held => match &request.cluster {
+                Some(cluster) => harder_for_servers(typed, settings, cluster),
+                None => harder(typed, settings),
+            },
+            _ if request.cluster.is_some() => return None,
             Word::NotExercised | Word::Unknown if judged.end == End::Done => {
                 if judged.findings.iter().any(explains) {
                     return None;
@@ -104,6 +109,19 @@ fn harder(typed: &CommandLine, settings: &Settings) -> (&'static str, CommandLin
         return (why, typed.with("--latency", LATENCY_MS));
     }
     ("one run proves little: try more seeds", typed)
+}
+
+/// Suggests a harder test for real servers: first faults, then more seeds.
+fn harder_for_servers(
+    typed: &CommandLine,
+    settings: &Settings,
+    cluster: &Cluster,
+) -> (&'static str, CommandLine) {
+    if cluster.has_faults() {
+        return ("one run proves little: try more seeds", typed.clone().with("--seeds", "0..5"));
+    }
+    let faults = if settings.nodes.len() == 1 { "kill,pause" } else { "partition,kill,pause" };
+    ("test under faults", typed.clone().with("--nemesis", faults))
 }
 
 /// Suggests a command that should yield a definite verdict.

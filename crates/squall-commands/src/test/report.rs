@@ -8,12 +8,14 @@ use std::time::Duration;
 use serde_json::json;
 use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, wrapped};
+use squall_servers::Knob;
 use squall_workbench::{Asserted, Judged, Needed, Word, figure, has_program, is_impossible};
 use squall_world::faults::Fault;
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::clock::Timing;
 use super::next::{Aim, Next};
+use crate::servers::report as servers;
 use crate::story::found;
 use crate::story::render_first_anomaly;
 use crate::story::told;
@@ -192,6 +194,9 @@ pub(crate) fn cluster(plan: &Plan) -> String {
     };
     let nodes = plan.nodes.len();
     let nodes = if nodes == 1 { "1 node".to_owned() } else { format!("{nodes} nodes") };
+    if let Some(knob) = Knob::of(plan) {
+        return format!("{nodes}, {}", plain(&servers::describe(&knob)));
+    }
     format!("{nodes}, {what}{mixed}, {clock}")
 }
 
@@ -394,9 +399,12 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     );
     if let Some(functions) = shown.plan.text_knob("functions") {
         let functions = functions.replace(',', ", ");
-        row("functions", &format!("only {functions}: the node declares no others"));
+        let who = if judged.has_servers() { "client" } else { "node" };
+        row("functions", &format!("only {functions}: the {who} declares no others"));
     }
-    if let Some(per_op) = figure(&judged.results, "msgs-per-op") {
+    if judged.has_servers() {
+        row("packets", &servers::traffic(judged));
+    } else if let Some(per_op) = figure(&judged.results, "msgs-per-op") {
         let total = figure(&judged.results, "server-messages").unwrap_or_default();
         let total = total.parse().map_or(total, grouped);
         let per_op = per_op.parse().map_or(per_op, |n: f64| format!("{n:.2}"));
@@ -412,6 +420,36 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let faults: Vec<_> =
         judged.faults.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     row("faults", &if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
+    if judged.has_servers() {
+        for doubt in servers::doubts(shown.plan, judged) {
+            let lines = wrapped(&doubt, COLUMNS - MARGIN - 2, "");
+            row(
+                "",
+                &format!("{} {}", paint.doubtful("?"), lines.join(&format!("\n{:MARGIN$}  ", ""))),
+            );
+        }
+    } else {
+        doubts_about_faults(shown, paint, &mut row);
+    }
+    for unmet in &judged.unmet {
+        row("", &format!("{} {}", paint.doubtful("?"), plain(unmet)));
+    }
+    let seconds = shown.wall.as_secs_f64();
+    // Real-time runs are not reproducible, so their hash is omitted.
+    let hash = match shown.plan.clock {
+        ClockKind::Virtual => format!(", hash {:016x}", judged.hash),
+        ClockKind::Wall => String::new(),
+    };
+    row("took", &format!("{seconds:.2} s{hash}"));
+    if let Some(why) = shown.why_real.filter(|_| shown.judged.word != Word::NodeError) {
+        row("", &format!("using real time: {}", plain(why)));
+    }
+    out.push('\n');
+}
+
+/// Adds rows about requested faults that did not occur or had no effect.
+fn doubts_about_faults(shown: &Shown<'_>, paint: Paint, row: &mut dyn FnMut(&str, &str)) {
+    let judged = shown.judged;
     let missing = shown.asked.iter().filter(|fault| !judged.faults.contains_key(fault.name));
     let (impossible, missing): (Vec<_>, Vec<_>) =
         missing.map(|fault| fault.name).partition(|name| is_impossible(shown.plan, name));
@@ -430,20 +468,6 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
             row("", "Messages sent via the nodes' own sockets or files bypass squall.");
         }
     }
-    for unmet in &judged.unmet {
-        row("", &format!("{} {}", paint.doubtful("?"), plain(unmet)));
-    }
-    let seconds = shown.wall.as_secs_f64();
-    // Real-time runs are not reproducible, so their hash is omitted.
-    let hash = match shown.plan.clock {
-        ClockKind::Virtual => format!(", hash {:016x}", judged.hash),
-        ClockKind::Wall => String::new(),
-    };
-    row("took", &format!("{seconds:.2} s{hash}"));
-    if let Some(why) = shown.why_real.filter(|_| shown.judged.word != Word::NodeError) {
-        row("", &format!("using real time: {}", plain(why)));
-    }
-    out.push('\n');
 }
 
 /// Returns report rows for how long values took to reach every node, and how many never did.
@@ -501,7 +525,9 @@ fn commands(shown: &Shown<'_>, paint: Paint, out: &mut String) {
     let was_stopped = matches!(shown.judged.end, End::Interrupted);
     let is_wrong = shown.judged.word != Word::Held || is_flawed(shown.judged);
     if is_program && shown.next.is_none() && is_wrong && !was_stopped {
-        row("next", "fix the node, then replay this run:");
+        let fix =
+            if shown.plan.has_servers() { "change the configuration" } else { "fix the node" };
+        row("next", &format!("{fix}, then replay this run:"));
         row("", &replay);
     } else {
         row("again", &replay);

@@ -9,6 +9,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use squall_servers::Servers;
 use squall_workbench::Habitat;
 use squall_world::{Births, ClockKind, Guard, Plan, Processes, RecordedWhat, Report, World};
 
@@ -88,20 +89,34 @@ pub(super) fn with_programs(
     trace: Option<Box<dyn Write>>,
     homes: &DataDirs,
 ) -> Result<Report, Failure> {
-    let (mut world, processes) = with_processes(plan, homes)?;
-    if let Some(trace) = trace {
-        world.record(trace, &squall_workbench::header(plan));
-    }
-    let doorbell = world.doorbell();
-    stop::watch(move || doorbell.stop());
-    let ticker = (plan.clock == ClockKind::Wall).then(|| Ticker::start(plan));
-    let report = world.run();
-    drop(ticker);
+    let (world, processes) = with_processes(plan, homes)?;
+    let report = run_world(world, plan, trace);
     processes.end();
     match not_started(&report) {
         Some(failure) => Err(failure),
         None => Ok(report),
     }
+}
+
+/// Runs a plan on servers that have been started, and stops them.
+pub(super) fn with_servers(
+    plan: &Plan,
+    trace: Option<Box<dyn Write>>,
+    (world, servers): (World, Servers),
+) -> Report {
+    let mut report = run_world(world, plan, trace);
+    servers.finish(&mut report);
+    report
+}
+
+fn run_world(mut world: World, plan: &Plan, trace: Option<Box<dyn Write>>) -> Report {
+    if let Some(trace) = trace {
+        world.record(trace, &squall_workbench::header(plan));
+    }
+    let doorbell = world.doorbell();
+    stop::watch(move || doorbell.stop());
+    let _ticker = (plan.clock == ClockKind::Wall).then(|| Ticker::start(plan));
+    world.run()
 }
 
 /// Returns an error if a node failed to start before any request was sent, since nothing was

@@ -25,6 +25,7 @@ use super::typed::CommandLine;
 use super::values::{MANY, millionths, milliseconds, seconds, seed, seeds, whole};
 use crate::check;
 use crate::cli::TestArgs;
+use crate::servers::Cluster;
 use squall_terminal::exit::Failure;
 use squall_terminal::names::unknown;
 use squall_terminal::out::{remark, shell_word};
@@ -33,6 +34,8 @@ use squall_terminal::out::{remark, shell_word};
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) settings: Settings,
+    /// The real servers, if those are being tested.
+    pub(crate) cluster: Option<Cluster>,
     /// Whether a program is being tested with the default workload because none was given.
     pub(crate) is_workload_guessed: bool,
     /// The clock for programs. It is real time until they have been probed for virtual-time
@@ -59,7 +62,14 @@ const NODES_MAX: u64 = 10_000;
 impl Request {
     /// Parses and validates the arguments.
     pub(crate) fn of(args: &TestArgs) -> Result<Self, Failure> {
-        let settings = settings(args)?;
+        let (cluster, settings) = match &args.cluster {
+            Some(file) => {
+                let parse =
+                    |args: &TestArgs, nodes, node| settings_for(args, nodes, (node, Vec::new()));
+                Cluster::read(file, args, parse).map(|(cluster, it)| (Some(cluster), it))?
+            }
+            None => (None, settings(args)?),
+        };
         let cores = std::thread::available_parallelism().map_or(1, Into::into);
         let jobs = match &args.jobs {
             None => cores,
@@ -72,7 +82,9 @@ impl Request {
             nearby,
             is_workload_guessed: args.workload.is_none()
                 && args.words.is_empty()
+                && cluster.is_none()
                 && settings.has_program(),
+            cluster,
             timing: Timing::default(),
             settings,
             seed: args.seed.as_deref().map(|text| seed("--seed", text)).transpose()?,
@@ -94,7 +106,11 @@ impl Request {
 
     /// Generates the plan for a seed.
     pub(crate) fn plan(&self, seed: u64) -> Plan {
-        plan_aimed(&self.settings, seed, self.timing.clock, &self.timing.talk)
+        let plan = plan_aimed(&self.settings, seed, self.timing.clock, &self.timing.talk);
+        match &self.cluster {
+            Some(cluster) => cluster.adapt(plan),
+            None => plan,
+        }
     }
 }
 
@@ -209,7 +225,7 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         options.push((name, value));
     }
     let has_random_turns = descriptor(workload.name).is_some_and(|it| it.has_random_turns);
-    if has_random_turns && !args.bin.is_empty() && !args.round_robin {
+    if has_random_turns && (!args.bin.is_empty() || args.cluster.is_some()) && !args.round_robin {
         options.push(("random_clients", true.into()));
     }
     match args.outage.as_deref() {
@@ -221,10 +237,20 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
 }
 
 fn settings(args: &TestArgs) -> Result<Settings, Failure> {
-    let (workload, words) = workload(args)?;
+    let (workload, _) = workload(args)?;
     let nodes = node_names(args)?;
     check_memory(nodes.len())?;
-    let (node, mixed) = choice(args, workload, &nodes)?;
+    let choice = choice(args, workload, &nodes)?;
+    settings_for(args, nodes, choice)
+}
+
+/// Parses all flags except those that select the nodes.
+fn settings_for(
+    args: &TestArgs,
+    nodes: Vec<String>,
+    (node, mixed): (NodeChoice, Vec<(String, PathBuf)>),
+) -> Result<Settings, Failure> {
+    let (workload, words) = workload(args)?;
     let has_program = matches!(node, NodeChoice::Program(_)) || !mixed.is_empty();
     let nil_read = args.nil_read.as_deref().unwrap_or(if has_program { "any" } else { "initial" });
     let mut node_args: Vec<String> = words.to_vec();

@@ -188,8 +188,8 @@ impl Sweep<'_> {
             }
             let plan = Arc::new(self.request.plan(*seed));
             let kept = store.begin(&plan.workload, &stamp())?;
-            let (judged, _) =
-                perform(&plan, &kept, self.request.loud).inspect_err(|_| kept.abandon())?;
+            let (judged, _) = perform(&mut Arc::clone(&plan), &kept, self.request.loud)
+                .inspect_err(|_| kept.abandon())?;
             if folders.is_empty() {
                 smallest = Some(MinimalPlan::find(&plan, &judged, &kept.path, Effort::BRIEF)?);
             }

@@ -33,7 +33,7 @@ fn with_unit(flag: &str, text: &str) -> Result<Option<u64>, Failure> {
 }
 
 /// Parses a duration into milliseconds. The default unit is seconds.
-pub(super) fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure> {
+pub(crate) fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure> {
     let wrong = || {
         let expected = "expected seconds, or a number with a unit, such as 0.5, 10s, 500ms or 2m";
         Failure::usage(format!("{flag} {text}: {expected}"))

@@ -9,14 +9,19 @@ Examples:
   squall new python echo
   squall new go kafka --dir my-log
   squall new python worker                a task worker for squall run queue
-  squall new typescript chat-client       a client for squall run chat";
+  squall new typescript chat-client       a client for squall run chat
+  squall new cluster etcd                 a test of real servers
+  squall new python adapter               a client for testing any other server";
 
 #[derive(Debug, Args)]
 pub struct NewArgs {
-    /// Programming language: python, javascript, typescript, go or rust.
+    /// Programming language: python, javascript, typescript, go or rust. Or cluster, for an
+    /// example of squall test --cluster.
     pub(crate) language: String,
     /// Workload that the node implements, such as echo or broadcast. In python and typescript, you
-    /// can also generate a worker for squall run queue, or a chat-client for squall run chat.
+    /// can also generate a worker for squall run queue, or a chat-client for squall run chat; in
+    /// those and go, an adapter for squall test --cluster. After cluster: etcd, redis,
+    /// redis-sentinel, redis-cluster, postgres, beanstalkd, http or squall.
     #[arg(default_value = "echo")]
     pub(crate) workload: String,
     /// Output directory [default: the workload's name].

@@ -263,6 +263,7 @@ impl Clients {
                 let stage = self.stage_of_failure(call, is_definite);
                 let text = format!("[{},{}]", quoted(error.name), quoted(&error.refusal.text));
                 self.tell(client, call, (stage, None, Some(text)), out);
+                self.note_failure(call, error.name);
                 if let Some(wrong) = error.wrong {
                     self.wrong_code(call, wrong, out);
                 }
@@ -307,6 +308,7 @@ impl Clients {
             Purpose::Work(worker) => {
                 self.calls.remove(&client);
                 let stage = self.stage_of_failure(&call, false);
+                self.note_failure(&call, NET_TIMEOUT);
                 let error = Some(quoted(NET_TIMEOUT).to_string());
                 self.tell(client, &call, (stage, None, error), out);
                 self.end(at, (client, worker), stage, out);
@@ -322,8 +324,8 @@ impl Clients {
 
     /// Retries the request on the next node, which may be able to respond.
     fn ask_again(&mut self, at: Moment, client: ActorId, call: Call, out: &mut Outputs) {
-        let place = self.nodes.iter().position(|&node| node == call.node).unwrap_or(0);
-        let node = self.nodes[(place + 1) % self.nodes.len()];
+        let place = self.targets.iter().position(|&node| node == call.node).unwrap_or(0);
+        let node = self.targets[(place + 1) % self.targets.len()];
         let call = Call { node, repeats: call.repeats + 1, ..call };
         self.pasts.entry(client).or_default().repeated.insert(call.msg_id);
         self.ask(at, client, call, (at.lineage.child(0), self.timeouts.rpc), out);

@@ -9,6 +9,7 @@ mod by_hand;
 mod calls;
 mod phases;
 mod pipeline;
+mod servers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -62,6 +63,8 @@ pub(crate) struct Clients {
     timeouts: Timeouts,
     nodes: Vec<ActorId>,
     phase: Phase,
+    /// The nodes that the workers send their requests to.
+    targets: Vec<ActorId>,
 
     /// The manual actions, and the start of the main phase, from which their times are measured.
     by_hand: ByHand,
@@ -186,10 +189,11 @@ struct Worker {
     progressed_at: Instant,
     /// Requests sent behind the open one, in order.
     queued: VecDeque<pipeline::Queued>,
+    retries: servers::Retries,
 }
 
 impl Worker {
-    const fn new(process: i64) -> Self {
+    fn new(process: i64) -> Self {
         Self {
             process,
             hand: None,
@@ -201,6 +205,7 @@ impl Worker {
             further: None,
             progressed_at: Instant(0),
             queued: VecDeque::new(),
+            retries: servers::Retries::default(),
         }
     }
 }
@@ -227,6 +232,11 @@ impl Clients {
             machine: (workload.machine)(plan),
             plan: Arc::clone(plan),
             timeouts: Timeouts::of(plan),
+            targets: nodes
+                .iter()
+                .copied()
+                .filter(|id| plan.is_target(&plan.nodes[id.index()]))
+                .collect(),
             nodes,
             phase: Phase::Init,
             by_hand: ByHand::of(plan).unwrap_or_default(),
@@ -358,6 +368,7 @@ impl Host for Clients {
             machine: self.machine.copy(),
             timeouts: self.timeouts,
             nodes: self.nodes.clone(),
+            targets: self.targets.clone(),
             phase: self.phase,
             by_hand: self.by_hand.clone(),
             main_at: self.main_at,

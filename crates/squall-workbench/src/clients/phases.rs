@@ -3,6 +3,7 @@
 use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, quoted};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
+use super::servers::Retry;
 use super::{
     Call, Clients, DOMAIN_INIT, DOMAIN_SLOT, Due, FINAL_IDLE_TIMEOUT, FLUSH_GRACE, Phase, Purpose,
     SETUP_TIMEOUT, Worker, slot_gap, slot_random,
@@ -140,7 +141,8 @@ impl Clients {
 
     /// Returns the node that a worker sends its requests to.
     pub(super) fn node_of(&self, worker: usize) -> ActorId {
-        self.nodes[self.workers[worker].hand.unwrap_or(worker % self.nodes.len())]
+        let own = || self.targets[worker % self.targets.len()];
+        self.workers[worker].hand.map_or_else(own, |node| self.nodes[node])
     }
 
     pub(super) fn turn_of(&self, worker: usize, slot: u64) -> Turn {
@@ -171,7 +173,7 @@ impl Clients {
         }
         self.phase = Phase::Heal;
         out.list.push(Output::Phase(Told::Heal));
-        if !self.workload.has_final && !shows_progress(&self.plan) {
+        if !self.workload.has_final && !shows_progress(&self.plan) && !self.plan.has_servers() {
             self.finish(out);
             return;
         }
@@ -187,7 +189,13 @@ impl Clients {
         for worker in 0..self.regular_workers {
             let slot = self.plan.ops.to + worker as u64;
             let turn = self.turn_of(worker, slot);
-            let Some(request) = self.machine.last(turn) else { continue };
+            let mut request = self.machine.last(turn);
+            if request.is_none() && self.plan.has_servers() {
+                // Every real server must show that it has recovered.
+                request = self.machine.next(turn, &mut slot_random(self.plan.seed, slot));
+                self.workers[worker].has_finished = request.is_none();
+            }
+            let Some(request) = request else { continue };
             self.workers[worker].is_final = true;
             self.workers[worker].progressed_at = at.now;
             self.invoke(at, turn, request, out);
@@ -203,12 +211,17 @@ impl Clients {
     pub(super) fn ended_last(&mut self, at: Moment, worker: usize, out: &mut Outputs) {
         let slot = self.plan.ops.to + worker as u64;
         let turn = self.turn_of(worker, slot);
-        let row = &mut self.workers[worker];
         if self.machine.has_progressed(turn) {
-            row.progressed_at = at.now;
+            self.workers[worker].progressed_at = at.now;
         }
-        let is_patient = at.now.0 - row.progressed_at.0 < FINAL_IDLE_TIMEOUT.0;
-        let further = self.machine.further(turn).filter(|_| is_patient);
+        let further = match self.retry(at, worker) {
+            Retry::After(pause, request) => Some((pause, request)),
+            Retry::GiveUp => None,
+            Retry::No => {
+                let idle = at.now.0 - self.workers[worker].progressed_at.0;
+                self.machine.further(turn).filter(|_| idle < FINAL_IDLE_TIMEOUT.0)
+            }
+        };
         self.workers[worker].has_finished = further.is_none();
         if let Some((after, request)) = further {
             self.workers[worker].further = Some(request);

@@ -31,6 +31,8 @@ pub(super) enum Ending {
 /// Checks that a plan's network delivers in order, as pipelining requires.
 pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), String> {
     let reordering = plan.events.iter().find(|event| REORDERING.contains(&&*event.what));
+    // Real servers have real TCP connections.
+    let reordering = reordering.filter(|_| !plan.has_servers());
     let conflict = if !workload.options.contains(&"pipeline") {
         format!("the workload {}", workload.name)
     } else if let Some(event) = reordering {

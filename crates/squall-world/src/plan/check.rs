@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Begin, EventPlan, OpsPlan, Plan, PlanError, node_id};
 use crate::edit::Edit;
+use crate::real::check_server_name;
 
 /// Maximum time in a plan, in µs: a hundred years. The sum of a few such times does not overflow.
 pub(crate) const TIME_MAX_US: u64 = 100 * 31_557_600 * 1_000_000;
@@ -23,7 +24,8 @@ impl Plan {
         }
         let mut names = BTreeSet::new();
         for name in &self.nodes {
-            check_node_name(name).map_err(PlanError)?;
+            let check = if self.has_servers() { check_server_name } else { check_node_name };
+            check(name).map_err(PlanError)?;
             if !names.insert(name) {
                 return Err(PlanError(format!("the plan lists node {name} twice")));
             }

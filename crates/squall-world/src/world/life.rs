@@ -167,6 +167,9 @@ impl World {
         self.faults[fault].is_active = true;
         self.faults[fault].strikes = self.strikes(&self.faults[fault].act);
         let e = self.fault_line(fault, true, cause);
+        if self.begins_on_real_network(fault) {
+            return;
+        }
         match self.faults[fault].act.clone() {
             Act::Cut(cuts) => {
                 if !cuts.is_empty() {
@@ -209,6 +212,9 @@ impl World {
         self.faults[fault].is_active = false;
         self.faults[fault].is_over = true;
         let e = self.fault_line(fault, false, None);
+        if self.ends_on_real_network(fault) {
+            return;
+        }
         match self.faults[fault].act.clone() {
             Act::Cut(cuts) => {
                 for (src, dest) in cuts {

@@ -14,6 +14,7 @@ mod outputs;
 mod pause;
 mod refused;
 mod replicas;
+mod servers;
 mod spoken;
 mod storm;
 mod touched;
@@ -39,6 +40,7 @@ use crate::journal::{ActorText, Journal, Rolling};
 use crate::link::Latency;
 use crate::plan::{ClockKind, EventPlan, Plan, PlanError};
 use crate::queue::{Queue, SLOTS_MAX, Slot};
+use crate::real::RealNetwork;
 use crate::wall::{Clock, Doorbell, WakeReason};
 
 use self::outputs::UNSOLICITED;
@@ -319,6 +321,8 @@ pub struct World {
     /// Hosts that have received input since the last flush. May contain duplicates.
     unflushed: Vec<usize>,
     network: Network,
+    /// The network between the nodes, if they are real servers.
+    real_network: Option<Box<dyn RealNetwork>>,
     faults: Vec<Planned>,
     triggers: Triggers,
     /// For each edit of the plan, whether it has matched a message.
@@ -423,6 +427,7 @@ impl World {
             now: 0,
             queue: Queue::new(),
             network: Network::new(plan.seed, latency),
+            real_network: None,
             plan,
             actors,
             names,
@@ -547,6 +552,7 @@ impl World {
             clients: self.clients,
             unflushed: Vec::new(),
             network: self.network.clone(),
+            real_network: None,
             faults: self.faults.clone(),
             triggers: self.triggers.clone(),
             edits_matched: self.edits_matched.clone(),

@@ -491,8 +491,10 @@ impl World {
         let (sent, line_no) = (*sent, *line_no);
         let receiver = &self.actors[dest.index()];
         let lost = self.network.hook_delivery(*link, *transit, src == dest);
-        // A message to an actor that is not up is lost.
-        let lost = lost.or_else(|| (receiver.state != State::Up).then_some("down"));
+        // A message to an actor that is not up is lost, unless a real client is to find that out.
+        let is_down = receiver.state != State::Up
+            && (receiver.role != Role::Node || self.real_network.is_none());
+        let lost = lost.or_else(|| is_down.then_some("down"));
         if lost.is_none() && receiver.is_busy {
             if let Event::Deliver { transit, .. } = self.queue.event_mut(slot) {
                 *transit = Transit::Here;

@@ -127,7 +127,13 @@ impl World {
                 let client = Actor { host: self.clients, ..Actor::new(name, Role::Client) };
                 self.actors.push(client);
             }
-            Output::Close { actor } => self.actors[actor.index()].state = State::Gone,
+            Output::Close { actor } => {
+                let client = &mut self.actors[actor.index()];
+                client.state = State::Gone;
+                if let Some(network) = &mut self.real_network {
+                    network.disconnect(&client.name);
+                }
+            }
             Output::Phase(phase) => self.enter(phase, e),
             Output::Ready { node } => {
                 self.actors[node.index()].is_back = true;
@@ -352,6 +358,9 @@ impl World {
         line.name = Some(phase.name().into());
         self.journal.line(&line);
         self.phase = Some(phase);
+        if let Some(network) = &mut self.real_network {
+            network.enter(phase);
+        }
         match phase {
             Phase::Main => self.schedule_faults(),
             Phase::Heal => {

@@ -16,7 +16,7 @@ impl World {
         }
         actor.paused_by.push(fault);
         if actor.paused_by.len() == 1 {
-            actor.is_busy = true;
+            actor.is_busy = self.real_network.is_none();
             self.life_line(id, "pause", cause);
             self.fold(8, id, 0);
             self.change(id, Life::Pause, cause, Lineage::default());

@@ -1,0 +1,136 @@
+//! Adapters: programs that receive a workload's requests as JSON lines, and pass them to a server.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use serde_json::{Value, json};
+use squall_machines::Stream;
+use squall_node::Refusal;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_local;
+
+use crate::{Abilities, Pending, Sent, Session, kind, plain, refusal, unavailable, unknown};
+
+/// Maximum length of a line. A longer one is a protocol violation.
+const LINE_BYTES_MAX: u64 = 64 << 20;
+/// Maximum number of requests that wait for an adapter to read them. Further requests fail.
+const QUEUE_MAX: usize = 1_024;
+/// The name of the client that sends `init`.
+const SETUP_CLIENT: &str = "c0";
+
+/// The running adapter of one node.
+#[derive(Debug)]
+pub struct Adapter {
+    node: String,
+    lines: mpsc::Sender<String>,
+    last_id: Cell<u64>,
+    waiting: RefCell<BTreeMap<u64, oneshot::Sender<Value>>>,
+    /// The reason why the adapter is unusable.
+    failure: RefCell<Option<String>>,
+}
+
+impl Adapter {
+    /// Starts to talk to an adapter process. `on_failure` is called if it exits or violates the
+    /// protocol.
+    pub fn new(node: &str, stream: Stream, on_failure: Box<dyn FnOnce(&str)>) -> Rc<Self> {
+        let (reader, mut writer) = tokio::io::split(stream);
+        let (lines, mut outbox) = mpsc::channel::<String>(QUEUE_MAX);
+        let (last_id, waiting, failure) = Default::default();
+        let adapter = Rc::new(Self { node: node.to_owned(), lines, last_id, waiting, failure });
+        spawn_local(async move {
+            while let Some(line) = outbox.recv().await {
+                writer.write_all(line.as_bytes()).await.ok();
+            }
+        });
+        let this = Rc::clone(&adapter);
+        spawn_local(async move {
+            let why = this.read_responses(reader).await;
+            on_failure(&why);
+            this.failure.replace(Some(why));
+            this.waiting.take();
+        });
+        adapter
+    }
+
+    /// Dispatches responses until the adapter fails, and returns the reason.
+    async fn read_responses(&self, reader: ReadHalf<Stream>) -> String {
+        let mut reader = BufReader::new(reader);
+        loop {
+            let mut line = Vec::new();
+            if !matches!(
+                (&mut reader).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await,
+                Ok(1..)
+            ) {
+                return "the adapter exited".to_owned();
+            }
+            let message: Value = serde_json::from_slice(&line).unwrap_or_default();
+            match message["body"]["in_reply_to"].as_u64() {
+                Some(id) => {
+                    let request = self.waiting.borrow_mut().remove(&id);
+                    request.map(|request| request.send(message["body"].clone()));
+                }
+                None if line.trim_ascii().is_empty() => {}
+                None => {
+                    let shown = unknown(String::from_utf8_lossy(&line)).text;
+                    return format!("the adapter printed a line that is not a response: {shown}");
+                }
+            }
+        }
+    }
+
+    async fn call(&self, client: &str, request: &Value) -> Result<Value, Refusal> {
+        let failure = || self.failure.borrow().clone();
+        if let Some(why) = failure() {
+            return Err(unavailable(why));
+        }
+        let (id, mut body) = (self.last_id.get() + 1, request.clone());
+        self.last_id.set(id);
+        body["msg_id"] = id.into();
+        let line = format!("{}\n", json!({ "src": client, "dest": self.node, "body": body }));
+        self.lines
+            .try_send(line)
+            .map_err(|_| unavailable("the adapter is not reading its input"))?;
+        let (sender, response) = oneshot::channel();
+        self.waiting.borrow_mut().retain(|_, request| !request.is_closed());
+        self.waiting.borrow_mut().insert(id, sender);
+        let response = response.await.map_err(|_| unknown(failure().unwrap_or_default()))?;
+        if kind(&response) == "error" {
+            let text = response.get("text").map(plain).unwrap_or_default();
+            return Err(refusal(response["code"].as_u64().unwrap_or(0), text));
+        }
+        Ok(response)
+    }
+
+    /// Sends `init`, and returns the abilities that the adapter declares.
+    ///
+    /// # Errors
+    /// Fails if the adapter does not respond with `init_ok`.
+    pub async fn init(&self, request: &Value) -> Result<Abilities, Refusal> {
+        let response = self.call(SETUP_CLIENT, request).await?;
+        if kind(&response) != "init_ok" {
+            return Err(unknown(format!("the adapter answered init with {response}")));
+        }
+        let list = |name: &str| Some(response[name].as_array()?.iter().map(plain).collect());
+        // An adapter that lists no optional fields probably does not know about them.
+        Ok(Abilities { functions: list("functions"), fields: list("fields").or(Some(Vec::new())) })
+    }
+
+    /// Creates the session of one of the workload's clients.
+    #[must_use]
+    pub fn session(self: &Rc<Self>, client: &str) -> Box<dyn Session> {
+        Box::new(AdapterSession { adapter: Rc::clone(self), client: client.to_owned() })
+    }
+}
+
+struct AdapterSession {
+    adapter: Rc<Adapter>,
+    client: String,
+}
+
+impl Session for AdapterSession {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+        Box::pin(async { self.adapter.call(&self.client, request).await.map(Sent::Done) })
+    }
+}

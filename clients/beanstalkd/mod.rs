@@ -1,0 +1,144 @@
+//! beanstalkd.
+//!
+//! A reservation belongs to its connection and has no token, so the client numbers reservations
+//! itself. It ends when the connection closes, so no lease time is promised.
+
+use serde_json::{Value, json};
+use squall_machines::Stream;
+use squall_node::{Refusal, code};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+
+use crate::{
+    Abilities, Client, Pending, Protocol, Sent, Session, Target, kind, names, parsed, refusal,
+    unavailable, unknown, unsupported,
+};
+
+pub(crate) static BEANSTALKD: Client = Client {
+    name: "beanstalkd",
+    port: 11300,
+    workloads: &["queue"],
+    options: &[],
+    configure: |_| Ok(Box::new(Beanstalkd)),
+};
+
+/// The time to run of every job, in seconds. It must never expire, because beanstalkd lets any
+/// client delete a job that is no longer reserved.
+const TIME_TO_RUN: u64 = 86_400;
+/// Maximum size of a response line or a job. A larger one makes the outcome unknown.
+const BYTES_MAX: u64 = 1 << 20;
+
+struct Beanstalkd;
+
+impl Protocol for Beanstalkd {
+    fn abilities(&self) -> Abilities {
+        let functions = names(&["enqueue", "dequeue", "complete", "fail", "heartbeat"]);
+        Abilities { functions, fields: names(&["priority"]) }
+    }
+
+    fn session(&self, target: Target) -> Box<dyn Session> {
+        Box::new(Worker { target, idle: None, reserved: None })
+    }
+}
+
+struct Worker {
+    target: Target,
+    idle: Option<BufReader<Stream>>,
+    /// The token and priority of the job that `idle` has reserved.
+    reserved: Option<(u64, u64)>,
+}
+
+impl Worker {
+    /// Sends a command. Returns the words of the response, and the job if it has one.
+    async fn call(&mut self, command: &str) -> Result<(Vec<String>, Value), Refusal> {
+        let reserved = self.reserved.take();
+        let mut stream = match self.idle.take() {
+            Some(stream) => stream,
+            None => BufReader::new(self.target.connect(self.target.own()).await?),
+        };
+        stream.write_all(format!("{command}\r\n").as_bytes()).await.map_err(unknown)?;
+        let (mut line, mut job) = (String::new(), Vec::new());
+        (&mut stream).take(BYTES_MAX).read_line(&mut line).await.map_err(unknown)?;
+        if !line.ends_with('\n') {
+            return Err(unknown("the connection was closed"));
+        }
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        if let ["RESERVED", _, size] = line.split_whitespace().collect::<Vec<_>>()[..] {
+            let size = size.parse::<u64>().map_err(unknown)?.min(BYTES_MAX) + 2;
+            if (&mut stream).take(size).read_to_end(&mut job).await.map_err(unknown)? as u64 != size
+            {
+                return Err(unknown("the connection was closed"));
+            }
+        }
+        (self.idle, self.reserved) = (Some(stream), reserved);
+        Ok((words, parsed(&job)))
+    }
+
+    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+        let id = request["id"].as_u64().unwrap_or(0);
+        let held = self.reserved.filter(|(token, _)| request["token"] == *token);
+        let command = match (kind(request), held) {
+            ("enqueue", _) => {
+                // The priority travels with the job, because `release` has to repeat it.
+                let priority = request["priority"].as_u64().unwrap_or(0);
+                let body = json!([request["job"], priority]).to_string();
+                format!("put {priority} 0 {TIME_TO_RUN} {}\r\n{body}", body.len())
+            }
+            ("dequeue", _) => {
+                // A worker that has given up on its job releases it by disconnecting.
+                if self.reserved.take().is_some() {
+                    self.idle = None;
+                }
+                "reserve-with-timeout 0".to_owned()
+            }
+            ("complete", Some(_)) => format!("delete {id}"),
+            ("fail", Some((_, priority))) => format!("release {id} {priority} 0"),
+            ("heartbeat", Some(_)) => format!("touch {id}"),
+            ("complete" | "fail" | "heartbeat", None) => return Err(not_reserved()),
+            _ => return Err(unsupported(request)),
+        };
+        let (words, job) = self.call(&command).await?;
+        let id = words.get(1).map(|id| parsed(id.as_bytes()));
+        match words.first().map_or("", String::as_str) {
+            "INSERTED" => Ok(json!({ "id": id })),
+            "RESERVED" => {
+                let token = self.target.next_token();
+                self.reserved = Some((token, job[1].as_u64().unwrap_or(0)));
+                Ok(json!({ "id": id, "job": job[0], "token": token }))
+            }
+            "DELETED" | "RELEASED" => {
+                self.reserved = None;
+                Ok(Value::Null)
+            }
+            "TOUCHED" => Ok(Value::Null),
+            "TIMED_OUT" => Err(refusal(code::NOT_YET, "no job is ready")),
+            "NOT_FOUND" => Err(not_reserved()),
+            "DRAINING" | "JOB_TOO_BIG" => Err(unavailable(words.join(" "))),
+            _ => Err(unknown(words.join(" "))),
+        }
+    }
+
+    /// Forgets a connection that the server has closed, so that no request is sent on it.
+    async fn check_connection(&mut self) {
+        let Some(stream) = &mut self.idle else { return };
+        let poll = |cx: &mut std::task::Context<'_>| {
+            let is_readable = std::pin::pin!(stream.fill_buf()).poll(cx).is_ready();
+            std::task::Poll::Ready(is_readable)
+        };
+        if std::future::poll_fn(poll).await {
+            (self.idle, self.reserved) = (None, None);
+        }
+    }
+}
+
+fn not_reserved() -> Refusal {
+    refusal(code::PRECONDITION_FAILED, "the job is no longer reserved by this worker")
+}
+
+impl Session for Worker {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+        Box::pin(async {
+            self.check_connection().await;
+            self.exchange(request).await.map(Sent::Done)
+        })
+    }
+}

@@ -1,0 +1,147 @@
+//! Sends requests through an HTTP mapping, and extracts their results.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hyper::header::CONTENT_TYPE;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Map, Value};
+use squall_config::template;
+use squall_node::{Refusal, code};
+
+use super::Http;
+use super::mapping::{Body, Meaning, Route};
+use crate::{Pending, Sent, Session, Target, kind, plain, refusal, unknown, unsupported};
+
+/// The suffix of a placeholder that stands for a JSON string even if its value is a number.
+pub(super) const AS_STRING: &str = ".text";
+/// The characters that are escaped in a URL: all but RFC 3986's unreserved ones.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+pub(super) struct MappedSession {
+    routes: Arc<BTreeMap<String, Route>>,
+    http: Http,
+    /// The number that stands for the latest lease token, if that is not an integer, and the token.
+    token: Option<(u64, Value)>,
+}
+
+impl MappedSession {
+    pub(super) const fn new(routes: Arc<BTreeMap<String, Route>>, target: Target) -> Self {
+        Self { routes, http: Http::new(target), token: None }
+    }
+
+    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+        let routes = Arc::clone(&self.routes);
+        let route = routes.get(kind(request)).ok_or_else(|| unsupported(request))?;
+        let mut fields = request.clone();
+        fields["client"] = self.http.target.client.as_str().into();
+        if let Some((_, token)) =
+            self.token.as_ref().filter(|(number, _)| request["token"] == *number)
+        {
+            fields["token"] = token.clone();
+        }
+        let missing = |name| refusal(code::MALFORMED_REQUEST, format!("the request has no {name}"));
+        let (head, body) = build(route, &fields).map_err(missing)?;
+        let (status, body) = self.http.send(head, body).await?;
+        let text = || format!("HTTP {status} {}", plain(&body));
+        let pointers = match route.statuses.get(&status) {
+            Some(Meaning::Success(pointers)) => pointers,
+            Some(Meaning::Error(code)) => return Err(refusal(*code, text())),
+            None => return Err(unknown(text())),
+        };
+        let mut result = Map::new();
+        for (name, pointer) in pointers {
+            let absent = || unknown(format!("the response has no {pointer}: {}", text()));
+            let value = select(&body, pointer).ok_or_else(absent)?;
+            // An id goes back to the server as it came.
+            result.insert(name.clone(), if name == "id" { value } else { with_integers(value) });
+        }
+        if kind(request) == "dequeue" && !result.get("token").is_some_and(Value::is_u64) {
+            let number = self.http.target.next_token();
+            self.token = result.insert("token".to_owned(), number.into()).map(|it| (number, it));
+        }
+        Ok(result.into())
+    }
+}
+
+impl Session for MappedSession {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+        Box::pin(async { self.exchange(request).await.map(Sent::Done) })
+    }
+}
+
+/// Fills in a route's templates. Fails with the name of a field that is missing.
+fn build(route: &Route, fields: &Value) -> Result<(hyper::http::request::Builder, String), String> {
+    let mut value = |name: &str| match name.strip_suffix(AS_STRING) {
+        Some(name) => fields.get(name).map(|value| plain(value).into()),
+        None => fields.get(name).cloned(),
+    };
+    let mut escaped =
+        |name: &str| Some(utf8_percent_encode(&plain(&value(name)?), ESCAPED).to_string());
+    let path = template::fill(&route.path, &mut escaped)?;
+    let mut head = hyper::Request::builder().method(&route.method).uri(path);
+    for (name, text) in &route.headers {
+        head = head.header(name, fill_text(text, &mut value)?);
+    }
+    let (body, media_type) = match &route.body {
+        Body::Text(text) => (fill_text(text, &mut value)?, "text/plain"),
+        Body::Json(json) => (fill_json(json, &mut value)?.to_string(), "application/json"),
+    };
+    if !body.is_empty() && route.headers.iter().all(|(name, _)| name != CONTENT_TYPE) {
+        head = head.header(CONTENT_TYPE, media_type);
+    }
+    Ok((head, body))
+}
+
+type Values<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
+
+fn fill_text(text: &str, value: Values<'_>) -> Result<String, String> {
+    template::fill(text, &mut |name| value(name).as_ref().map(plain))
+}
+
+/// Fills in all strings of a JSON value. A placeholder that is a whole string keeps its type.
+pub(super) fn fill_json(json: &Value, value: Values<'_>) -> Result<Value, String> {
+    match json {
+        Value::String(text) => match template::whole(text) {
+            Some(name) => value(name).ok_or_else(|| name.to_owned()),
+            None => fill_text(text, value).map(Value::from),
+        },
+        Value::Array(items) => items.iter().map(|item| fill_json(item, value)).collect(),
+        Value::Object(pairs) => pairs
+            .iter()
+            .map(|(key, it)| Ok((fill_text(key, value)?, fill_json(it, value)?)))
+            .collect(),
+        other => Ok(other.clone()),
+    }
+}
+
+/// Applies a pointer, or zips the lists that several pointers select.
+fn select(body: &Value, pointer: &Value) -> Option<Value> {
+    let Value::Array(pointers) = pointer else { return follow(body, pointer.as_str()?) };
+    let columns: Vec<_> = pointers.iter().map(|it| select(body, it)).collect::<Option<_>>()?;
+    let row =
+        |at: usize| columns.iter().map(|column| column.get(at).cloned()).collect::<Option<Value>>();
+    (0..columns.first()?.as_array()?.len()).map(row).collect()
+}
+
+/// Follows a JSON pointer, in which `*` stands for every element of a list.
+fn follow(body: &Value, pointer: &str) -> Option<Value> {
+    let Some((list, rest)) = pointer.split_once("/*") else {
+        return body.pointer(pointer).cloned();
+    };
+    match body.pointer(list)? {
+        // Go encodes an empty slice as null.
+        Value::Null => Some(Value::Array(Vec::new())),
+        list => list.as_array()?.iter().map(|item| follow(item, rest)).collect(),
+    }
+}
+
+/// Converts strings of digits to numbers. Workloads write only integers, and many servers return
+/// them as strings.
+fn with_integers(value: Value) -> Value {
+    match value {
+        Value::String(text) => text.parse::<i64>().map_or_else(|_| text.into(), Value::from),
+        Value::Array(items) => items.into_iter().map(with_integers).collect(),
+        other => other,
+    }
+}

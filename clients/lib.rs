@@ -1,0 +1,188 @@
+//! Clients that translate the requests of workloads for real servers.
+//!
+//! Each client is a directory and an entry in [`CLIENTS`]. A wrong client causes wrong verdicts, so
+//! all of them follow two rules:
+//!
+//! - Never repeat a request that may have taken effect.
+//! - Return a definite error only if the request certainly had no effect.
+
+pub mod adapter;
+mod beanstalkd;
+mod etcd;
+mod http;
+mod postgres;
+mod redis;
+mod systems;
+
+use std::cell::Cell;
+use std::fmt::Display;
+use std::pin::Pin;
+use std::rc::Rc;
+
+use serde_json::Value;
+use squall_config::{Entry, Error};
+use squall_machines::{Machines, Stream};
+use squall_node::{Refusal, code};
+
+pub use self::http::mapping::configure as configure_mapping;
+
+/// All built-in clients.
+pub static CLIENTS: &[&Client] = &[
+    &beanstalkd::BEANSTALKD,
+    &etcd::ETCD,
+    &postgres::POSTGRES,
+    &redis::SINGLE,
+    &redis::CLUSTER,
+    &redis::SENTINEL,
+    &systems::CHAT,
+    &systems::QUEUE,
+    &systems::RAFT_KV,
+    &systems::STORE,
+];
+
+/// The description of a built-in client.
+#[derive(Debug)]
+pub struct Client {
+    /// Its name in cluster files.
+    pub name: &'static str,
+    /// The server's default port.
+    pub port: u16,
+    /// The workloads that it supports. The first is the default.
+    pub workloads: &'static [&'static str],
+    /// The names of its options.
+    pub options: &'static [&'static str],
+    /// Reads the table of options.
+    pub configure: fn(&Entry) -> Result<Box<dyn Protocol>, Error>,
+}
+
+/// A configured client.
+pub trait Protocol: Send + Sync {
+    /// Returns the parts of the workload that the client passes on.
+    fn abilities(&self) -> Abilities {
+        Abilities::default()
+    }
+
+    /// Creates a session, which connects when it needs to.
+    fn session(&self, target: Target) -> Box<dyn Session>;
+}
+
+/// The parts of a workload that a client passes on to the server. Only those are checked.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Abilities {
+    /// The request types, or `None` for all.
+    pub functions: Option<Vec<String>>,
+    /// The optional request fields, or `None` for all.
+    pub fields: Option<Vec<String>>,
+}
+
+/// The connection of one of the workload's clients. It is dropped after a timeout.
+pub trait Session {
+    /// Sends a request. The next one is sent only after this future has completed.
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent>;
+
+    /// Checks that the cluster is ready for the load, and prepares it if necessary.
+    fn prepare(&mut self) -> Pending<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// A result that is yet to come.
+pub type Pending<'s, T> = Pin<Box<dyn Future<Output = Result<T, Refusal>> + 's>>;
+
+/// The state of a request that has been sent.
+#[expect(missing_debug_implementations, reason = "a future has no description")]
+pub enum Sent {
+    /// It succeeded. Holds the fields of the response, or null if there are none.
+    Done(Value),
+    /// It is in a pipeline, and further requests may follow before its response.
+    Pipelined(Pending<'static, Value>),
+}
+
+/// The server that a session talks to.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// All machines.
+    pub machines: Rc<Machines>,
+    /// The index of the session's node.
+    pub node: usize,
+    /// The workload's name.
+    pub workload: &'static str,
+    /// The name of the workload's client, such as `c4`.
+    pub client: String,
+    /// Whether the client sends requests without waiting for responses.
+    pub pipelines: bool,
+    /// Whether the session is for the final requests.
+    pub is_final: bool,
+    /// The last fencing token issued on behalf of a server that has none.
+    pub tokens: Rc<Cell<u64>>,
+}
+
+impl Target {
+    /// Returns the index and client port of the session's node.
+    fn own(&self) -> (usize, u16) {
+        (self.node, self.machines.nodes()[self.node].machine.port.unwrap_or(0))
+    }
+
+    async fn connect(&self, (node, port): (usize, u16)) -> Result<Stream, Refusal> {
+        let name = &self.machines.nodes()[node].machine.name;
+        let stream = self.machines.connect(node, port).await;
+        stream.map_err(|error| unavailable(format!("cannot connect to {name}: {error}")))
+    }
+
+    /// Resolves an address that a server has advertised. Anything but a node is refused, so that no
+    /// request leaves the machine.
+    fn locate(&self, host: &str, port: &str) -> Result<(usize, u16), Refusal> {
+        let found = port.parse().ok().and_then(|port| self.machines.locate(host, port));
+        found.ok_or_else(|| unavailable(format!("{host}:{port} is not a node of the cluster")))
+    }
+
+    fn next_token(&self) -> u64 {
+        self.tokens.update(|token| token + 1);
+        self.tokens.get()
+    }
+}
+
+/// Maximum number of characters kept from a server's error message.
+const TEXT_MAX: usize = 200;
+
+/// Returns an error with this code.
+pub fn refusal(code: u64, text: impl Display) -> Refusal {
+    Refusal { code, text: text.to_string().trim().chars().take(TEXT_MAX).collect() }
+}
+
+/// Returns the error for a request that certainly had no effect.
+fn unavailable(text: impl Display) -> Refusal {
+    refusal(code::TEMPORARILY_UNAVAILABLE, text)
+}
+
+/// Returns the error for a request that may have taken effect.
+fn unknown(text: impl Display) -> Refusal {
+    refusal(code::TIMEOUT, text)
+}
+
+fn unsupported(request: &Value) -> Refusal {
+    refusal(code::NOT_SUPPORTED, format!("the client does not support {}", kind(request)))
+}
+
+fn mismatch() -> Refusal {
+    refusal(code::PRECONDITION_FAILED, "the key does not have the expected value")
+}
+
+/// Returns the type of a request.
+fn kind(request: &Value) -> &str {
+    request["type"].as_str().unwrap_or_default()
+}
+
+/// Formats a value as text: a string without quotes, and anything else as JSON.
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Parses a stored value as JSON, or else as a string.
+fn parsed(bytes: &[u8]) -> Value {
+    serde_json::from_slice(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
+}
+
+fn names(names: &[&str]) -> Option<Vec<String>> {
+    Some(names.iter().map(|name| (*name).to_owned()).collect())
+}

@@ -1,0 +1,155 @@
+//! PostgreSQL. A transaction's reads and writes are separate statements, so the isolation level
+//! alone decides what concurrent transactions see.
+
+use serde_json::{Value, json};
+use squall_config::{Entry, Error};
+use squall_node::{Refusal, code};
+use squall_terminal::names::unknown as unknown_name;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
+
+use crate::{
+    Client, Pending, Protocol, Sent, Session, Target, parsed, plain, refusal, unavailable, unknown,
+    unsupported,
+};
+
+pub(crate) static POSTGRES: Client = Client {
+    name: "postgres",
+    port: 5432,
+    workloads: &["txn-list-append", "txn-rw-register"],
+    options: &["isolation", "user", "password", "database"],
+    configure,
+};
+
+const ISOLATION_LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
+const CREATE: &str =
+    "CREATE TABLE IF NOT EXISTS squall (key text PRIMARY KEY, value text NOT NULL)";
+
+#[derive(Clone)]
+struct Postgres {
+    config: Config,
+    isolation: String,
+}
+
+fn configure(options: &Entry) -> Result<Box<dyn Protocol>, Error> {
+    let isolation =
+        options.text_or("isolation", "serializable")?.to_lowercase().replace(['-', '_'], " ");
+    if let Some(entry) =
+        options.get("isolation").filter(|_| !ISOLATION_LEVELS.contains(&&*isolation))
+    {
+        return Err(entry.error(unknown_name("isolation level", &isolation, &ISOLATION_LEVELS)));
+    }
+    let (mut config, user) = (Config::new(), options.text_or("user", "postgres")?);
+    config.dbname(options.text_or("database", &user)?).password(options.text_or("password", "")?);
+    config.user(user).application_name("squall");
+    Ok(Box::new(Postgres { config, isolation }))
+}
+
+impl Protocol for Postgres {
+    fn session(&self, target: Target) -> Box<dyn Session> {
+        Box::new(Connection { postgres: self.clone(), target, idle: None })
+    }
+}
+
+struct Connection {
+    postgres: Postgres,
+    target: Target,
+    /// A connection that is not in a transaction.
+    idle: Option<tokio_postgres::Client>,
+}
+
+fn describe(error: &tokio_postgres::Error) -> String {
+    error.as_db_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
+}
+
+/// Classifies an error. Unless the server aborted the transaction, `otherwise` decides.
+fn classify(error: &tokio_postgres::Error, otherwise: fn(String) -> Refusal) -> Refusal {
+    let conflicts = [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED];
+    match error.code() {
+        Some(state) if conflicts.contains(state) => refusal(code::TXN_CONFLICT, describe(error)),
+        _ => otherwise(describe(error)),
+    }
+}
+
+fn literal(text: &str) -> String {
+    format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+}
+
+/// Runs a statement that has no effect until its transaction commits, and returns its first value.
+async fn query(client: &tokio_postgres::Client, sql: &str) -> Result<Option<String>, Refusal> {
+    let messages = client.simple_query(sql).await.map_err(|error| classify(&error, unavailable))?;
+    Ok(messages.iter().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
+        _ => None,
+    }))
+}
+
+impl Connection {
+    async fn connect(&mut self) -> Result<tokio_postgres::Client, Refusal> {
+        if let Some(client) = self.idle.take().filter(|client| !client.is_closed()) {
+            return Ok(client);
+        }
+        let stream = self.target.connect(self.target.own()).await?;
+        let opened = self.postgres.config.connect_raw(stream, NoTls).await;
+        let (client, connection) = opened.map_err(|error| unavailable(describe(&error)))?;
+        tokio::task::spawn_local(connection);
+        Ok(client)
+    }
+
+    /// Runs a transaction's steps, and fills in the values that it reads.
+    async fn steps(
+        &self,
+        client: &tokio_postgres::Client,
+        steps: &mut [Value],
+    ) -> Result<(), Refusal> {
+        query(client, &format!("BEGIN ISOLATION LEVEL {}", self.postgres.isolation)).await?;
+        let is_list = self.target.workload == "txn-list-append";
+        for step in steps {
+            let (key, value) = (literal(&plain(&step[1])), literal(&step[2].to_string()));
+            if step[0] == "r" {
+                let text =
+                    query(client, &format!("SELECT value FROM squall WHERE key = {key}")).await?;
+                let text = text.map(|text| if is_list { format!("[{text}]") } else { text });
+                step[2] = text.map_or(Value::Null, |text| parsed(text.as_bytes()));
+            } else {
+                let before = if is_list { "squall.value || ',' || " } else { "" };
+                let sql = format!(
+                    "INSERT INTO squall VALUES ({key}, {value}) ON CONFLICT (key) DO UPDATE SET \
+                     value = {before}excluded.value"
+                );
+                query(client, &sql).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn transact(&mut self, request: &Value) -> Result<Sent, Refusal> {
+        let mut steps = request["txn"].as_array().ok_or_else(|| unsupported(request))?.clone();
+        let client = self.connect().await?;
+        if let Err(error) = self.steps(&client, &mut steps).await {
+            self.idle = client.simple_query("ROLLBACK").await.is_ok().then_some(client);
+            return Err(error);
+        }
+        let committed = client.simple_query("COMMIT").await;
+        self.idle = Some(client);
+        committed.map_err(|error| classify(&error, unknown))?;
+        Ok(Sent::Done(json!({ "txn": steps })))
+    }
+}
+
+impl Session for Connection {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+        Box::pin(self.transact(request))
+    }
+
+    /// Creates the table. A standby gets it from its primary.
+    fn prepare(&mut self) -> Pending<'_, ()> {
+        Box::pin(async {
+            let client = self.connect().await?;
+            if query(&client, "SELECT pg_is_in_recovery()").await?.as_deref() != Some("t") {
+                query(&client, CREATE).await?;
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,127 @@
+//! A pipelined connection to a Redis server.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use redis_protocol::resp2::types::{OwnedFrame, Resp2Frame};
+use redis_protocol::resp2::{decode, encode};
+use serde_json::Value;
+use squall_machines::Stream;
+use squall_node::Refusal;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::sync::oneshot;
+use tokio::task::{JoinHandle, spawn_local};
+
+use crate::{Pending, unavailable, unknown};
+
+/// Maximum size of a reply. A larger one closes the connection.
+const REPLY_BYTES_MAX: usize = 64 << 20;
+
+/// The errors with which Redis refuses a command before executing it.
+const DEFINITE: &[&str] = &[
+    "ASK",
+    "CLUSTERDOWN",
+    "DENIED",
+    "LOADING",
+    "MASTERDOWN",
+    "MISCONF",
+    "MOVED",
+    "NOAUTH",
+    "NOREPLICAS",
+    "OOM",
+    "READONLY",
+    "TRYAGAIN",
+];
+
+/// The commands that await their replies, in order, or `None` once the connection has closed.
+type Waiting = Rc<RefCell<Option<VecDeque<oneshot::Sender<OwnedFrame>>>>>;
+
+pub(super) struct Connection {
+    writer: WriteHalf<Stream>,
+    reader: JoinHandle<()>,
+    waiting: Waiting,
+}
+
+impl Connection {
+    pub(super) fn new(stream: Stream) -> Self {
+        let (reader, writer) = tokio::io::split(stream);
+        let waiting = Rc::new(RefCell::new(Some(VecDeque::new())));
+        let shared = Rc::clone(&waiting);
+        let reader = spawn_local(async move {
+            read_replies(reader, &shared).await;
+            shared.take();
+        });
+        Self { writer, reader, waiting }
+    }
+
+    /// Returns whether the connection is open, and no caller has given up on a reply.
+    pub(super) fn is_healthy(&self) -> bool {
+        let waiting = self.waiting.borrow();
+        waiting.as_ref().is_some_and(|all| !all.front().is_some_and(oneshot::Sender::is_closed))
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.waiting.borrow().as_ref().is_none_or(VecDeque::is_empty)
+    }
+
+    /// Sends a command, and returns its future reply. Strings in the reply stay strings.
+    pub(super) async fn send(&mut self, command: &[impl AsRef<str>]) -> Pending<'static, Value> {
+        let parts = command.iter().map(|part| OwnedFrame::BulkString(part.as_ref().into()));
+        let frame = OwnedFrame::Array(parts.collect());
+        let mut bytes = vec![0; frame.encode_len(false)];
+        let (sender, reply) = oneshot::channel();
+        if let Some(waiting) = self.waiting.borrow_mut().as_mut() {
+            waiting.push_back(sender);
+        }
+        if encode::encode(&mut bytes, &frame, false).is_err()
+            || self.writer.write_all(&bytes).await.is_err()
+        {
+            self.waiting.take();
+        }
+        Box::pin(async { value(reply.await.map_err(|_| unknown("the connection was closed"))?) })
+    }
+
+    pub(super) async fn call(&mut self, command: &[&str]) -> Result<Value, Refusal> {
+        self.send(command).await.await
+    }
+}
+
+impl Drop for Connection {
+    /// Makes the outcome of all pending commands unknown. If one were acknowledged later, it could
+    /// be overtaken by a command on the next connection.
+    fn drop(&mut self) {
+        self.reader.abort();
+        self.waiting.take();
+    }
+}
+
+async fn read_replies(mut reader: ReadHalf<Stream>, waiting: &Waiting) -> Option<()> {
+    let mut buffer = Vec::new();
+    while buffer.len() < REPLY_BYTES_MAX {
+        while let Some((frame, used)) = decode::decode(&buffer).ok()? {
+            buffer.drain(..used);
+            waiting.borrow_mut().as_mut()?.pop_front()?.send(frame).ok();
+        }
+        buffer.reserve(64 << 10);
+        reader.read_buf(&mut buffer).await.ok().filter(|count| *count > 0)?;
+    }
+    None
+}
+
+fn value(frame: OwnedFrame) -> Result<Value, Refusal> {
+    match frame {
+        OwnedFrame::SimpleString(bytes) | OwnedFrame::BulkString(bytes) => {
+            Ok(String::from_utf8_lossy(&bytes).into())
+        }
+        OwnedFrame::Integer(number) => Ok(number.into()),
+        OwnedFrame::Array(frames) => frames.into_iter().map(value).collect(),
+        OwnedFrame::Null => Ok(Value::Null),
+        OwnedFrame::Error(text)
+            if DEFINITE.contains(&text.split(' ').next().unwrap_or_default()) =>
+        {
+            Err(unavailable(text))
+        }
+        OwnedFrame::Error(text) => Err(unknown(text)),
+    }
+}

@@ -1,0 +1,215 @@
+//! Redis: a single server, a deployment with Sentinel, or a Redis Cluster.
+//!
+//! Like an application's client, a session stays with one server until it gets an error. It then
+//! asks its own node where to go.
+
+mod connection;
+mod topology;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use serde_json::{Value, json};
+use squall_config::{Entry, Error};
+use squall_node::Refusal;
+
+use self::connection::Connection;
+use self::topology::Address;
+use crate::{
+    Client, Pending, Protocol, Sent, Session, Target, kind, mismatch, parsed, plain, unknown,
+    unsupported,
+};
+
+pub(crate) static SINGLE: Client = Client {
+    name: "redis",
+    port: 6379,
+    workloads: &["g-set", "lin-kv", "store", "pn-counter", "g-counter"],
+    options: &["wait", "password"],
+    configure: |options| configure(options, Mode::Single),
+};
+
+pub(crate) static CLUSTER: Client = Client {
+    name: "redis-cluster",
+    configure: |options| configure(options, Mode::Cluster),
+    ..SINGLE
+};
+
+pub(crate) static SENTINEL: Client = Client {
+    name: "redis-sentinel",
+    port: 26379,
+    options: &["wait", "password", "master"],
+    configure: |options| configure(options, Mode::Sentinel(options.text_or("master", "mymaster")?)),
+    ..SINGLE
+};
+
+/// The key of the set or counter. Its slot is in the first third, so the first master of a Redis
+/// Cluster holds it.
+const SHARED_KEY: &str = "squall:set";
+const CAS_SCRIPT: &str = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end \
+                          redis.call('SET', KEYS[1], ARGV[2]) return 1";
+/// How long `WAIT` waits for replicas, in ms.
+const WAIT_MS: &str = "500";
+/// Maximum number of `MOVED` replies to follow for one request.
+const REDIRECTS_MAX: usize = 3;
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Single,
+    Cluster,
+    /// The nodes' ports are those of Sentinels, which monitor the master with this name.
+    Sentinel(String),
+    /// squall's own stores, which have a `CAS` command.
+    Squall,
+}
+
+#[derive(Clone)]
+struct Redis {
+    mode: Mode,
+    /// The number of replicas that must acknowledge a write.
+    wait: u16,
+    password: String,
+}
+
+pub(crate) fn configure(options: &Entry, mode: Mode) -> Result<Box<dyn Protocol>, Error> {
+    let wait = options.get("wait").map_or(Ok(0), |wait| wait.number(0, 100))?;
+    Ok(Box::new(Redis { mode, wait, password: options.text_or("password", "")? }))
+}
+
+impl Protocol for Redis {
+    fn session(&self, target: Target) -> Box<dyn Session> {
+        Box::new(RedisSession {
+            redis: self.clone(),
+            target,
+            connection: None,
+            error: Rc::default(),
+        })
+    }
+}
+
+struct RedisSession {
+    redis: Redis,
+    target: Target,
+    connection: Option<Connection>,
+    /// The latest error, which determines the next server.
+    error: Rc<RefCell<Option<Refusal>>>,
+}
+
+/// Converts a reply to the fields of a response.
+type Convert = fn(Value) -> Result<Value, Refusal>;
+
+fn stored(reply: &Value) -> Value {
+    reply.as_str().map_or_else(|| reply.clone(), |text| parsed(text.as_bytes()))
+}
+
+impl Redis {
+    /// Returns the command for a request.
+    fn command(&self, workload: &str, request: &Value) -> Result<(Vec<String>, Convert), Refusal> {
+        let key = format!("squall:{}", plain(&request["key"]));
+        let [value, element, delta, from, to] =
+            ["value", "element", "delta", "from", "to"].map(|name| request[name].to_string());
+        let done: Convert = |_| Ok(Value::Null);
+        let swapped: Convert = |reply| if reply == 1 { Ok(Value::Null) } else { Err(mismatch()) };
+        let (command, convert): (&[&str], Convert) = match (kind(request), workload) {
+            ("read", "g-set") => (&["SMEMBERS", SHARED_KEY], |reply| {
+                Ok(
+                    json!({ "value": reply.as_array().into_iter().flatten().map(stored).collect::<Value>() }),
+                )
+            }),
+            ("add", "g-set") => (&["SADD", SHARED_KEY, &element], done),
+            ("read", "g-counter" | "pn-counter") => (&["GET", SHARED_KEY], |reply| {
+                Ok(json!({ "value": if reply.is_null() { 0.into() } else { stored(&reply) } }))
+            }),
+            ("add", _) => (&["INCRBY", SHARED_KEY, &delta], done),
+            ("read", _) => (&["GET", &key], |reply| Ok(json!({ "value": stored(&reply) }))),
+            ("write", _) => (&["SET", &key, &value], done),
+            ("delete", _) => (&["DEL", &key], done),
+            ("cas", _) if self.mode == Mode::Squall => (&["CAS", &key, &from, &to], swapped),
+            ("cas", _) => (&["EVAL", CAS_SCRIPT, "1", &key, &from, &to], swapped),
+            _ => return Err(unsupported(request)),
+        };
+        Ok((command.iter().map(|part| (*part).to_owned()).collect(), convert))
+    }
+}
+
+/// Returns the address in a `MOVED` error.
+fn moved(target: &Target, error: &Refusal) -> Option<Result<Address, Refusal>> {
+    let address = error.text.strip_prefix("MOVED ")?.split(' ').nth(1)?;
+    let (host, port) = address.rsplit_once(':')?;
+    Some(target.locate(host, port))
+}
+
+impl RedisSession {
+    /// Returns the connection for the next command. It never changes while replies are pending,
+    /// because commands on different connections could overtake each other.
+    async fn connection(&mut self) -> Result<&mut Connection, Refusal> {
+        let has_failed = self.error.borrow().is_some();
+        let is_usable = |it: &Connection| it.is_healthy() && !(has_failed && it.is_idle());
+        if let Some(connection) = self.connection.take().filter(is_usable) {
+            return Ok(self.connection.insert(connection));
+        }
+        let (Redis { mode, password, .. }, target) = (&self.redis, &self.target);
+        let address = match (mode, self.error.take().and_then(|error| moved(target, &error))) {
+            (_, Some(address)) => address?,
+            (Mode::Sentinel(name), None) => {
+                if target.is_final {
+                    topology::check_sentinels(target, name, password).await?;
+                }
+                topology::master(target, target.own(), name).await?
+            }
+            (_, None) => target.own(),
+        };
+        Ok(self.connection.insert(topology::open(target, address, password).await?))
+    }
+
+    async fn start(&mut self, request: &Value) -> Result<Pending<'static, Value>, Refusal> {
+        let (command, convert) = self.redis.command(self.target.workload, request)?;
+        let (wait, error) = (self.redis.wait, Rc::clone(&self.error));
+        let connection = self.connection().await?;
+        let reply = connection.send(&command).await;
+        let mut replicas = None;
+        if wait > 0 && kind(request) != "read" {
+            replicas = Some(connection.send(&["WAIT", &wait.to_string(), WAIT_MS]).await);
+        }
+        Ok(Box::pin(async move {
+            let mut reply = reply.await;
+            if let Some(replicas) = replicas {
+                let count = replicas.await.ok().and_then(|count| count.as_u64()).unwrap_or(0);
+                if count < u64::from(wait) && reply.is_ok() {
+                    reply = Err(unknown(format!("WAIT: {count} of {wait} replicas acknowledged")));
+                }
+            }
+            convert(reply.inspect_err(|why| drop(error.replace(Some(why.clone()))))?)
+        }))
+    }
+}
+
+impl Session for RedisSession {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+        Box::pin(async {
+            if self.target.pipelines && !self.target.is_final {
+                return self.start(request).await.map(Sent::Pipelined);
+            }
+            for _ in 0..REDIRECTS_MAX {
+                match self.start(request).await?.await {
+                    Err(error) if moved(&self.target, &error).is_some() => {}
+                    result => return result.map(Sent::Done),
+                }
+            }
+            self.start(request).await?.await.map(Sent::Done)
+        })
+    }
+
+    fn prepare(&mut self) -> Pending<'_, ()> {
+        Box::pin(async {
+            let Redis { mode, password, .. } = self.redis.clone();
+            match mode {
+                Mode::Sentinel(name) => {
+                    topology::check_sentinels(&self.target, &name, &password).await
+                }
+                Mode::Cluster => topology::check_cluster(self.connection().await?).await,
+                Mode::Single => topology::check_replica(self.connection().await?).await,
+                Mode::Squall => Ok(()),
+            }
+        })
+    }
+}

@@ -1,0 +1,50 @@
+//! The parts of a report that concern real servers.
+
+use squall_servers::{Backend, Knob};
+use squall_terminal::out::grouped;
+use squall_workbench::{Judged, Word};
+use squall_world::faults::Act;
+use squall_world::real::{AFFECTED, PACKETS};
+use squall_world::{End, Plan, node_id};
+
+/// Many servers take this long to declare a peer dead by default, in µs.
+const USUAL_TIMEOUT_US: u64 = 10_000_000;
+
+/// Describes the servers and their back end, for the first line of a report.
+pub(crate) fn describe(knob: &Knob) -> String {
+    let file = knob.file.file_name().unwrap_or_default().to_string_lossy();
+    let network = match knob.network {
+        Backend::Namespaces => "in namespaces",
+        Backend::Compose => "in Compose containers",
+        Backend::Proxies => "behind proxies",
+    };
+    format!("{file} {network}")
+}
+
+/// Returns the row about the traffic between the nodes.
+pub(crate) fn traffic(judged: &Judged) -> String {
+    let count = |mark| grouped(judged.goals.get(mark).copied().unwrap_or(0));
+    format!("{} between nodes, {} of them affected by faults", count(PACKETS), count(AFFECTED))
+}
+
+/// Returns warnings that the faults tested less than it may seem.
+pub(crate) fn doubts(plan: &Plan, judged: &Judged) -> Vec<String> {
+    let mut doubts = Vec::new();
+    let is_due = |at_us: Option<u64>| at_us < Some(plan.phases.main_ms * 1_000);
+    let planned = plan.events.iter().filter(|event| is_due(event.at_us));
+    let idle = (planned.clone().count() as u64).saturating_sub(judged.faults.values().sum());
+    if idle > 0 && judged.end == End::Done {
+        doubts.push(format!("{idle} more affected nothing, and did not count"));
+    }
+    let acts = planned
+        .filter_map(|event| Some((event.load(&|name| node_id(&plan.nodes, name)).ok()?, event)));
+    let silences = acts.filter(|(act, _)| matches!(act, Act::Cut(_) | Act::Pause(_)));
+    let longest = silences.map(|(_, event)| event.for_us).max().filter(|us| *us < USUAL_TIMEOUT_US);
+    if let Some(us) = longest.filter(|_| judged.word == Word::Held && plan.nodes.len() > 1) {
+        let (seconds, tenths) = (us / 1_000_000, us / 100_000 % 10);
+        doubts.push(format!(
+            "no partition or pause lasted over {seconds}.{tenths} s: servers with longer timeouts never failed over"
+        ));
+    }
+    doubts
+}

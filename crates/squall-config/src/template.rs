@@ -1,0 +1,47 @@
+//! Placeholders in strings, such as `{port}`.
+//!
+//! Only a name in single braces is a placeholder, so JSON and the shell's `${NAME}` need no
+//! escaping. `{{name}}` stands for the text `{name}`.
+
+/// Replaces each placeholder in `text` with the result of `value`.
+///
+/// # Errors
+/// Returns the name of the first placeholder that has no value.
+pub fn fill(text: &str, value: &mut dyn FnMut(&str) -> Option<String>) -> Result<String, String> {
+    let (mut filled, mut rest) = (String::new(), text);
+    while let Some(open) = rest.find('{') {
+        filled.push_str(&rest[..open]);
+        rest = &rest[open..];
+        let escaped = name(&rest[1..]).filter(|name| rest[name.len() + 3..].starts_with('}'));
+        let used = match (escaped, name(rest)) {
+            (Some(name), _) => {
+                filled.push_str(&format!("{{{name}}}"));
+                name.len() + 4
+            }
+            (None, Some(name)) if !filled.ends_with('$') => {
+                filled.push_str(&value(name).ok_or(name)?);
+                name.len() + 2
+            }
+            _ => {
+                filled.push('{');
+                1
+            }
+        };
+        rest = &rest[used..];
+    }
+    Ok(filled + rest)
+}
+
+/// Returns the name of the placeholder that is all of `text`, if it is one.
+#[must_use]
+pub fn whole(text: &str) -> Option<&str> {
+    name(text).filter(|name| name.len() + 2 == text.len())
+}
+
+/// Returns the name of the placeholder at the start of `text`.
+fn name(text: &str) -> Option<&str> {
+    let inside = text.strip_prefix('{')?;
+    let end = inside.find(|c: char| !c.is_ascii_alphanumeric() && !"_-.".contains(c))?;
+    let is_name = inside.starts_with(|c: char| c.is_ascii_alphabetic());
+    (is_name && inside[end..].starts_with('}')).then(|| &inside[..end])
+}

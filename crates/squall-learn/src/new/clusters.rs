@@ -1,0 +1,174 @@
+//! `squall new cluster NAME` and `squall new LANGUAGE adapter`: starting points for testing real
+//! servers.
+
+use std::path::{Path, PathBuf};
+
+use super::{GO_MOD, PACKAGE, TSCONFIG, check_free, not_known, write};
+use crate::cli::NewArgs;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{paragraph, say, shell_word};
+
+/// The name that `squall new` accepts in place of a workload.
+pub(super) const ADAPTER: &str = "adapter";
+/// The word that `squall new` accepts in place of a language.
+pub(super) const CLUSTER: &str = "cluster";
+
+/// The names and contents of files.
+type Files = &'static [(&'static str, &'static str)];
+
+/// Embeds the README and other files of a directory in `clusters/`.
+macro_rules! example {
+    ($name:literal: $($file:literal),*) => {
+        ($name, &[
+            $(($file, include_str!(concat!("../../../../clusters/", $name, "/", $file))),)*
+            ("README.md", include_str!(concat!("../../../../clusters/", $name, "/README.md"))),
+        ])
+    };
+}
+
+/// The examples. A file named `cluster.*` is written twice, as `weak.*` and `strong.*`, with the
+/// first or second alternative of each `<<weak|strong>>`.
+const EXAMPLES: &[(&str, Files)] = &[
+    example!("etcd": "cluster.toml", "cluster.yaml", "Dockerfile"),
+    example!("redis": "cluster.toml"),
+    example!("redis-sentinel": "cluster.toml"),
+    example!("redis-cluster": "cluster.toml"),
+    example!("postgres": "cluster.toml"),
+    example!("beanstalkd": "cluster.toml"),
+    example!("http": "cluster.toml", "cluster.yaml", "server.py"),
+    example!("squall": "queue.toml", "chat.toml", "raft-kv.toml", "store.toml"),
+];
+
+macro_rules! template {
+    ($file:literal) => {
+        ($file, include_str!(concat!("../../../../clients/adapter/templates/", $file)))
+    };
+}
+
+/// The adapter in one language.
+struct Adapter {
+    names: [&'static str; 2],
+    main: (&'static str, &'static str),
+    /// The supporting files, written for a node.
+    files: Files,
+    /// The command that builds it, if any.
+    build: &'static str,
+    run: &'static str,
+}
+
+const ADAPTERS: &[Adapter] = &[
+    Adapter {
+        names: ["python", "py"],
+        main: template!("adapter.py"),
+        files: &[],
+        build: "",
+        run: "python3 adapter.py",
+    },
+    Adapter {
+        names: ["typescript", "ts"],
+        main: template!("adapter.ts"),
+        files: &[("package.json", PACKAGE), ("tsconfig.json", TSCONFIG)],
+        build: "npm install && npm run build",
+        run: "node adapter.js",
+    },
+    Adapter {
+        names: ["go", "golang"],
+        main: template!("main.go"),
+        files: &[("go.mod", GO_MOD)],
+        build: "go build -o adapter .",
+        run: "./adapter",
+    },
+];
+
+/// Writes an example or an adapter. Returns `None` if the arguments ask for neither.
+pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
+    if args.language == CLUSTER {
+        return Some(example(args));
+    }
+    (args.workload == ADAPTER).then(|| adapter(args))
+}
+
+fn example(args: &NewArgs) -> Result<u8, Failure> {
+    let names = || EXAMPLES.iter().map(|(name, _)| *name);
+    let Some((name, sources)) = EXAMPLES.iter().find(|(name, _)| *name == args.workload) else {
+        // clap supplies the default workload if no name is given.
+        if args.workload == "echo" {
+            let names = names().collect::<Vec<_>>().join(", ");
+            return Err(Failure::usage(format!(
+                "squall new cluster needs one of these names: {names}"
+            )));
+        }
+        return Err(not_known("example", &args.workload, names()));
+    };
+    let mut files = Vec::new();
+    for (file, text) in *sources {
+        match file.strip_prefix("cluster.") {
+            Some(extension) => files.extend([
+                (format!("weak.{extension}"), choose(text, 0)),
+                (format!("strong.{extension}"), choose(text, 1)),
+            ]),
+            None => files.push(((*file).to_owned(), (*text).to_owned())),
+        }
+    }
+    let tests = files.iter().filter(|(file, _)| file.ends_with(".toml"));
+    let commands: Vec<_> = tests.map(|(file, _)| format!("squall test --cluster {file}")).collect();
+    let folder = args.dir.clone().unwrap_or_else(|| PathBuf::from(name));
+    create(&folder, &files, "README.md says what to install, what to expect, and why.", &commands)
+}
+
+/// Replaces each `<<first|second>>` with the alternative that has this index.
+fn choose(text: &str, index: usize) -> String {
+    let line = |line: &str| {
+        let (before, rest) = line.split_once("<<")?;
+        let (alternatives, after) = rest.split_once(">>")?;
+        Some([before, alternatives.split('|').nth(index)?, after].concat())
+    };
+    text.split_inclusive('\n').map(|it| line(it).unwrap_or_else(|| it.to_owned())).collect()
+}
+
+fn adapter(args: &NewArgs) -> Result<u8, Failure> {
+    let found = ADAPTERS.iter().find(|adapter| adapter.names.contains(&args.language.as_str()));
+    let known = ADAPTERS.iter().map(|adapter| adapter.names[0]);
+    let Adapter { main, files, build, run, .. } =
+        found.ok_or_else(|| not_known("adapter language", &args.language, known))?;
+    let rename = |text: &str| text.replace("node.ts", main.0).replace("node.js", "adapter.js");
+    let (cluster, server) =
+        (template!("cluster.toml"), include_str!("../../../../clusters/http/server.py"));
+    let own = [
+        (main.0, main.1.to_owned()),
+        (cluster.0, cluster.1.replace("ADAPTER", run)),
+        ("server.py", server.to_owned()),
+    ];
+    let all = own.into_iter().chain(files.iter().map(|(name, text)| (*name, rename(text))));
+    let all: Vec<_> = all.map(|(name, text)| (name.to_owned(), text)).collect();
+    let commands = [build, "squall test --cluster cluster.toml"].map(str::to_owned);
+    let advice = format!(
+        "The adapter passes squall's requests to server.py. To test your own server, change the \
+         functions at the top of {}, and the nodes in cluster.toml.",
+        main.0
+    );
+    create(&args.dir.clone().unwrap_or_else(|| ADAPTER.into()), &all, &advice, &commands)
+}
+
+/// Writes the files, and prints the next steps.
+fn create(
+    folder: &Path,
+    files: &[(String, String)],
+    advice: &str,
+    commands: &[String],
+) -> Result<u8, Failure> {
+    let names: Vec<_> = files.iter().map(|(name, _)| name.as_str()).collect();
+    check_free(folder, &names)?;
+    for (name, text) in files {
+        write(&folder.join(name), text, text.starts_with("#!"))?;
+    }
+    let (folder, mut text) = (folder.to_string_lossy(), String::new());
+    paragraph(
+        0,
+        &format!("Created {} in {}. {advice}", names.join(", "), shell_word(&folder)),
+        &mut text,
+    );
+    text.push_str(&format!("\n  cd {}\n", shell_word(&folder)));
+    text.extend(commands.iter().filter(|it| !it.is_empty()).map(|it| format!("  {it}\n")));
+    say(&text).map(|()| 0)
+}

@@ -1,0 +1,120 @@
+//! The back ends, and whether this computer supports them.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocol::{Identity, Role};
+use crate::{compose, switch};
+
+/// A way to run machines and connect them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Backend {
+    /// Unprivileged Linux namespaces, connected by the packet switch.
+    Namespaces,
+    /// Containers, connected by the packet switch.
+    Compose,
+    /// Ordinary processes, connected by TCP proxies on the loopback interface.
+    Proxies,
+}
+
+/// The reason why a feature is unavailable.
+#[derive(Clone, Debug)]
+pub struct Unavailable {
+    /// What failed.
+    pub why: String,
+    /// How to enable the feature.
+    pub remedy: &'static str,
+}
+
+impl Backend {
+    /// All back ends.
+    pub const ALL: [Self; 3] = [Self::Namespaces, Self::Compose, Self::Proxies];
+
+    /// Returns the name on the command line and in reports.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Namespaces => "namespaces",
+            Self::Compose => "compose",
+            Self::Proxies => "proxies",
+        }
+    }
+
+    /// Tries the back end.
+    ///
+    /// # Errors
+    /// Fails if it does not work on this computer.
+    pub fn check(self) -> Result<(), Unavailable> {
+        match self {
+            Self::Namespaces => {
+                try_namespaces(false).map_err(|why| Unavailable { why, remedy: remedy() })
+            }
+            Self::Compose => compose::find().map(drop).map_err(|why| Unavailable {
+                why,
+                remedy: "install Docker with Compose, start it, and check that docker ps works",
+            }),
+            Self::Proxies => crate::proxies::check().map_err(|error| Unavailable {
+                why: format!("cannot listen on 127.0.0.1: {error}"),
+                remedy: "check the loopback interface: ip address show lo",
+            }),
+        }
+    }
+
+    /// Tries a disk that can lose power.
+    ///
+    /// # Errors
+    /// Fails if this back end or this computer has none.
+    pub fn check_power(self) -> Result<(), Unavailable> {
+        if self != Self::Namespaces {
+            let why = format!("the {} back end cannot discard unsynced writes", self.name());
+            return Err(Unavailable {
+                why,
+                remedy: "use kill, or the namespaces back end on Linux",
+            });
+        }
+        let remedy = "enable FUSE: sudo modprobe fuse; in a container, add --device /dev/fuse";
+        try_namespaces(true).map_err(|why| Unavailable { why, remedy })
+    }
+}
+
+/// Returns how to enable unprivileged namespaces on this computer.
+fn remedy() -> &'static str {
+    let is = |setting: &str, value: &str| {
+        std::fs::read_to_string(format!("/proc/sys/{setting}")).is_ok_and(|it| it.trim() == value)
+    };
+    if !cfg!(target_os = "linux") {
+        "use Linux, or one of the other back ends"
+    } else if is("kernel/apparmor_restrict_unprivileged_userns", "1") {
+        "sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0"
+    } else if is("kernel/unprivileged_userns_clone", "0") {
+        "sudo sysctl kernel.unprivileged_userns_clone=1"
+    } else if is("user/max_user_namespaces", "0") {
+        "sudo sysctl user.max_user_namespaces=15000"
+    } else {
+        "allow user namespaces and /dev/net/tun; in a container, use --privileged"
+    }
+}
+
+/// Starts a holder that exits as soon as it has set up its machine.
+fn try_namespaces(can_lose_power: bool) -> Result<(), String> {
+    let (name, hosts, dir) = ("probe".to_owned(), String::new(), new_directory_name());
+    let identity = Identity { name, ip: switch::address(0), hosts, dir, can_lose_power };
+    let command = Role::Isolate(identity).command();
+    let output = command.and_then(|mut it| it.stdin(Stdio::null()).output());
+    let stderr = output.map_err(|error| error.to_string())?.stderr;
+    match String::from_utf8_lossy(&stderr).trim() {
+        "" => Ok(()),
+        why => Err(why.trim_start_matches("squall: ").to_owned()),
+    }
+}
+
+/// Returns an unused path for a machine's directory. It never needs quoting in a shell command.
+pub(crate) fn new_directory_name() -> PathBuf {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
+    let parent = Some(std::env::temp_dir())
+        .filter(|it| it.is_absolute() && it.to_str().is_some_and(|it| it.chars().all(is_plain)));
+    parent.unwrap_or_else(|| "/tmp".into()).join(format!("squall-{:012x}", crate::nonce() >> 16))
+}

@@ -1,0 +1,126 @@
+//! The contents of a file, which can be rolled back to its last sync.
+
+use std::collections::BTreeMap;
+
+pub(super) const PAGE_BYTES: u64 = 4_096;
+
+type Page = Box<[u8]>;
+
+/// A sparse file. Bytes beyond its length are always zero.
+#[derive(Debug, Default)]
+pub(super) struct Contents {
+    pages: BTreeMap<u64, Page>,
+    length: u64,
+    /// The durable version of each page that has changed since the last sync; `None` for a hole.
+    undo: BTreeMap<u64, Option<Page>>,
+    synced_length: u64,
+}
+
+/// Splits a range of bytes into pieces: a page number and a range within that page.
+fn pieces(from: u64, to: u64) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
+    let pages = if from < to { from / PAGE_BYTES..to.div_ceil(PAGE_BYTES) } else { 0..0 };
+    pages.map(move |page| {
+        let within = |at: u64| at.saturating_sub(page * PAGE_BYTES).min(PAGE_BYTES) as usize;
+        (page, within(from)..within(to))
+    })
+}
+
+impl Contents {
+    pub(super) const fn length(&self) -> u64 {
+        self.length
+    }
+
+    /// Returns the number of bytes that are stored, which excludes holes.
+    pub(super) fn stored(&self) -> u64 {
+        self.pages.len() as u64 * PAGE_BYTES
+    }
+
+    pub(super) fn read(&self, offset: u64, count: u64) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for (page, range) in pieces(offset, offset.saturating_add(count).min(self.length)) {
+            match self.pages.get(&page) {
+                Some(page) => bytes.extend_from_slice(&page[range]),
+                None => bytes.extend_from_slice(&vec![0; range.len()]),
+            }
+        }
+        bytes
+    }
+
+    pub(super) fn write(&mut self, offset: u64, mut bytes: &[u8]) {
+        let end = offset + bytes.len() as u64;
+        for (page, range) in pieces(offset, end) {
+            let (piece, rest) = bytes.split_at(range.len());
+            self.undo.entry(page).or_insert_with(|| self.pages.get(&page).cloned());
+            let empty = || vec![0; PAGE_BYTES as usize].into();
+            self.pages.entry(page).or_insert_with(empty)[range].copy_from_slice(piece);
+            bytes = rest;
+        }
+        self.length = self.length.max(end);
+    }
+
+    pub(super) fn resize(&mut self, length: u64) {
+        for (page, bytes) in self.pages.split_off(&length.div_ceil(PAGE_BYTES)) {
+            self.undo.entry(page).or_insert(Some(bytes));
+        }
+        if length < self.length && self.pages.contains_key(&(length / PAGE_BYTES)) {
+            self.write(length, &vec![0; (PAGE_BYTES - length % PAGE_BYTES) as usize]);
+        }
+        self.length = length;
+    }
+
+    pub(super) fn sync(&mut self) {
+        self.undo.clear();
+        self.synced_length = self.length;
+    }
+
+    /// Discards all changes since the last sync.
+    pub(super) fn roll_back(&mut self) {
+        for (page, bytes) in std::mem::take(&mut self.undo) {
+            match bytes {
+                Some(bytes) => self.pages.insert(page, bytes),
+                None => self.pages.remove(&page),
+            };
+        }
+        self.length = self.synced_length;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_node::Random;
+
+    use super::*;
+
+    #[test]
+    fn a_file_behaves_like_a_vector_that_is_copied_at_each_sync() {
+        for seed in 0..100 {
+            let mut random = Random::new(seed);
+            let (mut file, mut model, mut synced) = (Contents::default(), Vec::new(), Vec::new());
+            for step in 1..=60_u8 {
+                let at = random.below(5) * PAGE_BYTES + random.below(2) * random.below(PAGE_BYTES);
+                let (start, count) = (usize::try_from(at).unwrap(), usize::from(step) * 150);
+                match random.below(6) {
+                    0 => {
+                        file.sync();
+                        synced.clone_from(&model);
+                    }
+                    1 => {
+                        file.roll_back();
+                        model.clone_from(&synced);
+                    }
+                    2 => {
+                        file.resize(at);
+                        model.resize(start, 0);
+                    }
+                    _ => {
+                        file.write(at, &vec![step; count]);
+                        model.resize(model.len().max(start + count), 0);
+                        model[start..start + count].fill(step);
+                    }
+                }
+                assert!(file.read(0, u64::MAX) == model, "seed {seed}, step {step}");
+                assert!(file.read(at, u64::MAX) == model.get(start..).unwrap_or_default());
+            }
+        }
+    }
+}

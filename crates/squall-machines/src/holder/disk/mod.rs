@@ -1,0 +1,267 @@
+//! A FUSE file system in memory that can discard its unsynced writes, as a power loss does.
+//!
+//! The kernel turns a write with `O_SYNC` into a write and an `fsync`. It drops a file's cached
+//! pages whenever the file is opened, so a restarted server cannot read discarded data.
+
+mod contents;
+mod tree;
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, SystemTime};
+
+use fuser::{
+    BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags,
+    Generation, INodeNo, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate,
+    ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyStatfs, ReplyWrite, Request, Session,
+    SessionACL, TimeOrNow, WriteFlags,
+};
+use nix::libc;
+use nix::mount::MsFlags;
+
+use self::contents::PAGE_BYTES;
+use self::tree::Tree;
+use super::Power;
+use super::linux::cannot;
+
+/// The capacity of a machine's disk. Further writes fail with `ENOSPC`.
+pub(super) const BYTES_MAX: u64 = 4 << 30;
+/// Attributes are never cached, because a power loss changes them behind the kernel's back.
+const TTL: &Duration = &Duration::ZERO;
+
+#[derive(Clone)]
+struct Disk(Arc<Mutex<Tree>>);
+
+/// Mounts an empty disk, and serves it on a new thread.
+pub(super) fn mount(at: &Path) -> io::Result<Box<dyn Power + Send>> {
+    let device = File::options().read(true).write(true).open("/dev/fuse");
+    let device = device.map_err(cannot("open /dev/fuse"))?;
+    let options =
+        format!("fd={},rootmode=40000,user_id=0,group_id=0,allow_other", device.as_raw_fd());
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+    nix::mount::mount(Some("squall"), at, Some("fuse"), flags, Some(options.as_str()))
+        .map_err(cannot("mount a FUSE file system"))?;
+    let disk = Disk(Arc::new(Mutex::new(Tree::new())));
+    let session =
+        Session::from_fd(disk.clone(), device.into(), SessionACL::All, Config::default())?;
+    thread::spawn(move || session.run());
+    Ok(Box::new(disk))
+}
+
+impl Disk {
+    fn tree(&self) -> MutexGuard<'_, Tree> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Power for Disk {
+    fn sync(&self) {
+        self.tree().inodes.values_mut().for_each(|inode| inode.contents.sync());
+    }
+
+    fn cut(&self) {
+        self.tree().roll_back();
+    }
+}
+
+fn entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
+    match result {
+        Ok(attributes) => reply.entry(TTL, &attributes, Generation(0)),
+        Err(error) => reply.error(error),
+    }
+}
+
+fn attributes(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
+    match result {
+        Ok(attributes) => reply.attr(TTL, &attributes),
+        Err(error) => reply.error(error),
+    }
+}
+
+fn empty(result: Result<(), Errno>, reply: ReplyEmpty) {
+    match result {
+        Ok(()) => reply.ok(),
+        Err(error) => reply.error(error),
+    }
+}
+
+fn data(result: Result<Vec<u8>, Errno>, reply: ReplyData) {
+    match result {
+        Ok(bytes) => reply.data(&bytes),
+        Err(error) => reply.error(error),
+    }
+}
+
+#[rustfmt::skip]
+impl Filesystem for Disk {
+    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        let mut tree = self.tree();
+        entry(tree.find(parent, name).and_then(|ino| tree.attributes(ino)), reply);
+    }
+
+    fn forget(&self, _: &Request, ino: INodeNo, _: u64) {
+        self.tree().forget(ino);
+    }
+
+    fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        attributes(self.tree().attributes(ino), reply);
+    }
+
+    fn setattr(
+        &self, _: &Request, ino: INodeNo, mode: Option<u32>, _: Option<u32>, _: Option<u32>,
+        size: Option<u64>, _: Option<TimeOrNow>, modified: Option<TimeOrNow>,
+        _: Option<SystemTime>, _: Option<FileHandle>, _: Option<SystemTime>, _: Option<SystemTime>,
+        _: Option<SystemTime>, _: Option<BsdFileFlags>, _: bool, reply: ReplyAttr,
+    ) {
+        let mut tree = self.tree();
+        if let Some(size) = size {
+            tree.change(ino, &|contents| contents.resize(size)).ok();
+        }
+        if let Ok(inode) = tree.inode(ino) {
+            inode.mode = mode.unwrap_or(inode.mode);
+            inode.modified = match modified {
+                Some(TimeOrNow::SpecificTime(time)) => time,
+                Some(TimeOrNow::Now) => SystemTime::now(),
+                None => inode.modified,
+            };
+        }
+        attributes(tree.attributes(ino), reply);
+    }
+
+    fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
+        data(self.tree().inode(ino).map(|inode| inode.contents.read(0, u64::MAX)), reply);
+    }
+
+    fn mknod(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, _: Owner,
+        reply: ReplyEntry,
+    ) {
+        let kind = match mode & libc::S_IFMT {
+            libc::S_IFREG => FileType::RegularFile,
+            libc::S_IFSOCK => FileType::Socket,
+            libc::S_IFIFO => FileType::NamedPipe,
+            _ => return reply.error(Errno::EPERM),
+        };
+        entry(self.tree().create((parent, name), kind, mode), reply);
+    }
+
+    fn mkdir(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: Owner,
+        reply: ReplyEntry,
+    ) {
+        entry(self.tree().create((parent, name), FileType::Directory, mode), reply);
+    }
+
+    fn create(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, _: bool,
+        _: Owner, reply: ReplyCreate,
+    ) {
+        match self.tree().create((parent, name), FileType::RegularFile, mode) {
+            Ok(file) => reply.created(TTL, &file, Generation(0), FileHandle(0), FopenFlags::empty()),
+            Err(error) => reply.error(error),
+        }
+    }
+
+    fn symlink(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner,
+        reply: ReplyEntry,
+    ) {
+        let mut tree = self.tree();
+        let created = tree.create((parent, name), FileType::Symlink, 0o777).and_then(|link| {
+            tree.write(link.ino, 0, target.as_os_str().as_bytes())?;
+            tree.inode(link.ino)?.contents.sync();
+            tree.attributes(link.ino)
+        });
+        entry(created, reply);
+    }
+
+    fn link(&self, _: &Request, ino: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        entry(self.tree().link(ino, parent, name), reply);
+    }
+
+    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        empty(self.tree().unlink(parent, name), reply);
+    }
+
+    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        empty(self.tree().unlink(parent, name), reply);
+    }
+
+    fn rename(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, new_parent: INodeNo, new_name: &OsStr,
+        flags: RenameFlags, _: Option<Owner>, reply: ReplyEmpty,
+    ) {
+        // The kernel itself enforces `RENAME_NOREPLACE`.
+        if !RenameFlags::RENAME_NOREPLACE.contains(flags) {
+            return reply.error(Errno::EINVAL);
+        }
+        empty(self.tree().rename((parent, name), (new_parent, new_name)), reply);
+    }
+
+    fn read(
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, size: u32, _: OpenFlags,
+        _: Option<LockOwner>, reply: ReplyData,
+    ) {
+        data(self.tree().inode(ino).map(|inode| inode.contents.read(offset, size.into())), reply);
+    }
+
+    fn write(
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, bytes: &[u8], _: WriteFlags,
+        _: OpenFlags, _: Option<LockOwner>, reply: ReplyWrite,
+    ) {
+        match self.tree().write(ino, offset, bytes) {
+            Ok(()) => reply.written(u32::try_from(bytes.len()).unwrap_or(u32::MAX)),
+            Err(error) => reply.error(error),
+        }
+    }
+
+    fn fallocate(
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64, mode: i32,
+        reply: ReplyEmpty,
+    ) {
+        let end = match mode {
+            0 => offset + length,
+            libc::FALLOC_FL_KEEP_SIZE => 0,
+            _ => return reply.error(Errno::EOPNOTSUPP),
+        };
+        empty(self.tree().change(ino, &|file| file.resize(file.length().max(end))), reply);
+    }
+
+    fn fsync(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        empty(self.tree().inode(ino).map(|inode| inode.contents.sync()), reply);
+    }
+
+    fn readdir(
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory,
+    ) {
+        let tree = self.tree();
+        let Some(directory) = tree.inodes.get(&ino) else { return reply.error(Errno::ENOENT) };
+        // Inode numbers serve as offsets, because they stay valid while entries are removed.
+        let mut entries = vec![(1, OsStr::new("."), ino), (2, OsStr::new(".."), ino)];
+        let mut children: Vec<_> = directory.children.iter().map(|(name, ino)| (*ino, name)).collect();
+        children.sort();
+        for (child, name) in children {
+            // Hard links to one file get consecutive offsets.
+            let previous = entries.last().map_or(0, |(offset, ..)| *offset);
+            entries.push(((child.0 << 8).max(previous + 1), name, child));
+        }
+        for (next, name, child) in entries.into_iter().filter(|(next, ..)| *next > offset) {
+            let kind = tree.inodes.get(&child).map_or(FileType::RegularFile, |inode| inode.kind);
+            if reply.add(child, next, kind, name) {
+                break;
+            }
+        }
+        reply.ok();
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        let free = BYTES_MAX.saturating_sub(self.tree().used) / PAGE_BYTES;
+        reply.statfs(BYTES_MAX / PAGE_BYTES, free, free, 1 << 20, 1 << 20, 4_096, 255, 4_096);
+    }
+}

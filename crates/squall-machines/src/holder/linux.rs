@@ -1,0 +1,117 @@
+//! Sets up a machine's namespaces and network device, without privileges.
+
+use std::fmt::Display;
+use std::fs;
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::fd::AsRawFd;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::thread;
+
+use nix::libc;
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType};
+use nix::unistd::{getegid, geteuid, sethostname};
+
+use super::{Devices, disk, send};
+use crate::protocol::{CHUNK_BYTES, Frame, Identity, Role};
+use crate::switch::RETRANSMISSION_LIMIT;
+
+/// Large packets make bulk transfers through the switch several times faster.
+const MTU: u16 = 65_000;
+/// The user and group id of servers. Some, such as PostgreSQL, refuse to run as root.
+const SERVER_ID: u32 = 1_000;
+
+/// Describes the step that failed.
+pub(super) fn cannot<E: Display>(what: &str) -> impl FnOnce(E) -> io::Error {
+    move |error| io::Error::other(format!("cannot {what}: {error}"))
+}
+
+/// Enters a new user namespace as `id`, along with the namespaces in `others`.
+fn enter_user_namespace(id: u32, others: CloneFlags) -> io::Result<()> {
+    let (user, group) = (geteuid(), getegid());
+    unshare(CloneFlags::CLONE_NEWUSER | others).map_err(cannot("create a user namespace"))?;
+    fs::write("/proc/self/setgroups", "deny")
+        .and_then(|()| fs::write("/proc/self/uid_map", format!("{id} {user} 1")))
+        .and_then(|()| fs::write("/proc/self/gid_map", format!("{id} {group} 1")))
+        .map_err(cannot("set up a user namespace"))
+}
+
+/// Runs the holder in new namespaces. Only a child process can enter a new PID namespace.
+pub(super) fn isolate(identity: &Identity) -> io::Result<()> {
+    let others = CloneFlags::CLONE_NEWPID
+        | CloneFlags::CLONE_NEWNET
+        | CloneFlags::CLONE_NEWUTS
+        | CloneFlags::CLONE_NEWIPC;
+    enter_user_namespace(0, others)?;
+    // The child reports its own errors.
+    Role::Init(identity.clone()).command()?.status().map(drop)
+}
+
+/// Mounts the machine's file systems and connects it to the switch.
+pub(super) fn init(identity: &Identity) -> io::Result<Devices> {
+    let Identity { name, ip, hosts, dir, can_lose_power } = identity;
+    let none = None::<&str>;
+    unshare(CloneFlags::CLONE_NEWNS)
+        .and_then(|()| mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none))
+        .map_err(cannot("create a mount namespace"))?;
+    sethostname(name).map_err(cannot("set the host name"))?;
+    let size = format!("size={},mode=700", disk::BYTES_MAX);
+    let tmpfs = |at: &Path| mount(none, at, Some("tmpfs"), MsFlags::empty(), Some(size.as_str()));
+    tmpfs(dir).map_err(cannot("mount a data directory"))?;
+    let file = dir.join("hosts");
+    fs::write(&file, hosts)?;
+    mount(Some(&file), "/etc/hosts", none, MsFlags::MS_BIND, none)
+        .map_err(cannot("mount /etc/hosts"))?;
+    fs::remove_file(file)?;
+    // Some containers forbid these two mounts, and servers work without them.
+    mount(Some("proc"), "/proc", Some("proc"), MsFlags::empty(), none).ok();
+    if !dir.starts_with("/dev/shm") {
+        tmpfs(Path::new("/dev/shm")).ok();
+    }
+    bring_up_loopback().map_err(cannot("bring up the loopback interface"))?;
+    fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0").ok();
+    fs::write(RETRANSMISSION_LIMIT.path, RETRANSMISSION_LIMIT.value).ok();
+    let network = Some(network(*ip)?);
+    Ok(Devices { network, disk: can_lose_power.then(|| disk::mount(dir)).transpose()? })
+}
+
+/// Sends the netlink request for `ip link set lo up`.
+fn bring_up_loopback() -> nix::Result<()> {
+    const LENGTH: u32 = 32;
+    const REQUEST: u16 = 1;
+    const LOOPBACK_INDEX: u32 = 1;
+    let up = libc::IFF_UP.to_ne_bytes();
+    let header =
+        [&LENGTH.to_ne_bytes()[..], &libc::RTM_NEWLINK.to_ne_bytes(), &REQUEST.to_ne_bytes()];
+    let link = [&[0; 12][..], &LOOPBACK_INDEX.to_ne_bytes(), &up, &up];
+    let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
+    let route = socket::socket(family, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?;
+    let request = [header.concat(), link.concat()].concat();
+    socket::send(route.as_raw_fd(), &request, MsgFlags::empty()).map(drop)
+}
+
+/// Creates the machine's only route: a TUN device whose packets go to the switch. Returns the
+/// function that injects packets from the switch.
+pub(super) fn network(ip: Ipv4Addr) -> io::Result<Box<dyn Fn(&[u8])>> {
+    let device = tun_rs::DeviceBuilder::new().name("eth0").mtu(MTU).ipv4(ip, 24, None).build_sync();
+    let device = Arc::new(device.map_err(cannot("create a network device with /dev/net/tun"))?);
+    let reader = Arc::clone(&device);
+    thread::spawn(move || {
+        let mut buffer = vec![0; CHUNK_BYTES];
+        while let Ok(count) = reader.recv(&mut buffer) {
+            send(&Frame::Packet(buffer[..count].to_vec()));
+        }
+    });
+    Ok(Box::new(move |packet| drop(device.send(packet))))
+}
+
+/// Replaces this process with a shell that runs `command` under an ordinary user id.
+pub(super) fn run_unprivileged(command: &str) -> io::Result<()> {
+    enter_user_namespace(SERVER_ID, CloneFlags::empty())?;
+    Err(Command::new("/bin/sh").args(["-c", command]).exec())
+}

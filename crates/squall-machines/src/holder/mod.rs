@@ -1,0 +1,129 @@
+//! The holder: a helper process that stands for one machine.
+//!
+//! It starts and signals the machine's processes, passes its packets to and from the switch, and
+//! relays the clients' connections. It exits when its stdin closes, and takes all processes with it,
+//! so nothing outlives squall even if squall is killed.
+
+#[cfg(target_os = "linux")]
+mod disk;
+#[cfg(target_os = "linux")]
+mod linux;
+mod processes;
+mod streams;
+
+use std::fs;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::sync::mpsc::channel;
+use std::thread;
+
+use self::processes::Supervisor;
+use self::streams::Streams;
+use crate::protocol::{Control, Frame, Role};
+
+/// The hidden subcommand that calls [`main`].
+const SUBCOMMAND: &str = "__holder";
+
+/// The parts of a machine that exist only with some back ends.
+#[derive(Default)]
+struct Devices {
+    /// Injects a packet into the machine's network.
+    network: Option<Box<dyn Fn(&[u8])>>,
+    disk: Option<Box<dyn Power + Send>>,
+}
+
+/// A disk that distinguishes synced from unsynced writes.
+trait Power {
+    /// Makes all writes durable.
+    fn sync(&self);
+    /// Discards all writes that are not durable.
+    fn cut(&self);
+}
+
+/// Runs a helper process, given the argument of its subcommand. It must be called before the
+/// process has started any thread.
+///
+/// # Errors
+/// Fails if the machine cannot be set up.
+pub fn main(role: &str) -> io::Result<()> {
+    match serde_json::from_str(role)? {
+        Role::Plain(dir) => in_directory(&dir, || serve(Devices::default(), false)),
+        #[cfg(target_os = "linux")]
+        Role::Isolate(identity) => in_directory(&identity.dir, || linux::isolate(&identity)),
+        #[cfg(target_os = "linux")]
+        Role::Init(identity) => serve(linux::init(&identity)?, true),
+        #[cfg(target_os = "linux")]
+        Role::Container(ip) => {
+            serve(Devices { network: Some(linux::network(ip)?), disk: None }, false)
+        }
+        #[cfg(target_os = "linux")]
+        Role::Unprivileged(command) => linux::run_unprivileged(&command),
+        #[cfg(not(target_os = "linux"))]
+        _ => Err(io::Error::other("namespaces exist only on Linux")),
+    }
+}
+
+impl Role {
+    /// Returns the arguments that make squall take this role.
+    pub(crate) fn args(&self) -> [String; 2] {
+        [SUBCOMMAND.to_owned(), serde_json::to_string(self).unwrap_or_default()]
+    }
+
+    /// Returns a command that runs this executable in this role.
+    pub(crate) fn command(&self) -> io::Result<Command> {
+        // Unlike the executable's path, this one stays valid if squall is rebuilt during a run.
+        let this = Path::new("/proc/self/exe");
+        let mut command =
+            Command::new(if this.exists() { this.to_owned() } else { std::env::current_exe()? });
+        command.arg0("squall").args(self.args());
+        Ok(command)
+    }
+}
+
+/// Creates a private directory that exists while `work` runs.
+fn in_directory(dir: &Path, work: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let created = fs::DirBuilder::new().mode(0o700).create(dir);
+    created
+        .map_err(|error| io::Error::other(format!("cannot create {}: {error}", dir.display())))?;
+    let result = work();
+    fs::remove_dir_all(dir).ok();
+    result
+}
+
+/// Sends a frame to squall. If squall is gone, the main thread is about to find out.
+fn send(frame: &Frame) {
+    let mut out = io::stdout().lock();
+    out.write_all(&frame.encode()).and_then(|()| out.flush()).ok();
+}
+
+/// Handles frames until stdin closes.
+fn serve(Devices { network, disk }: Devices, is_init: bool) -> io::Result<()> {
+    let (orders, inbox) = channel();
+    let supervisor = thread::spawn(move || Supervisor::new(disk, is_init).run(&inbox));
+    let mut streams = Streams::default();
+    while let Ok(frame) = read_frame() {
+        match frame {
+            Frame::Packet(packet) => network.iter().for_each(|inject| inject(&packet)),
+            Frame::Data(id, data) => streams.write(id, data),
+            Frame::Control(Control::Connect { id, address }) => streams.connect(id, address),
+            Frame::Control(Control::Close { id }) => streams.close(id),
+            Frame::Control(attach @ Control::Attach { id, .. }) => {
+                orders.send((attach, streams.pair(id).ok())).ok();
+            }
+            Frame::Control(other) => drop(orders.send((other, None))),
+        }
+    }
+    drop(orders);
+    supervisor.join().map_err(|_| io::Error::other("the supervisor panicked"))
+}
+
+fn read_frame() -> io::Result<Frame> {
+    let (mut input, mut header) = (io::stdin().lock(), [0; 4]);
+    input.read_exact(&mut header)?;
+    let mut body = Frame::buffer(header)?;
+    input.read_exact(&mut body)?;
+    Frame::decode(&body)
+}

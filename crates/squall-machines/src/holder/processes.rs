@@ -1,0 +1,220 @@
+//! Starts, signals and reaps the processes of a machine.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::{Pid, getpid};
+
+use super::{Power, send};
+use crate::protocol::{Control, Frame, Launch, Role, Status};
+use crate::sockets;
+
+/// How often to check for processes that have exited.
+const TICK: Duration = Duration::from_millis(20);
+/// Maximum number of 1 ms pauses to wait for killed processes to die.
+const KILL_PAUSES_MAX: u32 = 10_000;
+/// Maximum size of a log. A larger one is emptied, so that the latest output is kept.
+const LOG_BYTES_MAX: u64 = 256 << 20;
+
+/// A request for the supervisor. `Attach` comes with the socket for the new process.
+pub(super) type Order = (Control, Option<UnixStream>);
+
+/// The reason why a process was started.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Server { incarnation: u32, index: usize },
+    Request(u32),
+    Attached,
+}
+
+pub(super) struct Supervisor {
+    disk: Option<Box<dyn Power + Send>>,
+    /// Whether this is process 1 of a PID namespace that contains only the machine's processes.
+    is_init: bool,
+    running: BTreeMap<Pid, Purpose>,
+    /// The process groups that may still have members.
+    groups: BTreeSet<Pid>,
+    logs: BTreeMap<PathBuf, File>,
+}
+
+impl Supervisor {
+    pub(super) fn new(disk: Option<Box<dyn Power + Send>>, is_init: bool) -> Self {
+        // Adopts orphans, so that they remain descendants.
+        #[cfg(target_os = "linux")]
+        nix::sys::prctl::set_child_subreaper(true).ok();
+        let is_init = is_init && getpid().as_raw() == 1;
+        Self {
+            disk,
+            is_init,
+            running: BTreeMap::new(),
+            groups: BTreeSet::new(),
+            logs: BTreeMap::new(),
+        }
+    }
+
+    /// Executes orders until the channel closes, then kills all processes.
+    pub(super) fn run(mut self, orders: &Receiver<Order>) {
+        loop {
+            match orders.recv_timeout(TICK) {
+                Ok(order) => self.execute(order),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return self.kill_all(),
+            }
+            self.reap();
+            self.groups.retain(|group| killpg(*group, None).is_ok());
+            for log in self.logs.values() {
+                if log.metadata().is_ok_and(|log| log.len() > LOG_BYTES_MAX) {
+                    log.set_len(0).ok();
+                }
+            }
+        }
+    }
+
+    fn execute(&mut self, (order, socket): Order) {
+        let done = |id, ports| send(&Frame::Control(Control::Done { id, result: Ok(ports) }));
+        match order {
+            Control::Start { incarnation, launches } => {
+                for (index, launch) in launches.iter().enumerate() {
+                    self.start(launch, Purpose::Server { incarnation, index }, None);
+                }
+            }
+            Control::Run { id, launch } => self.start(&launch, Purpose::Request(id), None),
+            Control::Attach { id, launch } => {
+                // If the command fails, its stream closes.
+                done(id, Vec::new());
+                self.start(&launch, Purpose::Attached, socket);
+            }
+            Control::Kill { loses_power } => {
+                self.kill_all();
+                self.disk.iter().filter(|_| loses_power).for_each(|disk| disk.cut());
+            }
+            Control::Pause => self.signal(Signal::SIGSTOP),
+            Control::Resume => self.signal(Signal::SIGCONT),
+            Control::Sync { id } => {
+                self.disk.iter().for_each(|disk| disk.sync());
+                done(id, Vec::new());
+            }
+            Control::Ports { id } => done(id, sockets::listening(&descendants(getpid()))),
+            _ => {}
+        }
+    }
+
+    fn start(&mut self, launch: &Launch, purpose: Purpose, socket: Option<UnixStream>) {
+        match self.spawn(launch, socket) {
+            Ok(pid) => {
+                self.running.insert(pid, purpose);
+                self.groups.insert(pid);
+            }
+            Err(error) => report(purpose, Status::Failed(format!("cannot start sh: {error}"))),
+        }
+    }
+
+    fn spawn(&mut self, launch: &Launch, socket: Option<UnixStream>) -> io::Result<Pid> {
+        let log = File::options().create(true).append(true).open(&launch.log)?;
+        self.logs.insert(launch.log.clone(), log.try_clone()?);
+        let mut command = if self.is_init {
+            Role::Unprivileged(launch.command.clone()).command()?
+        } else {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", &launch.command]);
+            shell
+        };
+        match socket.map(OwnedFd::from) {
+            Some(socket) => command.stdin(socket.try_clone()?).stdout(socket),
+            None => command.stdin(Stdio::null()).stdout(log.try_clone()?),
+        };
+        // A proxy would carry test traffic off the machine.
+        for name in ["http_proxy", "https_proxy", "all_proxy"] {
+            command.env_remove(name).env_remove(name.to_uppercase());
+        }
+        command.stderr(log).envs(launch.env.iter().cloned()).current_dir(&launch.cwd);
+        let child = command.process_group(0).spawn()?;
+        Ok(Pid::from_raw(child.id().cast_signed()))
+    }
+
+    /// Reports the processes that have exited. Returns whether any child remains.
+    fn reap(&mut self) -> bool {
+        loop {
+            let (pid, status) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+                Ok(WaitStatus::Exited(pid, code)) => (pid, Status::Code(code)),
+                Ok(WaitStatus::Signaled(pid, signal, _)) => {
+                    (pid, Status::Signal(signal.as_str().to_owned()))
+                }
+                Ok(_) => return true,
+                Err(_) => return false,
+            };
+            if let Some(purpose) = self.running.remove(&pid) {
+                report(purpose, status);
+            }
+        }
+    }
+
+    fn signal(&self, signal: Signal) {
+        if self.is_init {
+            kill(Pid::from_raw(-1), signal).ok();
+            return;
+        }
+        for group in &self.groups {
+            killpg(*group, signal).ok();
+        }
+        // Some servers, such as PostgreSQL, put each process in its own group.
+        for pid in descendants(getpid()) {
+            kill(pid, signal).ok();
+        }
+    }
+
+    fn kill_all(&mut self) {
+        self.running.clear();
+        for _ in 0..KILL_PAUSES_MAX {
+            self.signal(Signal::SIGKILL);
+            self.groups.clear();
+            if !self.reap() {
+                return;
+            }
+            thread::sleep(Duration::from_millis(1));
+        }
+    }
+}
+
+fn report(purpose: Purpose, status: Status) {
+    send(&Frame::Control(match purpose {
+        Purpose::Server { incarnation, index } => Control::Exited { incarnation, index, status },
+        Purpose::Request(id) if status == Status::Code(0) => {
+            Control::Done { id, result: Ok(Vec::new()) }
+        }
+        Purpose::Request(id) => Control::Done { id, result: Err(status) },
+        Purpose::Attached => return,
+    }));
+}
+
+/// Returns all descendants of a process. Without `/proc`, it finds none.
+fn descendants(ancestor: Pid) -> Vec<Pid> {
+    let mut children: BTreeMap<Pid, Vec<Pid>> = BTreeMap::new();
+    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let Ok(pid) = entry.file_name().to_string_lossy().parse() else { continue };
+        let stat = fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
+        // The fields after the command's name are the state and the parent.
+        let parent = stat.rsplit_once(')').and_then(|(_, rest)| rest.split_whitespace().nth(1));
+        if let Some(parent) = parent.and_then(|parent| parent.parse().ok()) {
+            children.entry(Pid::from_raw(parent)).or_default().push(Pid::from_raw(pid));
+        }
+    }
+    let (mut found, mut unvisited) = (Vec::new(), vec![ancestor]);
+    while let Some(pid) = unvisited.pop() {
+        let next = children.remove(&pid).unwrap_or_default();
+        found.extend(&next);
+        unvisited.extend(next);
+    }
+    found
+}

@@ -1,0 +1,128 @@
+//! Runs real servers on a network and disks that can fail. It knows no workload, client or plan.
+//!
+//! Each node is a *machine*, which a helper process, its *holder*, stands for:
+//!
+//! ```text
+//!               squall                                   one machine
+//!   clients ──────────── streams ──┐             ┌── TCP connections ──┐
+//!   faults ── links ── switch ─────┼── holder ───┼── TUN device ───────┼── servers
+//!   kill, pause ───────────────────┘             └── signals, disk ────┘
+//! ```
+//!
+//! Adapters and setup commands run on one more machine, the *guest*, which no fault affects.
+//! [`Machines`] must be used inside a Tokio `LocalSet`.
+
+mod backend;
+mod compose;
+mod holder;
+mod links;
+mod machines;
+mod protocol;
+mod proxies;
+mod remote;
+mod sockets;
+mod switch;
+
+use std::hash::{BuildHasher, RandomState};
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+
+pub use self::backend::{Backend, Unavailable};
+pub use self::compose::{ComposeFile, Service};
+pub use self::holder::main as holder_main;
+pub use self::links::{Links, Traffic};
+pub use self::machines::Machines;
+pub use self::protocol::{Launch, Status};
+
+/// Maximum number of nodes. Their addresses must fit in one small network.
+pub const NODES_MAX: u16 = 100;
+
+/// The machines to create.
+#[derive(Debug)]
+pub struct Blueprint {
+    /// The back end.
+    pub backend: Backend,
+    /// The nodes. With Compose, these are the file's services, in order.
+    pub nodes: Vec<Machine>,
+    /// The Compose file, for that back end.
+    pub compose: Option<ComposeFile>,
+    /// Whether the disks must be able to lose power.
+    pub can_lose_power: bool,
+    /// The links between the nodes.
+    pub links: Links,
+    /// The directory for the nodes' logs.
+    pub logs: PathBuf,
+}
+
+/// A node's name and ports.
+#[derive(Clone, Debug)]
+pub struct Machine {
+    /// The host name.
+    pub name: String,
+    /// The port for clients.
+    pub port: Option<u16>,
+    /// The port for other nodes, if it is a separate one.
+    pub peer_port: Option<u16>,
+}
+
+/// A machine that exists. With proxies, its ports differ from those in the blueprint.
+#[derive(Clone, Debug)]
+pub struct Placed {
+    /// Its name and actual ports.
+    pub machine: Machine,
+    /// Its address.
+    pub ip: Ipv4Addr,
+    /// Its data directory, which survives kills.
+    pub dir: PathBuf,
+    /// The file that receives its servers' output.
+    pub log: PathBuf,
+}
+
+/// A change in the state of a machine's servers.
+#[derive(Clone, Debug)]
+pub enum Change {
+    /// Starts the servers.
+    Start {
+        /// A number that identifies this start in an [`Exit`].
+        incarnation: u32,
+        /// The servers' commands. A container has its own.
+        launches: Vec<Launch>,
+    },
+    /// Kills all processes.
+    Kill {
+        /// Whether unsynced writes are discarded too.
+        loses_power: bool,
+    },
+    /// Stops all processes.
+    Pause,
+    /// Continues all processes.
+    Resume,
+}
+
+/// The exit of a server. A container's exit is reported even if a [`Change`] killed it.
+#[derive(Clone, Debug)]
+pub struct Exit {
+    /// The node's index.
+    pub node: usize,
+    /// The start that the server belongs to.
+    pub incarnation: u32,
+    /// The index of the server's command.
+    pub command: usize,
+    /// How it ended.
+    pub status: Status,
+}
+
+/// A two-way stream of bytes.
+pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
+
+/// A connection to a server or an adapter.
+pub type Stream = Box<dyn Duplex>;
+
+/// Returns a number that differs between calls and between processes.
+fn nonce() -> u64 {
+    RandomState::new().hash_one(std::process::id())
+}

@@ -1,0 +1,112 @@
+//! The state of the links between nodes: which faults are active, and what they have affected.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use squall_node::{ActorId, Random};
+use squall_world::faults::{Act, Trouble};
+
+/// The links between the nodes. Clones share their state.
+#[derive(Clone, Debug)]
+pub struct Links(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    latency: Duration,
+    /// The active faults by id, and whether each has affected any traffic.
+    faults: BTreeMap<u64, (Act, bool)>,
+    traffic: Vec<Traffic>,
+    random: Random,
+}
+
+/// The packets that a node has sent to other nodes. With proxies, each write counts as a packet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Traffic {
+    /// The number of packets.
+    pub sent: u64,
+    /// The number of packets that a fault has dropped, delayed or duplicated.
+    pub affected: u64,
+}
+
+/// What happens to a packet.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Fate {
+    pub(crate) is_lost: bool,
+    pub(crate) delay: Duration,
+    /// The delay of a duplicate, if there is one.
+    pub(crate) copy: Option<Duration>,
+}
+
+fn id(node: usize) -> ActorId {
+    ActorId(u32::try_from(node).unwrap_or(u32::MAX))
+}
+
+impl Links {
+    /// Creates healthy links between `nodes` nodes. `seed` selects the packets that faults affect.
+    #[must_use]
+    pub fn new(nodes: usize, latency: Duration, seed: u64) -> Self {
+        let (traffic, random) = (vec![Traffic::default(); nodes], Random::new(seed));
+        Self(Arc::new(Mutex::new(State { latency, faults: BTreeMap::new(), traffic, random })))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts a network fault.
+    pub fn begin(&self, fault: u64, act: &Act) {
+        self.state().faults.insert(fault, (act.clone(), false));
+    }
+
+    /// Ends a network fault, and returns whether it affected any traffic.
+    #[must_use]
+    pub fn end(&self, fault: u64) -> bool {
+        self.state().faults.remove(&fault).is_some_and(|(_, has_struck)| has_struck)
+    }
+
+    /// Returns the traffic of each node so far.
+    #[must_use]
+    pub fn traffic(&self) -> Vec<Traffic> {
+        self.state().traffic.clone()
+    }
+
+    /// Returns whether traffic from `src` to `dest` is blocked, and records that it was.
+    pub(crate) fn blocks(&self, src: usize, dest: usize) -> bool {
+        let mut is_blocked = false;
+        for (act, has_struck) in self.state().faults.values_mut() {
+            if matches!(act, Act::Cut(links) if links.contains(&(id(src), id(dest)))) {
+                (is_blocked, *has_struck) = (true, true);
+            }
+        }
+        is_blocked
+    }
+
+    /// Decides the fate of a packet. Traffic to and from clients is never affected.
+    pub(crate) fn fate(&self, src: usize, dest: usize, can_duplicate: bool) -> Fate {
+        let is_lost = self.blocks(src, dest);
+        let State { latency, faults, traffic, random } = &mut *self.state();
+        if src.max(dest) >= traffic.len() {
+            return Fate::default();
+        }
+        let (mut fate, mut is_affected) = (Fate { is_lost, delay: *latency, copy: None }, is_lost);
+        for (act, has_struck) in faults.values_mut().filter(|_| !is_lost) {
+            let Act::Disturb(it) = act else { continue };
+            let is_on_link = it.nodes.contains(&id(src)) || it.nodes.contains(&id(dest));
+            if !is_on_link || !random.chance_ppm(it.ppm) {
+                continue;
+            }
+            let delay = Duration::from_nanos(random.range(it.by_ns[0]..it.by_ns[1] + 1));
+            match it.trouble {
+                Trouble::Loss => fate.is_lost = true,
+                Trouble::Delay => fate.delay += delay,
+                Trouble::Copy if can_duplicate => fate.copy = Some(delay),
+                Trouble::Copy => continue,
+            }
+            (is_affected, *has_struck) = (true, true);
+        }
+        traffic[src].sent += 1;
+        traffic[src].affected += u64::from(is_affected);
+        fate
+    }
+}

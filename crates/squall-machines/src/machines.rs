@@ -1,0 +1,282 @@
+//! The machines of a run, on any back end.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::rc::Rc;
+
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::spawn_local;
+
+use crate::backend::new_directory_name;
+use crate::compose::Project;
+use crate::protocol::{Control, Identity, Port, Role};
+use crate::proxies::{self, Proxies};
+use crate::remote::Remote;
+use crate::switch::{self, Switch};
+use crate::{Backend, Blueprint, Change, Exit, Launch, Placed, Status, Stream};
+
+/// The machines of a run. Dropping them kills their processes and removes their data.
+#[derive(Debug)]
+pub struct Machines {
+    nodes: Vec<Placed>,
+    /// The holders of the nodes, followed by that of the guest.
+    holders: Vec<Rc<Remote>>,
+    /// The node that each host name refers to.
+    hosts: BTreeMap<String, usize>,
+    proxies: Option<Rc<Proxies>>,
+    project: Option<Project>,
+    is_guest_on_switch: bool,
+    /// The loopback port that leads from a machine to a node's port.
+    routes: RefCell<BTreeMap<(usize, usize, u16), u16>>,
+}
+
+impl Machines {
+    /// Creates the machines, without starting any server. Exits are later sent to `exits`.
+    ///
+    /// # Errors
+    /// Fails if the back end does not work on this computer.
+    pub async fn create(
+        blueprint: Blueprint,
+        exits: UnboundedSender<Exit>,
+    ) -> io::Result<Rc<Self>> {
+        let Blueprint { backend, compose, links, .. } = &blueprint;
+        let proxies =
+            (*backend == Backend::Proxies).then(|| Proxies::new(links.clone(), crate::nonce()));
+        let mut machines = Self {
+            nodes: place(&blueprint, proxies.as_deref())?,
+            holders: Vec::new(),
+            hosts: BTreeMap::new(),
+            proxies,
+            project: None,
+            is_guest_on_switch: match backend {
+                Backend::Compose => Backend::Namespaces.check().is_ok(),
+                other => *other == Backend::Namespaces,
+            },
+            routes: RefCell::default(),
+        };
+        machines.hosts.extend(blueprint.nodes.iter().map(|node| node.name.clone()).zip(0..));
+        if let Some(file) = compose {
+            for (node, service) in file.services.iter().enumerate() {
+                machines.hosts.extend(service.aliases.iter().map(|name| (name.clone(), node)));
+            }
+            machines.project = Some(Project::create(file.clone(), exits.clone()).await?);
+        }
+        let switch = Switch::new(links.clone());
+        for index in 0..=machines.nodes.len() {
+            let command = match &machines.project {
+                Some(project) if index < machines.nodes.len() => project.holder(index),
+                _ => machines.role(index, blueprint.can_lose_power).command()?,
+            };
+            machines.holders.push(Remote::spawn(command, &switch, exits.clone())?);
+        }
+        for holder in &machines.holders {
+            holder.ready().await.map_err(io::Error::other)?;
+        }
+        Ok(Rc::new(machines))
+    }
+
+    fn role(&self, index: usize, can_lose_power: bool) -> Role {
+        let node = self.nodes.get(index);
+        let dir = node.map_or_else(new_directory_name, |node| node.dir.clone());
+        if !self.is_guest_on_switch {
+            return Role::Plain(dir);
+        }
+        let ip = switch::address(index);
+        let hosts =
+            self.hosts.iter().map(|(name, node)| format!("{} {name}\n", self.nodes[*node].ip));
+        let guest = switch::address(self.nodes.len());
+        let hosts = format!("127.0.0.1 localhost\n{}{guest} squall\n", hosts.collect::<String>());
+        let name = node.map_or("squall", |node| &node.machine.name).to_owned();
+        Role::Isolate(Identity {
+            name,
+            ip,
+            hosts,
+            dir,
+            can_lose_power: can_lose_power && node.is_some(),
+        })
+    }
+
+    /// Returns the nodes.
+    #[must_use]
+    pub fn nodes(&self) -> &[Placed] {
+        &self.nodes
+    }
+
+    /// Returns the index of the guest, the machine for adapters and setup commands.
+    #[must_use]
+    pub const fn guest(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Returns the `HOST:PORT` at which machine `src` reaches a port of node `dest`.
+    ///
+    /// # Errors
+    /// Fails if a proxy is needed and cannot listen.
+    pub fn address(self: &Rc<Self>, src: usize, dest: usize, port: u16) -> io::Result<String> {
+        if self.is_guest_on_switch {
+            return Ok(format!("{}:{port}", self.nodes[dest].ip));
+        }
+        let known = self.routes.borrow().get(&(src, dest, port)).copied();
+        let route = match (known, &self.proxies) {
+            (Some(route), _) => route,
+            (None, _) if src == dest => port,
+            (None, Some(proxies)) => proxies.open(src, dest, port)?,
+            (None, None) => self.forward(dest, port)?,
+        };
+        self.routes.borrow_mut().insert((src, dest, port), route);
+        Ok(format!("{}:{route}", Ipv4Addr::LOCALHOST))
+    }
+
+    /// Forwards a new loopback port to a container's port.
+    fn forward(self: &Rc<Self>, node: usize, port: u16) -> io::Result<u16> {
+        let (listener, machines) = (proxies::listen()?, Rc::downgrade(self));
+        let own = listener.local_addr()?.port();
+        spawn_local(async move {
+            while let (Ok((mut client, _)), Some(machines)) =
+                (listener.accept().await, machines.upgrade())
+            {
+                spawn_local(async move {
+                    client.set_nodelay(true)?;
+                    let mut server = machines.connect(node, port).await?;
+                    tokio::io::copy_bidirectional(&mut client, &mut server).await
+                });
+            }
+        });
+        Ok(own)
+    }
+
+    /// Returns the node and port behind an address that a server has advertised.
+    #[must_use]
+    pub fn locate(&self, host: &str, port: u16) -> Option<(usize, u16)> {
+        if let Some(proxies) = &self.proxies {
+            return proxies.locate(port).filter(|_| ["127.0.0.1", "localhost"].contains(&host));
+        }
+        let by_ip = || self.nodes.iter().position(|node| host.parse() == Ok(node.ip));
+        self.hosts.get(host).copied().or_else(by_ip).map(|node| (node, port))
+    }
+
+    /// Connects to a node as a client. No network fault affects the connection.
+    ///
+    /// # Errors
+    /// Fails if nothing listens on the port, at the node's address or its loopback address.
+    pub async fn connect(&self, node: usize, port: u16) -> io::Result<Stream> {
+        match self.connect_to(node, self.nodes[node].ip, port).await {
+            Err(_) if self.proxies.is_none() => {
+                self.connect_to(node, Ipv4Addr::LOCALHOST, port).await
+            }
+            result => result,
+        }
+    }
+
+    /// Connects from a node to one of its own addresses.
+    ///
+    /// # Errors
+    /// Fails if nothing listens there.
+    pub async fn connect_to(&self, node: usize, ip: Ipv4Addr, port: u16) -> io::Result<Stream> {
+        if let Some(proxies) = &self.proxies {
+            return Ok(Box::new(proxies.connect(port).await?));
+        }
+        let request = |id| Control::Connect { id, address: (ip, port).into() };
+        Ok(Box::new(self.holders[node].open(request).await?))
+    }
+
+    /// Starts a process on the guest, and returns its stdin and stdout.
+    ///
+    /// # Errors
+    /// Fails if the guest is gone. If the command fails, the stream ends.
+    pub async fn attach(&self, launch: Launch) -> io::Result<Stream> {
+        Ok(Box::new(self.holders[self.guest()].open(|id| Control::Attach { id, launch }).await?))
+    }
+
+    /// Runs a command on a machine to completion.
+    ///
+    /// # Errors
+    /// Returns how the command failed.
+    pub async fn run(&self, machine: usize, launch: Launch) -> Result<(), Status> {
+        self.holders[machine].ask(|id| Control::Run { id, launch }).await.map(drop)
+    }
+
+    /// Starts all containers, if the machines are containers. Compose's output goes to `log`.
+    ///
+    /// # Errors
+    /// Fails if Compose does.
+    pub async fn start_containers(&self, log: &Path) -> io::Result<()> {
+        match &self.project {
+            Some(project) => project.up(log).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Starts, kills, pauses or resumes a node's servers.
+    pub async fn change(&self, node: usize, change: Change) {
+        if let Some(project) = &self.project {
+            return project.change(node, change);
+        }
+        let control = match change {
+            Change::Start { incarnation, launches } => Control::Start { incarnation, launches },
+            Change::Kill { loses_power } => Control::Kill { loses_power },
+            Change::Pause => Control::Pause,
+            Change::Resume => Control::Resume,
+        };
+        self.holders[node].send(control).await;
+    }
+
+    /// Makes everything on all disks durable.
+    pub async fn sync(&self) {
+        for holder in &self.holders {
+            holder.ask(|id| Control::Sync { id }).await.ok();
+        }
+    }
+
+    /// Looks for traffic that bypasses the proxies, and describes the first that was ever found.
+    /// Connections leave traces for about 30 s, so call it more often than that.
+    pub async fn find_bypass(&self) -> Option<(usize, String)> {
+        let (proxies, mut ports) = (self.proxies.as_ref()?, Vec::new());
+        for (node, holder) in self.holders[..self.guest()].iter().enumerate() {
+            let found = holder.ask(|id| Control::Ports { id }).await.unwrap_or_default();
+            ports.extend(found.into_iter().map(|port| (port, node)));
+        }
+        proxies.inspect(ports);
+        proxies.bypass().map(|(node, port)| match port {
+            Port::Tcp(port) => (node, format!("a connection to port {port} bypassed the proxies")),
+            Port::Udp(port) => {
+                (node, format!("UDP port {port} is open, but proxies carry only TCP"))
+            }
+        })
+    }
+
+    /// Brings a node's log file up to date.
+    pub fn save_log(&self, node: usize) {
+        if let Some(project) = &self.project {
+            project.save_log(node, &self.nodes[node].log).ok();
+        }
+    }
+}
+
+impl Drop for Machines {
+    fn drop(&mut self) {
+        (0..self.nodes.len()).for_each(|node| self.save_log(node));
+        self.holders.iter().for_each(|holder| holder.hang_up());
+        self.holders.iter().for_each(|holder| holder.wait());
+    }
+}
+
+/// Assigns each node its address, ports and files.
+fn place(blueprint: &Blueprint, proxies: Option<&Proxies>) -> io::Result<Vec<Placed>> {
+    let mut nodes = Vec::new();
+    for (node, machine) in blueprint.nodes.iter().enumerate() {
+        let (mut machine, mut ip) = (machine.clone(), switch::address(node));
+        if let Some(proxies) = proxies {
+            ip = Ipv4Addr::LOCALHOST;
+            for port in [&mut machine.port, &mut machine.peer_port].into_iter().flatten() {
+                *port = proxies.reserve(node)?;
+            }
+        }
+        let log = blueprint.logs.join(format!("{}.log", machine.name));
+        nodes.push(Placed { machine, ip, dir: new_directory_name(), log });
+    }
+    Ok(nodes)
+}

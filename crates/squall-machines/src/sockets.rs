@@ -1,0 +1,78 @@
+//! Lists the sockets of this computer.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::Command;
+
+use nix::unistd::Pid;
+
+use crate::protocol::Port;
+
+/// The state of a listening TCP socket in `/proc/net/tcp`.
+const LISTEN: &str = "0A";
+
+/// A row of `/proc/net/tcp` or `/proc/net/udp`.
+struct Socket {
+    ports: (u16, u16),
+    is_listening: bool,
+    /// The target of a link to the socket in `/proc/PID/fd`.
+    link: String,
+}
+
+fn table(protocol: &str) -> Vec<Socket> {
+    let read = |version| fs::read_to_string(format!("/proc/net/{protocol}{version}"));
+    let text = read("").unwrap_or_default() + &read("6").unwrap_or_default();
+    let port = |address: &str| u16::from_str_radix(address.rsplit_once(':')?.1, 16).ok();
+    let socket = |line: &str| {
+        let fields: Vec<_> = line.split_whitespace().collect();
+        Some(Socket {
+            ports: (port(fields.get(1)?)?, port(fields.get(2)?)?),
+            is_listening: *fields.get(3)? == LISTEN,
+            link: format!("socket:[{}]", fields.get(9)?),
+        })
+    };
+    text.lines().filter_map(socket).collect()
+}
+
+/// Returns the ports on which these processes accept connections or datagrams.
+pub(crate) fn listening(pids: &[Pid]) -> Vec<Port> {
+    let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
+    let links = files.flatten().flatten().flat_map(|file| fs::read_link(file.path()));
+    let links: BTreeSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
+    let owned = |protocol| table(protocol).into_iter().filter(|it| links.contains(&it.link));
+    let tcp = owned("tcp").filter(|it| it.is_listening).map(|it| Port::Tcp(it.ports.0));
+    let udp = owned("udp").filter(|it| it.ports.1 == 0).map(|it| Port::Udp(it.ports.0));
+    tcp.chain(udp).collect()
+}
+
+/// Returns the local and remote port of every TCP connection. Closed connections remain listed for
+/// up to a minute, in the state `TIME_WAIT`.
+pub(crate) fn connections() -> BTreeSet<(u16, u16)> {
+    if cfg!(target_os = "linux") {
+        return table("tcp").into_iter().filter(|it| !it.is_listening).map(|it| it.ports).collect();
+    }
+    let output = Command::new("netstat").args(["-an", "-p", "tcp"]).output();
+    parse_netstat(&String::from_utf8_lossy(&output.map(|it| it.stdout).unwrap_or_default()))
+}
+
+/// Parses the output of BSD's `netstat`, in which a dot precedes each port.
+fn parse_netstat(text: &str) -> BTreeSet<(u16, u16)> {
+    let ports = |line: &str| {
+        let mut ports =
+            line.split_whitespace().skip(3).map(|it| it.rsplit_once('.')?.1.parse().ok());
+        Some((ports.next()??, ports.next()??))
+    };
+    text.lines().filter_map(ports).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn netstat_lists_connections_but_not_listeners() {
+        let text = "Proto Recv-Q Send-Q  Local Address    Foreign Address  (state)\n\
+                    tcp4       0      0  127.0.0.1.52011  127.0.0.1.14001  TIME_WAIT\n\
+                    tcp6       0      0  ::1.14001        ::1.52012        ESTABLISHED\n\
+                    tcp4       0      0  *.14001          *.*              LISTEN\n";
+        assert_eq!(super::parse_netstat(text), [(52011, 14001), (14001, 52012)].into());
+    }
+}

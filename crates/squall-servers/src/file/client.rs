@@ -1,0 +1,83 @@
+//! Reads the client and the workload of a cluster file.
+
+use std::fmt;
+
+use squall_clients::{CLIENTS, Protocol, configure_mapping};
+use squall_config::{Entry, Error};
+use squall_terminal::names::unknown;
+
+use super::{Overrides, Script};
+
+/// The name of the client that the `http` table describes.
+const HTTP: &str = "http";
+/// The workload for a mapping or an adapter, unless another is named.
+const DEFAULT_WORKLOAD: &str = "lin-kv";
+
+/// How requests reach the servers.
+pub(crate) enum ClientChoice {
+    BuiltIn(Box<dyn Protocol>),
+    /// The command that starts an adapter.
+    Adapter(Script),
+}
+
+impl fmt::Debug for ClientChoice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientChoice").finish_non_exhaustive()
+    }
+}
+
+/// Returns the client, the workload's name, and the default port of the client's server.
+pub(super) fn read(
+    settings: &Entry,
+    overrides: Overrides<'_>,
+) -> Result<(ClientChoice, String, Option<u16>), Error> {
+    let named = settings.get("workload").map(Entry::text).transpose()?;
+    let workload = overrides.workload.map(str::to_owned).or(named);
+    let (none, entry) = (Entry::default(), settings.get("client"));
+    let in_file = match entry {
+        Some(table) if table.is_table() => table.get("use").map(Entry::text).transpose()?,
+        Some(name) => Some(name.text()?),
+        None => settings.get(HTTP).map(|_| HTTP.to_owned()),
+    };
+    // The file's options do not apply to a different client.
+    let entry =
+        entry.filter(|_| overrides.client.is_none() || overrides.client == in_file.as_deref());
+    let (entry, name) = (entry.unwrap_or(&none), overrides.client.map(str::to_owned).or(in_file));
+    let options = if entry.is_table() { entry } else { &none };
+    let known: Vec<_> = CLIENTS.iter().map(|client| client.name).chain([HTTP]).collect();
+    let Some(name) = name else {
+        options.only(&["use", "run"])?;
+        let command = options.get("run").ok_or_else(|| {
+            entry.error(format!(
+                "no client is given; set client or --client to one of {}, or name an adapter \
+                 with client.run",
+                known.join(", ")
+            ))
+        })?;
+        let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
+        return Ok((ClientChoice::Adapter(Script::of(command)?), workload, None));
+    };
+    if name == HTTP {
+        options.only(&["use"])?;
+        let missing =
+            || entry.error("the http client needs a table named http, which maps requests");
+        let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
+        let mapping = configure_mapping(settings.get(HTTP).ok_or_else(missing)?, &workload)?;
+        return Ok((ClientChoice::BuiltIn(mapping), workload, None));
+    }
+    let client = CLIENTS.iter().find(|client| client.name == name);
+    let client = client.ok_or_else(|| entry.error(unknown("client", &name, &known)))?;
+    if let Some(unused) = settings.get(HTTP).filter(|_| overrides.client.is_none()) {
+        return Err(unused.error(format!("this mapping is unused, because the client is {name}")));
+    }
+    options.only(&[&["use"], client.options].concat())?;
+    let workload = workload.unwrap_or_else(|| client.workloads[0].to_owned());
+    if !client.workloads.contains(&workload.as_str()) {
+        let (line, supported) =
+            (settings.get("workload").unwrap_or(entry), client.workloads.join(", "));
+        return Err(
+            line.error(format!("the {name} client supports {supported}, but not {workload}"))
+        );
+    }
+    Ok((ClientChoice::BuiltIn((client.configure)(options)?), workload, Some(client.port)))
+}

@@ -1,0 +1,227 @@
+//! Reads and validates a cluster file, which is either TOML or a Docker Compose file.
+
+mod client;
+mod nodes;
+mod services;
+
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use squall_config::{Entry, Error};
+use squall_machines::{Backend, ComposeFile, Machine};
+use squall_terminal::exit::Failure;
+
+pub(crate) use self::client::ClientChoice;
+use crate::placeholders;
+
+/// Maximum size of a cluster file. A larger one is rejected.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The keys that both formats have. A Compose file has them under `x-squall`.
+const KEYS: &[&str] = &["workload", "client", "http", "setup", "faults"];
+
+/// The flags that take precedence over the file.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Overrides<'a> {
+    /// The workload's name.
+    pub workload: Option<&'a str>,
+    /// The name of a built-in client.
+    pub client: Option<&'a str>,
+}
+
+/// A validated cluster file.
+#[derive(Debug)]
+pub struct ClusterFile {
+    path: PathBuf,
+    /// The top-level keys.
+    pub settings: Entry,
+    /// The workload's name.
+    pub workload: String,
+    pub(crate) client: ClientChoice,
+    /// All machines. Those that are never subject to faults come last.
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) setup: Vec<Script>,
+    pub(crate) compose: Option<ComposeFile>,
+}
+
+/// A machine and its commands.
+#[derive(Clone, Debug)]
+pub(crate) struct Node {
+    pub(crate) machine: Machine,
+    /// Its position in its group, starting at 1.
+    pub(crate) index: u16,
+    /// The line that declares its port, or else the node itself.
+    pub(crate) line: usize,
+    /// Whether it only supports the cluster, and is no node of the plan.
+    pub(crate) is_helper: bool,
+    pub(crate) first: Vec<Script>,
+    pub(crate) run: Vec<Script>,
+    pub(crate) env: Vec<(String, Script)>,
+}
+
+/// A string with placeholders, and its line.
+#[derive(Clone, Debug)]
+pub(crate) struct Script {
+    pub(crate) text: String,
+    pub(crate) line: usize,
+}
+
+impl Script {
+    fn of(entry: &Entry) -> Result<Self, Error> {
+        Ok(Self { text: entry.text()?, line: entry.line })
+    }
+
+    /// Reads a command or a list of commands.
+    fn all(entry: Option<&Entry>) -> Result<Vec<Self>, Error> {
+        entry.into_iter().flat_map(Entry::list).map(Self::of).collect()
+    }
+}
+
+impl ClusterFile {
+    /// The keys that set the default of the flag with the same name.
+    pub const FLAGS: &[&str] = &[
+        "time_limit",
+        "rate",
+        "concurrency",
+        "pipeline",
+        "recovery",
+        "init_timeout",
+        "rpc_timeout",
+        "consistency",
+        "key_count",
+        "max_txn_length",
+        "nemesis",
+        "nemesis_interval",
+    ];
+
+    /// Reads a cluster file. Its extension determines its format.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or invalid, or if it needs Compose and that is unavailable.
+    pub fn read(path: &Path, overrides: Overrides<'_>) -> Result<Self, Failure> {
+        let text = read_text(path)?;
+        let invalid = |error: Error| Failure::data(error.in_file(&shown(path)));
+        let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+        if extension != "yaml" && extension != "yml" {
+            let root = Entry::from_toml(&text).map_err(invalid)?;
+            return Self::of(path, root, None, overrides).map_err(invalid);
+        }
+        let root = Entry::from_yaml(&text).map_err(invalid)?;
+        Backend::Compose.check().map_err(|it| {
+            Failure::environment(format!(
+                "{} needs Docker: {}; try: {}",
+                shown(path),
+                it.why,
+                it.remedy
+            ))
+        })?;
+        let compose = ComposeFile::read(path).map_err(|text| invalid(Error { line: 0, text }))?;
+        Self::of(path, root, Some(compose), overrides).map_err(invalid)
+    }
+
+    fn of(
+        path: &Path,
+        root: Entry,
+        mut compose: Option<ComposeFile>,
+        overrides: Overrides<'_>,
+    ) -> Result<Self, Error> {
+        let (settings, own): (Entry, &[&str]) = match compose {
+            Some(_) => (root.get("x-squall").cloned().unwrap_or_default(), &["port", "ignore"]),
+            None => (root.clone(), &["nodes"]),
+        };
+        settings.only(&[KEYS, own, Self::FLAGS].concat())?;
+        let (client, workload, port) = client::read(&settings, overrides)?;
+        let nodes = match &mut compose {
+            Some(compose) => services::read(compose, &root, &settings, port)?,
+            None => nodes::read(&settings)?,
+        };
+        let setup = Script::all(settings.get("setup"))?;
+        let file =
+            Self { path: path.to_owned(), settings, workload, client, nodes, setup, compose };
+        placeholders::check(&file)?;
+        Ok(file)
+    }
+
+    /// Returns the names of the nodes.
+    #[must_use]
+    pub fn names(&self) -> Vec<String> {
+        self.nodes.iter().filter(|it| !it.is_helper).map(|it| it.machine.name.clone()).collect()
+    }
+
+    /// Returns the names of the nodes that serve clients.
+    #[must_use]
+    pub fn targets(&self) -> Vec<String> {
+        let targets = self.nodes.iter().filter(|it| it.machine.port.is_some());
+        targets.map(|it| it.machine.name.clone()).collect()
+    }
+
+    /// Returns the host paths that containers can write to.
+    pub fn writable_binds(&self) -> impl Iterator<Item = &String> {
+        self.compose.iter().flat_map(|it| &it.services).flat_map(|it| &it.writable_binds)
+    }
+
+    /// Formats an error as `FILE:LINE: TEXT`.
+    #[must_use]
+    pub fn describe(&self, error: &Error) -> String {
+        error.in_file(&shown(&self.path))
+    }
+
+    /// Returns the directory in which commands run.
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.path.parent().unwrap_or(Path::new("/")).to_owned()
+    }
+
+    /// Checks the requested back end, or picks the best one that works here.
+    ///
+    /// # Errors
+    /// Fails if the back end is unavailable or cannot run this file.
+    pub fn backend(&self, requested: Option<Backend>) -> Result<Backend, Failure> {
+        let unavailable = match (requested, self.compose.is_some()) {
+            (None | Some(Backend::Compose), true) => return Ok(Backend::Compose),
+            (_, true) | (Some(Backend::Compose), false) => {
+                let text = "--network: Compose files, and only those, use the compose back end";
+                return Err(Failure::usage(text));
+            }
+            (Some(Backend::Proxies), false) => String::new(),
+            (_, false) => match Backend::Namespaces.check() {
+                Ok(()) => return Ok(Backend::Namespaces),
+                Err(it) => format!("namespaces are unavailable: {}; try: {}", it.why, it.remedy),
+            },
+        };
+        if requested == Some(Backend::Namespaces) {
+            return Err(Failure::environment(unavailable));
+        }
+        match placeholders::check_ports(self) {
+            Ok(()) => Ok(Backend::Proxies),
+            Err(error) => Err(Failure::environment(
+                format!("{}\n{unavailable}", self.describe(&error)).trim_end(),
+            )),
+        }
+    }
+}
+
+/// Returns a path as the user would type it.
+fn shown(path: &Path) -> String {
+    let here = std::env::current_dir().unwrap_or_default();
+    path.strip_prefix(here).unwrap_or(path).display().to_string()
+}
+
+/// Reads a UTF-8 file, without its byte order mark and with Unix line endings.
+fn read_text(path: &Path) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .map_err(|error| Failure::no_input(format!("cannot read {}: {error}", shown(path))))?;
+    let invalid = |line, text: &str| {
+        Failure::data(Error { line, text: text.to_owned() }.in_file(&shown(path)))
+    };
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        return Err(invalid(0, "a cluster file can be at most 1 MiB"));
+    }
+    let first_invalid = std::str::from_utf8(&bytes).err().map(|error| error.valid_up_to());
+    if let Some(at) = first_invalid.or_else(|| bytes.iter().position(|byte| *byte == 0)) {
+        let line = bytes[..at].split(|byte| *byte == b'\n').count();
+        return Err(invalid(line, "the file is not UTF-8 text; save it as UTF-8"));
+    }
+    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+}

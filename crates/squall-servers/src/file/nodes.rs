@@ -1,0 +1,60 @@
+//! Reads the `nodes` table of a TOML cluster file.
+
+use squall_config::{Entry, Error};
+use squall_machines::{Machine, NODES_MAX};
+use squall_world::real::check_server_name;
+
+use super::{Node, Script};
+
+pub(super) fn read(settings: &Entry) -> Result<Vec<Node>, Error> {
+    let groups = settings.require("nodes", "[nodes.n] with count, port and run")?;
+    let mut nodes: Vec<Node> = Vec::new();
+    for group in groups.table()? {
+        if !group.is_table() {
+            return Err(group.error(format!("{} belongs in a table such as [nodes.n]", group.key)));
+        }
+        let template = node(group)?;
+        let count = group.get("count").map(|count| count.number(1, NODES_MAX)).transpose()?;
+        for index in 1..=count.unwrap_or(1) {
+            let name = count.map_or_else(|| group.key.clone(), |_| format!("{}{index}", group.key));
+            check_server_name(&name).map_err(|why| group.error(why))?;
+            if nodes.iter().any(|other| other.machine.name == name) {
+                return Err(group.error(format!("two nodes are named {name}")));
+            }
+            let machine = Machine { name, ..template.machine.clone() };
+            nodes.push(Node { machine, index, ..template.clone() });
+        }
+        if nodes.len() > NODES_MAX.into() {
+            return Err(group.error(format!("a cluster can have at most {NODES_MAX} nodes")));
+        }
+    }
+    if nodes.iter().all(|node| node.machine.port.is_none()) {
+        return Err(groups.error("no node has a port, so clients cannot connect"));
+    }
+    Ok(nodes)
+}
+
+fn node(group: &Entry) -> Result<Node, Error> {
+    group.only(&["count", "port", "peer_port", "run", "first", "env"])?;
+    let port = |key| group.get(key).map(|port| port.number(1, u16::MAX)).transpose();
+    let entry = group.require("run", "\"./server --port {port}\"")?;
+    let run = Script::all(Some(entry))?;
+    if run.is_empty() || run.iter().any(|command| command.text.trim().is_empty()) {
+        return Err(entry.error("run has an empty command"));
+    }
+    let variables = group.get("env").map(Entry::table).transpose()?.unwrap_or_default();
+    let env = variables.iter().map(|it| Ok((it.key.clone(), Script::of(it)?)));
+    Ok(Node {
+        machine: Machine {
+            name: String::new(),
+            port: port("port")?,
+            peer_port: port("peer_port")?,
+        },
+        index: 1,
+        line: group.get("port").unwrap_or(group).line,
+        is_helper: false,
+        first: Script::all(group.get("first"))?,
+        run,
+        env: env.collect::<Result<_, _>>()?,
+    })
+}

@@ -1,0 +1,78 @@
+//! Turns the services of a Compose file into nodes.
+
+use squall_config::{Entry, Error};
+use squall_machines::{ComposeFile, Machine, NODES_MAX, Service};
+use squall_terminal::names::unknown;
+use squall_world::real::check_server_name;
+
+use super::Node;
+
+/// Returns a node for each service, and puts the services in the same order. `usual_port` is the
+/// default port of the client's server.
+pub(super) fn read(
+    compose: &mut ComposeFile,
+    root: &Entry,
+    settings: &Entry,
+    usual_port: Option<u16>,
+) -> Result<Vec<Node>, Error> {
+    let all = root.get("services").unwrap_or(root);
+    if compose.services.len() > NODES_MAX.into() {
+        return Err(all.error(format!("a cluster can have at most {NODES_MAX} services")));
+    }
+    let ignored = ignored(settings, &compose.services)?;
+    let is_helper = |service: &Service| service.is_job || ignored.contains(&service.name);
+    compose.services.sort_by_key(is_helper);
+    let given = settings.get("port").map(|port| port.number(1, u16::MAX)).transpose()?;
+    let tested = || compose.services.iter().filter(|service| !is_helper(service));
+    let is_listed = |port: &u16| tested().any(|service| service.ports.contains(port));
+    let lists_ports = tested().any(|service| !service.ports.is_empty());
+    let common = given.or(usual_port.filter(|port| is_listed(port) || !lists_ports));
+    let mut nodes = Vec::new();
+    for service in &compose.services {
+        let (name, entry) = (service.name.clone(), all.get(&service.name).unwrap_or(all));
+        check_server_name(&name).map_err(|why| entry.error(why))?;
+        if service.replicas != 1 {
+            return Err(
+                entry.error(format!("{name} is scaled; write one service for each replica"))
+            );
+        }
+        let port = match (own_port(entry)?, common) {
+            _ if is_helper(service) => None,
+            (Some(own), _) => own,
+            (None, Some(port)) => {
+                (service.ports.contains(&port) || !is_listed(&port)).then_some(port)
+            }
+            (None, None) => service.ports.first().copied(),
+        };
+        let (first, run, env) = Default::default();
+        let machine = Machine { name, port, peer_port: None };
+        let is_helper = is_helper(service);
+        nodes.push(Node { machine, index: 1, line: entry.line, is_helper, first, run, env });
+    }
+    if nodes.iter().all(|node| node.machine.port.is_none()) {
+        return Err(all.error("no service lists a port; name the clients' port as x-squall.port"));
+    }
+    Ok(nodes)
+}
+
+/// Returns the names under `ignore`.
+fn ignored(settings: &Entry, services: &[Service]) -> Result<Vec<String>, Error> {
+    let known: Vec<_> = services.iter().map(|service| service.name.as_str()).collect();
+    let check = |entry: &Entry| {
+        let name = entry.text()?;
+        let error = entry.error(unknown("service", &name, &known));
+        if known.contains(&name.as_str()) { Ok(name) } else { Err(error) }
+    };
+    settings.get("ignore").into_iter().flat_map(Entry::list).map(check).collect()
+}
+
+/// Reads a service's own `x-squall.port`, in which `false` means that it has no clients.
+fn own_port(service: &Entry) -> Result<Option<Option<u16>>, Error> {
+    let Some(own) = service.get("x-squall") else { return Ok(None) };
+    own.only(&["port"])?;
+    let port = |port: &Entry| match port.flag() {
+        Ok(false) => Ok(None),
+        _ => port.number(1, u16::MAX).map(Some),
+    };
+    own.get("port").map(port).transpose()
+}

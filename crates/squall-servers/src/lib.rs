@@ -1,0 +1,164 @@
+//! Tests real servers: reads a cluster file, starts its servers, and connects them to the World.
+//!
+//! ```text
+//! World's thread                          runtime thread
+//! ServerHost ── requests, kills ────────▶ sessions, machines ──▶ servers
+//!            ◀── responses, exits ──────
+//! Network ───── partitions, delays ─────▶ links
+//! ```
+//!
+//! The World runs the workload and the fault schedule on the wall clock, as it does for any
+//! program. It sees the clients' requests and responses, but no traffic between the servers.
+
+mod file;
+mod host;
+mod placeholders;
+mod runtime;
+mod sessions;
+mod startup;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use squall_clients::Abilities;
+use squall_machines::Links;
+use squall_node::ActorId;
+use squall_terminal::exit::Failure;
+use squall_workload::Workload;
+use squall_world::{Finding, Plan, Report, World, real};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+pub use self::file::{ClusterFile, Overrides};
+use self::host::{Mailbox, Network, ServerHost};
+use self::runtime::{Order, Setting};
+pub use squall_machines::{Backend, Unavailable, holder_main};
+
+/// The value of a plan's `cluster` knob.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Knob {
+    /// The cluster file. A replay reads it again, so that it tests the current configuration.
+    pub file: PathBuf,
+    /// The value of `--client`, if it was given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
+    /// The back end.
+    pub network: Backend,
+    /// Whether the disks can lose power.
+    pub power: bool,
+    /// The nodes that serve clients.
+    pub targets: Vec<String>,
+}
+
+impl Knob {
+    /// Returns a plan's knob, or `None` if the plan has no valid one.
+    #[must_use]
+    pub fn of(plan: &Plan) -> Option<Self> {
+        serde_json::from_value(plan.knobs.get(real::CLUSTER)?.clone()).ok()
+    }
+}
+
+/// Running servers. Dropping this value stops them and removes their data.
+#[derive(Debug)]
+pub struct Servers {
+    orders: UnboundedSender<Order>,
+    runtime: Option<JoinHandle<Option<(String, String)>>>,
+    links: Links,
+    mailboxes: Arc<[Mailbox]>,
+    has_disks: bool,
+}
+
+impl Servers {
+    /// Starts a plan's servers, and waits until they serve clients. Their output goes to `logs`.
+    /// The plan is then restricted to the parts of the workload that the client supports.
+    ///
+    /// # Errors
+    /// Fails if the cluster file is invalid, or if a server does not start.
+    pub fn start(
+        plan: &mut Plan,
+        workload: &'static Workload,
+        logs: PathBuf,
+    ) -> Result<Self, Failure> {
+        let knob =
+            Knob::of(plan).ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
+        let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
+        let file = ClusterFile::read(&knob.file, overrides)?;
+        if file.names() != plan.nodes || file.targets() != knob.targets {
+            let file = knob.file.display();
+            return Err(Failure::data(format!("{file} no longer has the nodes of this plan")));
+        }
+        let latency = Duration::from_micros(plan.network.latency_us);
+        let links = Links::new(plan.nodes.len(), latency, plan.seed);
+        let mailboxes: Arc<[Mailbox]> = plan.nodes.iter().map(|_| Mailbox::default()).collect();
+        let ((orders, inbox), (started, outcome)) =
+            (unbounded_channel(), std::sync::mpsc::channel());
+        let (has_disks, shared) = (knob.power, (links.clone(), Arc::clone(&mailboxes)));
+        let setting = Setting { file, knob, plan: plan.clone(), workload, logs, links: shared.0 };
+        let runtime = thread::spawn(move || runtime::run(setting, shared.1, inbox, &started));
+        let servers = Self { orders, runtime: Some(runtime), links, mailboxes, has_disks };
+        let abilities =
+            outcome.recv().map_err(|_| Failure::environment("the servers did not start"))?;
+        restrict(plan, workload, &abilities?);
+        Ok(servers)
+    }
+
+    /// Makes the servers the nodes of a World.
+    pub fn settle(&self, world: &mut World) {
+        for node in 0..self.mailboxes.len() {
+            let actor = ActorId(u32::try_from(node).expect("the number of nodes is limited"));
+            self.mailboxes[node].connect(world.doorbell(), world.next_place());
+            world.settle(actor, Box::new(ServerHost::new(self, actor)));
+        }
+        world.attach(Box::new(Network { links: self.links.clone(), orders: self.orders.clone() }));
+    }
+
+    /// Stops the servers, and adds the observations about their traffic to the run's report.
+    pub fn finish(mut self, report: &mut Report) {
+        let traffic = self.links.traffic();
+        let sent = traffic.iter().map(|node| node.sent).sum();
+        let affected = traffic.iter().map(|node| node.affected).sum();
+        report
+            .marks
+            .extend([(real::PACKETS.to_owned(), sent), (real::AFFECTED.to_owned(), affected)]);
+        if let Some((node, what)) = self.stop() {
+            let help = "nodes must reach each other only at the addresses from placeholders such \
+                        as {peers}; otherwise use the namespaces back end or a Compose file";
+            let finding = finding(real::BYPASS, node, what, String::new(), help);
+            report.findings.push((report.lines, finding));
+        }
+    }
+
+    /// Stops the runtime. Returns the node and description of traffic that bypassed the proxies.
+    fn stop(&mut self) -> Option<(String, String)> {
+        self.orders.send(Order::Stop).ok();
+        self.runtime.take()?.join().ok()?
+    }
+}
+
+impl Drop for Servers {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+/// Records the client's abilities in the knobs that workloads read.
+fn restrict(plan: &mut Plan, workload: &Workload, abilities: &Abilities) {
+    let all = workload.functions.iter().map(|function| function.name);
+    let supports =
+        |name: &&str| abilities.functions.as_ref().is_none_or(|it| it.iter().any(|f| f == name));
+    let functions: Vec<_> = all.filter(supports).collect();
+    plan.knobs.retain(|name, _| name != "functions" && name != "fields");
+    if functions.len() < workload.functions.len() {
+        plan.knobs.insert("functions".to_owned(), functions.join(",").into());
+    }
+    if let Some(fields) = &abilities.fields {
+        plan.knobs.insert("fields".to_owned(), fields.join(",").into());
+    }
+}
+
+fn finding(code: &'static str, node: String, what: String, raw: String, help: &str) -> Finding {
+    Finding { code, node, line_no: None, column: None, raw, what, help: help.to_owned() }
+}

@@ -1,0 +1,124 @@
+//! The placeholders in a cluster file's commands, such as `{port}` and `{peers}`.
+
+use std::rc::Rc;
+
+use squall_config::{Error, template};
+use squall_machines::{Machine, Machines};
+use squall_terminal::names::unknown;
+
+use crate::file::{ClientChoice, ClusterFile, Node, Script};
+
+/// Returns the placeholders for the commands of a node, or for `setup` and adapters.
+fn names(file: &ClusterFile, node: Option<&Node>) -> Vec<String> {
+    let mut own = vec!["peers", "members", "addresses"];
+    if let Some(Node { machine, .. }) = node {
+        own.extend(["name", "index", "ip", "dir"]);
+        own.extend(
+            machine.port.map(|_| "port").into_iter().chain(machine.peer_port.map(|_| "peer_port")),
+        );
+    }
+    let mut names: Vec<_> = own.into_iter().map(str::to_owned).collect();
+    for Machine { name, port, peer_port } in file.nodes.iter().map(|node| &node.machine) {
+        names.push(format!("{name}.ip"));
+        if port.or(*peer_port).is_some() {
+            names.extend([name.clone(), format!("{name}.port")]);
+        }
+    }
+    names
+}
+
+fn scripts(node: &Node) -> impl Iterator<Item = &Script> {
+    node.first.iter().chain(&node.run).chain(node.env.iter().map(|(_, value)| value))
+}
+
+/// Checks that all placeholders in a file are known.
+pub(crate) fn check(file: &ClusterFile) -> Result<(), Error> {
+    let adapter = match &file.client {
+        ClientChoice::Adapter(command) => Some(command),
+        ClientChoice::BuiltIn(_) => None,
+    };
+    let of_nodes = file.nodes.iter().flat_map(|node| scripts(node).map(move |it| (it, Some(node))));
+    for (script, node) in of_nodes.chain(file.setup.iter().chain(adapter).map(|it| (it, None))) {
+        let known = names(file, node);
+        let filled = template::fill(&script.text, &mut |name| {
+            known.iter().any(|it| it == name).then(String::new)
+        });
+        if let Err(name) = filled {
+            let known: Vec<_> =
+                known.iter().map(String::as_str).filter(|it| !it.contains('.')).collect();
+            let text = unknown("placeholder", &name, &known);
+            let text = format!("{text}; for the text {{{name}}}, write {{{{{name}}}}}");
+            return Err(Error { line: script.line, text });
+        }
+    }
+    Ok(())
+}
+
+/// Checks that all servers listen on ports that squall chooses, as the proxies require.
+pub(crate) fn check_ports(file: &ClusterFile) -> Result<(), Error> {
+    for node in file.nodes.iter().filter(|node| node.machine.port.is_some()) {
+        if !scripts(node).any(|script| script.text.contains("{port}")) {
+            let name = &node.machine.name;
+            let text = format!(
+                "with proxies, all nodes share this computer's ports, so {name} must listen on \
+                 {{port}} instead of a fixed number"
+            );
+            return Err(Error { line: node.line, text });
+        }
+    }
+    Ok(())
+}
+
+/// Fills in a command that runs on machine `src`, which is a node or the guest.
+pub(crate) fn fill(
+    script: &Script,
+    file: &ClusterFile,
+    machines: &Rc<Machines>,
+    src: usize,
+) -> Result<String, Error> {
+    let nodes = machines.nodes();
+    // Nodes reach each other at their peer ports, but the guest is a client.
+    let address = |dest: usize, is_client: bool| {
+        let Machine { port, peer_port, .. } = nodes[dest].machine;
+        let port = if is_client { port.or(peer_port) } else { peer_port.or(port) };
+        machines.address(src, dest, port?).ok()
+    };
+    let peer = |dest| address(dest, src == machines.guest());
+    let all = || (0..nodes.len()).filter(|node| !file.nodes[*node].is_helper);
+    let mut value = |name: &str| {
+        let list = |items: Vec<String>, separator| Some(items.join(separator));
+        match (name, nodes.get(src)) {
+            ("name", Some(own)) => Some(own.machine.name.clone()),
+            ("index", Some(_)) => Some(file.nodes[src].index.to_string()),
+            ("ip", Some(own)) => Some(own.ip.to_string()),
+            ("dir", Some(own)) => Some(own.dir.display().to_string()),
+            ("port", Some(own)) => own.machine.port.map(|port| port.to_string()),
+            ("peer_port", Some(own)) => own.machine.peer_port.map(|port| port.to_string()),
+            ("peers", _) => list(all().filter(|dest| *dest != src).filter_map(peer).collect(), ","),
+            ("members", _) => {
+                let member =
+                    |dest: usize| Some(format!("{}={}", nodes[dest].machine.name, peer(dest)?));
+                list(all().filter_map(member).collect(), ",")
+            }
+            ("addresses", _) => {
+                let targets = all().filter(|dest| nodes[*dest].machine.port.is_some());
+                list(targets.filter_map(|dest| address(dest, true)).collect(), " ")
+            }
+            _ => {
+                let find = |name: &str| nodes.iter().position(|node| node.machine.name == name);
+                match name.rsplit_once('.').filter(|_| find(name).is_none()) {
+                    None => peer(find(name)?),
+                    Some((name, "port")) => Some(peer(find(name)?)?.rsplit(':').next()?.to_owned()),
+                    Some((name, _)) => {
+                        let host =
+                            peer(find(name)?).and_then(|it| Some(it.split(':').next()?.to_owned()));
+                        Some(host.unwrap_or(nodes[find(name)?].ip.to_string()))
+                    }
+                }
+            }
+        }
+    };
+    let failed =
+        |name| Error { line: script.line, text: format!("cannot open a proxy for {{{name}}}") };
+    template::fill(&script.text, &mut value).map_err(failed)
+}

@@ -1,0 +1,185 @@
+//! Runs a session for each of the workload's clients, and returns its responses to the World.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use squall_clients::adapter::Adapter;
+use squall_clients::{Sent, Session, Target, refusal};
+use squall_machines::Machines;
+use squall_node::{Bytes, Form, Refusal, code};
+use squall_workload::Machine;
+use squall_world::{Output, Spoken};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::file::ClientChoice;
+use crate::host::Mailbox;
+use crate::runtime::{Setting, actor};
+
+/// How often to try a port that is not open yet.
+pub(crate) const POLL: Duration = Duration::from_millis(50);
+
+/// Creates sessions and responds on their behalf.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    pub(crate) setting: Rc<Setting>,
+    pub(crate) machines: Rc<Machines>,
+    pub(crate) mailboxes: Arc<[Mailbox]>,
+    /// The adapter of each node that has one.
+    pub(crate) adapters: BTreeMap<usize, Rc<Adapter>>,
+    pub(crate) tokens: Rc<Cell<u64>>,
+    pub(crate) is_final: bool,
+}
+
+pub(crate) struct Sessions {
+    connector: Rc<Connector>,
+    /// The workload, which knows the responses to requests that the client does not support.
+    workload: Box<dyn Machine>,
+    /// The requests of each client for each node, with their deadlines. A client has a limited
+    /// number in flight.
+    queues: BTreeMap<(String, usize), UnboundedSender<(Value, Instant)>>,
+}
+
+impl Sessions {
+    pub(crate) fn new(connector: Connector, workload: Box<dyn Machine>) -> Self {
+        Self { connector: Rc::new(connector), workload, queues: BTreeMap::new() }
+    }
+
+    pub(crate) fn submit(&mut self, node: usize, client: String, request: Value) {
+        let connector = Rc::clone(&self.connector);
+        let kind = request["type"].as_str().unwrap_or_default();
+        if kind == "init" {
+            spawn_local(async move {
+                // A server that never comes back is reported after the final requests.
+                timeout(connector.setting.timeout("init_timeout_ms"), connector.port_opens(node))
+                    .await
+                    .ok();
+                connector.respond((node, &client), &request, Ok(Value::Null));
+            });
+        } else if connector.machines.nodes()[node].machine.port.is_none() {
+            let error = refusal(code::NOT_SUPPORTED, "this node has no port for clients");
+            connector.respond((node, &client), &request, Err(error));
+        } else if let Some(fields) = self.workload.assumed_response(kind) {
+            let fields = serde_json::from_str(fields).unwrap_or_default();
+            connector.respond((node, &client), &request, Ok(fields));
+        } else {
+            let deadline = Instant::now() + connector.setting.timeout("rpc_timeout_ms");
+            let queue = self.queues.entry((client.clone(), node)).or_insert_with(|| {
+                let (queue, requests) = unbounded_channel();
+                spawn_local(connector.serve(node, client, requests));
+                queue
+            });
+            queue.send((request, deadline)).ok();
+        }
+    }
+
+    pub(crate) fn disconnect(&mut self, client: &str) {
+        self.queues.retain(|(name, _), _| name != client);
+    }
+
+    /// Closes all connections, so that no final request goes to a server that has been replaced.
+    pub(crate) fn begin_final_phase(&mut self) {
+        self.queues.clear();
+        self.connector = Rc::new(Connector { is_final: true, ..Connector::clone(&self.connector) });
+    }
+}
+
+fn timed_out() -> Refusal {
+    refusal(code::TIMEOUT, "the server did not respond in time")
+}
+
+impl Connector {
+    pub(crate) fn session(&self, node: usize, client: &str) -> Box<dyn Session> {
+        let ClientChoice::BuiltIn(protocol) = &self.setting.file.client else {
+            return self.adapters[&node].session(client);
+        };
+        protocol.session(Target {
+            machines: Rc::clone(&self.machines),
+            node,
+            workload: self.setting.workload.name,
+            client: client.to_owned(),
+            pipelines: self.setting.plan.knobs.contains_key("pipeline"),
+            is_final: self.is_final,
+            tokens: Rc::clone(&self.tokens),
+        })
+    }
+
+    /// Waits until a node accepts connections. A node without a port is always ready.
+    pub(crate) async fn port_opens(&self, node: usize) {
+        let Some(port) = self.machines.nodes()[node].machine.port else { return };
+        while self.machines.connect(node, port).await.is_err() {
+            sleep(POLL).await;
+        }
+    }
+
+    /// Sends one client's requests in order.
+    async fn serve(
+        self: Rc<Self>,
+        node: usize,
+        client: String,
+        mut requests: UnboundedReceiver<(Value, Instant)>,
+    ) {
+        let mut session = self.session(node, &client);
+        while let Some((request, deadline)) = requests.recv().await {
+            let result = if Instant::now() >= deadline {
+                Err(refusal(
+                    code::TEMPORARILY_UNAVAILABLE,
+                    "an earlier request blocked the connection",
+                ))
+            } else {
+                match timeout_at(deadline, session.send(&request)).await {
+                    Ok(Ok(Sent::Done(fields))) => Ok(fields),
+                    Ok(Ok(Sent::Pipelined(response))) => {
+                        let (this, client) = (Rc::clone(&self), client.clone());
+                        spawn_local(async move {
+                            let result = timeout_at(deadline, response).await;
+                            this.respond(
+                                (node, &client),
+                                &request,
+                                result.unwrap_or(Err(timed_out())),
+                            );
+                        });
+                        continue;
+                    }
+                    Ok(Err(error)) => Err(error),
+                    Err(_) => {
+                        session = self.session(node, &client);
+                        Err(timed_out())
+                    }
+                }
+            };
+            self.respond((node, &client), &request, result);
+        }
+    }
+
+    fn respond(
+        &self,
+        (node, client): (usize, &str),
+        request: &Value,
+        result: Result<Value, Refusal>,
+    ) {
+        let mut body = result
+            .unwrap_or_else(|it| json!({ "type": "error", "code": it.code, "text": it.text }));
+        if body["type"].is_null() {
+            body["type"] = format!("{}_ok", request["type"].as_str().unwrap_or_default()).into();
+        }
+        body["in_reply_to"] = request["msg_id"].clone();
+        let response = Spoken {
+            by: actor(node),
+            src: self.machines.nodes()[node].machine.name.clone(),
+            dest: client.to_owned(),
+            name: body["type"].as_str().unwrap_or_default().to_owned(),
+            msg_id: None,
+            in_reply_to: request["msg_id"].as_u64(),
+            form: Form::Json,
+            body: Bytes::from(body.to_string().as_bytes()),
+            line_no: 0,
+        };
+        self.mailboxes[node].put(None, Output::Spoken(response));
+    }
+}

@@ -1,0 +1,341 @@
+//! Starts a cluster, and waits until it serves clients.
+//!
+//! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, and a harmless
+//! request to every node. Whatever is on the disks by then counts as synced.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use squall_clients::adapter::Adapter;
+use squall_clients::{Abilities, Sent};
+use squall_config::Error;
+use squall_machines::{Blueprint, Change, Exit, Launch, Machines, Status};
+use squall_node::{Refusal, code};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::plain;
+use squall_terminal::stop;
+use squall_workload::Turn;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::file::{ClientChoice, Script};
+use crate::host::Mailbox;
+use crate::runtime::{Cluster, Setting, is_job_done, report, tail};
+use crate::sessions::{Connector, POLL, Sessions};
+use crate::{finding, placeholders, restrict};
+
+/// Maximum number of characters shown from a line of a log.
+const LINE_CHARS_MAX: usize = 240;
+
+/// A reason why the cluster did not start, and the log that may explain it.
+struct Problem {
+    error: Error,
+    log: Option<PathBuf>,
+}
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Self {
+        Self { error, log: None }
+    }
+}
+
+fn problem(line: usize, text: String, log: &Path) -> Problem {
+    Problem { error: Error { line, text }, log: Some(log.to_owned()) }
+}
+
+struct Startup<'a> {
+    connector: Connector,
+    exits: &'a mut UnboundedReceiver<Exit>,
+    finished: BTreeSet<usize>,
+}
+
+pub(crate) async fn start(
+    setting: &Rc<Setting>,
+    mailboxes: &Arc<[Mailbox]>,
+    (sender, exits): (UnboundedSender<Exit>, &mut UnboundedReceiver<Exit>),
+) -> Result<(Cluster, Abilities), Failure> {
+    let blueprint = Blueprint {
+        backend: setting.knob.network,
+        nodes: setting.file.nodes.iter().map(|node| node.machine.clone()).collect(),
+        compose: setting.file.compose.clone(),
+        can_lose_power: setting.knob.power,
+        links: setting.links.clone(),
+        logs: setting.logs.clone(),
+    };
+    let machines = Machines::create(blueprint, sender).await.map_err(|error| {
+        let name = setting.knob.network.name();
+        Failure::environment(format!("the {name} back end failed: {error}; see squall doctor"))
+    })?;
+    let connector = Connector {
+        setting: Rc::clone(setting),
+        machines: Rc::clone(&machines),
+        mailboxes: Arc::clone(mailboxes),
+        adapters: BTreeMap::new(),
+        tokens: Rc::default(),
+        is_final: false,
+    };
+    Startup { connector, exits, finished: BTreeSet::new() }.run().await.map_err(|problem| {
+        let mut text = setting.file.describe(&problem.error);
+        if let Some(log) = problem.log {
+            machines
+                .nodes()
+                .iter()
+                .position(|node| node.log == log)
+                .inspect(|it| machines.save_log(*it));
+            let tail = tail(&log);
+            text.push_str(if tail.is_empty() {
+                "; its log is empty"
+            } else {
+                "; its log ends with:"
+            });
+            for line in tail.lines() {
+                text.push_str(&format!(
+                    "\n  {}",
+                    plain(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
+                ));
+            }
+        }
+        Failure::environment(text)
+    })
+}
+
+impl Startup<'_> {
+    async fn run(mut self) -> Result<(Cluster, Abilities), Problem> {
+        let Connector { setting, machines, .. } = self.connector.clone();
+        let launches = self.start_servers().await?;
+        for (node, placed) in machines.nodes().iter().enumerate() {
+            let (connector, name) = (self.connector.clone(), &placed.machine.name);
+            let text = format!("{name} did not open port {}", placed.machine.port.unwrap_or(0));
+            let late = || problem(setting.file.nodes[node].line, text, &placed.log);
+            self.wait(connector.port_opens(node), late).await?;
+        }
+        for script in &setting.file.setup {
+            self.run_script(script, machines.guest(), "setup", &setting.logs.join("setup.log"))
+                .await?;
+        }
+        let abilities = match &setting.file.client {
+            ClientChoice::BuiltIn(protocol) => protocol.abilities(),
+            ClientChoice::Adapter(command) => self.start_adapters(command).await?,
+        };
+        let mut plan = setting.plan.clone();
+        restrict(&mut plan, setting.workload, &abilities);
+        let mut workload = (setting.workload.machine)(&plan);
+        // The first final request changes nothing in a cluster that has no data yet.
+        let probe = workload.last(Turn { slot: 0, worker: 0, process: 0, is_down: false });
+        let probe: Option<Value> = probe.and_then(|it| serde_json::from_str(&it.body(1)).ok());
+        for node in self.targets() {
+            self.probe(node, probe.as_ref()).await?;
+        }
+        machines.sync().await;
+        let sessions = Sessions::new(self.connector, workload);
+        Ok((Cluster { machines, launches, sessions, finished: self.finished }, abilities))
+    }
+
+    fn targets(&self) -> Vec<usize> {
+        let nodes = self.connector.machines.nodes();
+        (0..nodes.len()).filter(|node| nodes[*node].machine.port.is_some()).collect()
+    }
+
+    /// Waits for a step. Fails if it takes too long, a server exits, or the user interrupts.
+    async fn wait<T>(
+        &mut self,
+        step: impl Future<Output = T>,
+        late: impl FnOnce() -> Problem,
+    ) -> Result<T, Problem> {
+        let Connector { setting, machines, .. } = &self.connector;
+        let limit_ms = setting.plan.number_knob("init_timeout_ms").unwrap_or(0);
+        let (begun, mut step) = (Instant::now(), Box::pin(step));
+        while begun.elapsed().as_millis() < limit_ms.into() {
+            if let Ok(result) = timeout(POLL, &mut step).await {
+                return Ok(result);
+            }
+            if stop::is_asked() {
+                return Err(Error { line: 0, text: "interrupted while starting".to_owned() }.into());
+            }
+            let Ok(exit) = self.exits.try_recv() else { continue };
+            if is_job_done(setting, &exit) {
+                self.finished.insert(exit.node);
+                continue;
+            }
+            let node = &setting.file.nodes[exit.node];
+            let line = node.run.get(exit.command).map_or(node.line, |command| command.line);
+            let hint = if exit.status == Status::Code(0) {
+                ", but must stay in the foreground"
+            } else {
+                ""
+            };
+            let text = format!("{} ended with {}{hint}", node.machine.name, exit.status);
+            return Err(problem(line, text, &machines.nodes()[exit.node].log));
+        }
+        let mut problem = late();
+        let seconds = std::time::Duration::from_millis(limit_ms).as_secs_f64();
+        problem.error.text.push_str(&format!(" within {seconds} s (--init-timeout)"));
+        Err(problem)
+    }
+
+    fn launch(&self, script: &Script, machine: usize, log: &Path) -> Result<Launch, Error> {
+        let Connector { setting, machines, .. } = &self.connector;
+        let fill = |script| placeholders::fill(script, &setting.file, machines, machine);
+        // Commands can run `squall` even if it is not installed.
+        let own =
+            env::current_exe().ok().and_then(|path| Some(path.parent()?.display().to_string()));
+        let path = [env::var("PATH").ok(), own].into_iter().flatten().collect::<Vec<_>>().join(":");
+        let mut env =
+            vec![("PATH".to_owned(), path), ("PYTHONUNBUFFERED".to_owned(), "1".to_owned())];
+        for (name, value) in setting.file.nodes.get(machine).into_iter().flat_map(|node| &node.env)
+        {
+            env.push((name.clone(), fill(value)?));
+        }
+        Ok(Launch {
+            command: fill(script)?,
+            env,
+            cwd: setting.file.directory(),
+            log: log.to_owned(),
+        })
+    }
+
+    async fn run_script(
+        &mut self,
+        script: &Script,
+        machine: usize,
+        what: &str,
+        log: &Path,
+    ) -> Result<(), Problem> {
+        let (machines, launch) =
+            (Rc::clone(&self.connector.machines), self.launch(script, machine, log)?);
+        let late = || problem(script.line, format!("{what} did not finish"), log);
+        let result = self.wait(machines.run(machine, launch), late).await?;
+        result.map_err(|status| problem(script.line, format!("{what} failed with {status}"), log))
+    }
+
+    /// Starts the nodes in the order of the file, and returns the servers of each.
+    async fn start_servers(&mut self) -> Result<Vec<Vec<Launch>>, Problem> {
+        let Connector { setting, machines, .. } = self.connector.clone();
+        let log = setting.logs.join("docker-compose.log");
+        machines
+            .start_containers(&log)
+            .await
+            .map_err(|error| problem(0, error.to_string(), &log))?;
+        let mut all = Vec::new();
+        for (index, node) in setting.file.nodes.iter().enumerate() {
+            let log = &machines.nodes()[index].log;
+            for script in &node.first {
+                self.run_script(script, index, &format!("first on {}", node.machine.name), log)
+                    .await?;
+            }
+            let launches = node.run.iter().map(|script| self.launch(script, index, log));
+            let launches = launches.collect::<Result<Vec<_>, _>>()?;
+            if !launches.is_empty() {
+                machines
+                    .change(index, Change::Start { incarnation: 0, launches: launches.clone() })
+                    .await;
+            }
+            all.push(launches);
+        }
+        Ok(all)
+    }
+
+    /// Starts an adapter for each node that has a port. They all have the same abilities.
+    async fn start_adapters(&mut self, command: &Script) -> Result<Abilities, Problem> {
+        let Connector { setting, machines, mailboxes, .. } = self.connector.clone();
+        let (mut addresses, mut abilities) = (BTreeMap::new(), Abilities::default());
+        for node in self.targets() {
+            addresses.insert(
+                &machines.nodes()[node].machine.name,
+                self.address_for_adapter(node).await?,
+            );
+        }
+        for node in self.targets() {
+            let name = &machines.nodes()[node].machine.name;
+            let log = setting.logs.join(format!("{name}-adapter.log"));
+            let failed = |why: &dyn std::fmt::Display| problem(command.line, why.to_string(), &log);
+            let stream = machines.attach(self.launch(command, machines.guest(), &log)?).await;
+            let (mailboxes, context) = (Arc::clone(&mailboxes), (name.clone(), log.clone()));
+            let on_failure = move |why: &str| {
+                let help = "an adapter must keep running, and print only responses to stdout";
+                let found = finding("SQ06", context.0, why.to_owned(), tail(&context.1), help);
+                mailboxes[node].put(None, report(node, found));
+            };
+            let adapter =
+                Adapter::new(name, stream.map_err(|error| failed(&error))?, Box::new(on_failure));
+            let timeout_ms = u64::try_from(setting.timeout("rpc_timeout_ms").as_millis()).ok();
+            let init = json!({
+                "type": "init", "node_id": name, "node_ids": setting.plan.nodes,
+                "address": addresses[name], "addresses": addresses, "timeout_ms": timeout_ms,
+            });
+            let late = || failed(&"the adapter did not answer init");
+            abilities =
+                self.wait(adapter.init(&init), late).await?.map_err(|error| failed(&error.text))?;
+            let known: Vec<_> = setting.workload.functions.iter().map(|it| it.name).collect();
+            if let Some(other) =
+                abilities.functions.iter().flatten().find(|it| !known.contains(&it.as_str()))
+            {
+                let (workload, known) = (setting.workload.name, known.join(", "));
+                let text = format!("the adapter supports {other}, but {workload} has only {known}");
+                return Err(Error { line: command.line, text }.into());
+            }
+            self.connector.adapters.insert(node, adapter);
+        }
+        Ok(abilities)
+    }
+
+    async fn address_for_adapter(&self, node: usize) -> Result<String, Error> {
+        let Connector { setting, machines, .. } = &self.connector;
+        let (placed, line) = (&machines.nodes()[node], setting.file.nodes[node].line);
+        let (name, port) = (&placed.machine.name, placed.machine.port.unwrap_or(0));
+        if machines.connect_to(node, placed.ip, port).await.is_err() {
+            let text =
+                format!("{name} listens only on 127.0.0.1; adapters need it on {{ip}} or 0.0.0.0");
+            return Err(Error { line, text });
+        }
+        machines
+            .address(machines.guest(), node, port)
+            .map_err(|it| Error { line, text: it.to_string() })
+    }
+
+    /// Repeats a harmless request until a node serves it.
+    async fn probe(&mut self, node: usize, request: Option<&Value>) -> Result<(), Problem> {
+        let (connector, last) = (self.connector.clone(), RefCell::new("no response".to_owned()));
+        let attempt = || async {
+            let mut session = connector.session(node, "c0");
+            session.prepare().await?;
+            let Some(request) = request else { return Ok(()) };
+            match session.send(request).await? {
+                Sent::Done(_) => Ok::<_, Refusal>(()),
+                Sent::Pipelined(response) => response.await.map(drop),
+            }
+        };
+        let attempts = async {
+            loop {
+                match timeout(connector.setting.timeout("rpc_timeout_ms"), attempt()).await {
+                    Ok(Ok(())) => return,
+                    Ok(Err(error)) if error.is_of_the_state() || error.code == code::NOT_YET => {
+                        return;
+                    }
+                    Ok(Err(error)) => drop(last.replace(error.text)),
+                    Err(_) => {}
+                }
+                sleep(2 * POLL).await;
+            }
+        };
+        let (placed, line) =
+            (&connector.machines.nodes()[node], connector.setting.file.nodes[node].line);
+        let name = &placed.machine.name;
+        let kind = request.and_then(|request| request["type"].as_str()).unwrap_or("request");
+        let mut result = self
+            .wait(attempts, || problem(line, format!("{name} served no {kind}"), &placed.log))
+            .await;
+        if let Err(problem) = &mut result {
+            problem
+                .error
+                .text
+                .push_str(&format!("; the client's last error was: {}", plain(&last.borrow())));
+        }
+        result
+    }
+}

@@ -1,0 +1,55 @@
+//! Final requests to real servers, which may need a long time to recover, and are retried.
+
+use squall_node::{Duration, Instant, Moment};
+use squall_workload::Request;
+
+use super::{Call, Clients, Purpose};
+
+/// How long a worker retries a final request before it gives up.
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// A worker's retries in the final phase.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Retries {
+    /// The request that has just failed.
+    failed: Option<Request>,
+    /// The time of the first in a series of failures.
+    since: Option<Instant>,
+    has_succeeded: bool,
+}
+
+/// The next step after a final request.
+pub(super) enum Retry {
+    No,
+    After(Duration, Request),
+    GiveUp,
+}
+
+impl Clients {
+    /// Records that a request failed with this error. Only a worker's first final request and those
+    /// without side effects are safe to retry.
+    pub(super) fn note_failure(&mut self, call: &Call, error: &str) {
+        let (Purpose::Work(worker), f) = (call.purpose, call.request.f) else { return };
+        let row = &mut self.workers[worker];
+        if row.is_final && self.plan.has_servers() && !self.machine.is_result(f, error) {
+            let is_read = self.workload.functions.iter().any(|it| it.name == f && it.is_idempotent);
+            let is_safe = call.first.is_none() && (is_read || !row.retries.has_succeeded);
+            row.retries.failed = is_safe.then(|| call.request.clone());
+        }
+    }
+
+    /// Decides whether a worker repeats the final request that has just ended.
+    pub(super) fn retry(&mut self, at: Moment, worker: usize) -> Retry {
+        let row = &mut self.workers[worker];
+        let Some(request) = row.retries.failed.take() else {
+            row.retries.has_succeeded = true;
+            if row.retries.since.take().is_some() {
+                row.progressed_at = at.now;
+            }
+            return Retry::No;
+        };
+        let since = *row.retries.since.get_or_insert(at.now);
+        if at.now.since(since) < PATIENCE { Retry::After(PAUSE, request) } else { Retry::GiveUp }
+    }
+}
