@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the queue and chat Compose files on a private Docker engine, as root. Kills a worker and the
-# queue's leader while 100 tasks are processed, then the chat server that a client is using.
+# queue's leader while 100 tasks are processed, then the chat server that a client is using. Then
+# tests etcd and an HTTP service with `squall test --cluster`.
 #
 #   .ci/containers.sh SQUALL
 #   .ci/containers.sh --missing-feature    print a required kernel feature that is missing, if any
@@ -16,6 +17,8 @@ missing_feature() {
     echo 'veth devices'
   elif ! unshare --net iptables -t nat -A POSTROUTING -j MASQUERADE; then
     echo 'NAT in nftables'
+  elif [[ ! -c /dev/net/tun ]]; then
+    echo 'TUN devices'
   fi
 }
 
@@ -164,6 +167,57 @@ END
   echo 'all 20 chat messages were stored exactly once although a server was killed'
 }
 
+# Builds an image from files of this machine and their libraries.
+import_image() {
+  local tag=$1 root=$dir/import
+  shift
+  rm -rf "$root" && mkdir -p "$root/tmp"
+  cp -rL --parents -t "$root" "$@"
+  { find -L "$@" -type f \( -perm -u+x -o -name '*.so' \) -exec ldd {} + 2>/dev/null || true; } |
+    grep -o '\s/[^ ]*' | sort -u | xargs cp -L --parents -t "$root"
+  tar -C "$root" -c . | docker import --change 'ENV PATH=/usr/bin' - "$tag" >/dev/null
+}
+
+# Tests a cluster file, and checks the exit code.
+expect() {
+  local code=$1 status=0
+  shift
+  "$squall" test --seed 1 --store "$dir/store" --cluster "$@" >"$dir/report" 2>&1 || status=$?
+  [[ $status -eq $code ]] || { cat "$dir/report" && echo "expected exit code $code" && exit 1; }
+  head -1 "$dir/report"
+}
+
+# Succeeds if squall has left no container, image or volume behind.
+is_clean() {
+  [[ -z $(docker ps --all --quiet)$(docker volume ls --quiet --filter name=squall-) ]] &&
+    ! docker images --format '{{.Repository}}' | grep -qx 'squall-[0-9a-f]\{8\}'
+}
+
+clusters() {
+  local name victim
+  import_image squall-example-etcd /usr/bin/etcd
+  import_image python:3-slim /usr/bin/python3 \
+    "$(/usr/bin/python3 -c 'import os; print(os.path.dirname(os.__file__))')"
+  for name in etcd http; do
+    "$squall" new cluster "$name" --dir "$dir/$name" >/dev/null
+    expect 1 "$dir/$name/weak.yaml"
+    expect 0 "$dir/$name/strong.yaml"
+  done
+  expect 0 "$dir/http/strong.yaml" --nemesis kill,pause,delay --time-limit 8
+  is_clean
+  "$squall" test --cluster "$dir/http/strong.yaml" --time-limit 60 --store "$dir/store" &
+  victim=$!
+  # Three holders and three services.
+  while kill -0 "$victim" && [[ $(docker ps --quiet | wc -l) -lt 6 ]]; do sleep 0.2; done
+  kill -9 "$victim"
+  for _ in $(seq 150); do
+    ! is_clean || break
+    sleep 0.2
+  done
+  is_clean
+  echo 'no container outlived kill -9'
+}
+
 # Stay below the ephemeral port range.
 first=$((10000 + RANDOM % 20000))
 start queue "$first,$((first + 10))" /status '"role":"leader"'
@@ -171,3 +225,5 @@ queue
 compose down --volumes
 start chat "$first" /rooms '['
 chat
+compose down --volumes
+clusters

@@ -124,9 +124,11 @@ impl Target {
     }
 
     async fn connect(&self, (node, port): (usize, u16)) -> Result<Stream, Refusal> {
+        // Reports already name the session's own node.
         let name = &self.machines.nodes()[node].machine.name;
+        let whom = if node == self.node { String::new() } else { format!(" to {name}") };
         let stream = self.machines.connect(node, port).await;
-        stream.map_err(|error| unavailable(format!("cannot connect to {name}: {error}")))
+        stream.map_err(|error| unavailable(format!("cannot connect{whom}: {error}")))
     }
 
     /// Resolves an address that a server has advertised. Anything but a node is refused, so that no
@@ -142,6 +144,8 @@ impl Target {
     }
 }
 
+/// The code for an unknown outcome that is not a timeout. All custom codes are indefinite.
+const UNKNOWN: u64 = 1_000;
 /// Maximum number of characters kept from a server's error message.
 const TEXT_MAX: usize = 200;
 
@@ -157,7 +161,7 @@ fn unavailable(text: impl Display) -> Refusal {
 
 /// Returns the error for a request that may have taken effect.
 fn unknown(text: impl Display) -> Refusal {
-    refusal(code::TIMEOUT, text)
+    refusal(UNKNOWN, text)
 }
 
 fn unsupported(request: &Value) -> Refusal {

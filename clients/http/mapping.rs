@@ -59,7 +59,7 @@ const ERRORS: &[(&str, u64)] = &[
     ("precondition-failed", code::PRECONDITION_FAILED),
     ("txn-conflict", code::TXN_CONFLICT),
     ("not-yet", code::NOT_YET),
-    ("unknown", code::TIMEOUT),
+    ("unknown", crate::UNKNOWN),
 ];
 
 /// A request type of a workload.
@@ -138,7 +138,7 @@ pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Err
         let name = function.name;
         match table.get(name) {
             Some(entry) => {
-                drop(routes.insert(name.to_owned(), route(entry, function, &mut fields)?))
+                routes.insert(name.to_owned(), route(entry, function, &mut fields)?);
             }
             None if function.is_required => {
                 return Err(table.error(format!("the {workload} workload needs http.{name}")));

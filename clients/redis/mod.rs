@@ -42,8 +42,7 @@ pub(crate) static SENTINEL: Client = Client {
     ..SINGLE
 };
 
-/// The key of the set or counter. Its slot is in the first third, so the first master of a Redis
-/// Cluster holds it.
+/// The key of the set or counter. In a Redis Cluster of three, the first master holds its slot.
 const SHARED_KEY: &str = "squall:set";
 const CAS_SCRIPT: &str = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end \
                           redis.call('SET', KEYS[1], ARGV[2]) return 1";

@@ -6,6 +6,7 @@
 //! - [`lessons`]: tests of the course.
 //! - [`long`]: long-running tests under faults.
 //! - [`scorecard`]: benchmarks for every performance claim.
+//! - [`servers`]: the examples of `squall new cluster`.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 
 pub mod cases;
@@ -17,6 +18,7 @@ pub mod lessons;
 pub mod long;
 pub mod measure;
 pub mod scorecard;
+pub mod servers;
 
 use std::fmt;
 use std::io::{self, Write};

@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Options};
-use xtask::{Error, cases, challenges, checks, control, fuzz, long, tell};
+use xtask::{Error, cases, challenges, checks, control, fuzz, long, servers, tell};
 
 /// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
@@ -77,6 +77,19 @@ enum Verb {
         /// Number of kills.
         #[arg(default_value_t = 50)]
         kills: u64,
+    },
+    /// Runs the examples of `squall new cluster` on real servers. Exits with 1 if a verdict is not
+    /// the expected one.
+    Servers {
+        /// Number of runs of each file.
+        #[arg(default_value_t = 3)]
+        runs: u64,
+        /// Use this squall binary instead of building one.
+        #[arg(long, value_name = "FILE")]
+        bin: Option<PathBuf>,
+        /// Leave out squall's own systems.
+        #[arg(long)]
+        third_party: bool,
     },
     /// Sends every command of every system with extreme arguments.
     Extremes {
@@ -186,6 +199,9 @@ fn run(verb: Verb) -> Result<bool, Error> {
         Verb::Bugs { seconds } => long::bugs(seconds),
         Verb::Rounds { count } => long::rounds(count),
         Verb::Pipelines { kills } => long::members(kills, 1, "pipelines::"),
+        Verb::Servers { runs, bin, third_party } => {
+            servers::run(runs, bin.and_then(|bin| std::path::absolute(bin).ok()), third_party)
+        }
         Verb::Extremes { times, seed } => long::members(times, seed, "extremes::"),
         Verb::Faults { count, seed } => long::faults(count, seed),
         Verb::Fuzz { seconds, runs } => {

@@ -241,7 +241,9 @@ impl Machines {
         }
         proxies.inspect(ports);
         proxies.bypass().map(|(node, port)| match port {
-            Port::Tcp(port) => (node, format!("a connection to port {port} bypassed the proxies")),
+            Port::Tcp(port) => {
+                (node, format!("a process that connected to port {port} bypassed the proxies"))
+            }
             Port::Udp(port) => {
                 (node, format!("UDP port {port} is open, but proxies carry only TCP"))
             }

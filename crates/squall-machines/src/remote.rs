@@ -88,7 +88,7 @@ impl Remote {
                     }
                 }
                 Frame::Control(Control::Close { id }) => {
-                    drop(self.streams.borrow_mut().remove(&id))
+                    self.streams.borrow_mut().remove(&id);
                 }
                 Frame::Control(Control::Done { id, result }) => {
                     self.requests.borrow_mut().remove(&id).map(|request| request.send(result));

@@ -188,6 +188,7 @@ export function openNode(number) {
           life === 'paused' ? ['Resume', `resume ${name}`] : ['Pause', `pause ${name}`],
           ['Restart', `restart ${name}`],
         ];
+  if (can('power') && life !== 'down') acts.push(['Cut its power', `power ${name}`]);
   acts.push(isCut ? ['Heal its links', `heal ${name}`] : ['Isolate', `isolate ${name}`]);
   if (isOpen()) {
     const peers = [...seats.values()].filter((other) => !other.isService && other !== seat);

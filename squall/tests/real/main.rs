@@ -44,6 +44,7 @@ mod relocated;
 mod robustness;
 mod running;
 mod runtimes;
+mod servers;
 mod serving;
 mod starters;
 mod store;

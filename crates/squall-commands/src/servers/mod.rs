@@ -113,6 +113,13 @@ impl Cluster {
         if settings.dist != Shape::Constant || args.clock == "virtual" {
             return Err(Failure::usage("real servers run in real time, with a constant --latency"));
         }
+        let (client, targets) = (args.client.clone(), file.targets());
+        if settings.concurrency < targets.len() as u64 {
+            let (given, needed) = (settings.concurrency, targets.len());
+            return Err(Failure::usage(format!(
+                "--concurrency {given}: each of the {needed} nodes with a port needs a client"
+            )));
+        }
         let invalid = |error| Failure::data(file.describe(&error));
         let mut schedule = schedule::read(&file.settings, &settings.nodes).map_err(invalid)?;
         if args.nemesis.is_some() || args.outage.is_some() || args.is_interactive {
@@ -137,7 +144,6 @@ impl Cluster {
             }
             checked => matches!(checked, Some(Ok(()))),
         };
-        let (client, targets) = (args.client.clone(), file.targets());
         Ok((
             Self { knob: Knob { file: path, client, network, power, targets }, schedule, faults },
             settings,

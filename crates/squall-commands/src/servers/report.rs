@@ -2,7 +2,7 @@
 
 use squall_servers::{Backend, Knob};
 use squall_terminal::out::grouped;
-use squall_workbench::{Judged, Word};
+use squall_workbench::{Judged, Word, workloads};
 use squall_world::faults::Act;
 use squall_world::real::{AFFECTED, PACKETS};
 use squall_world::{End, Plan, node_id};
@@ -21,10 +21,23 @@ pub(crate) fn describe(knob: &Knob) -> String {
     format!("{file} {network}")
 }
 
-/// Returns the row about the traffic between the nodes.
-pub(crate) fn traffic(judged: &Judged) -> String {
-    let count = |mark| grouped(judged.goals.get(mark).copied().unwrap_or(0));
-    format!("{} between nodes, {} of them affected by faults", count(PACKETS), count(AFFECTED))
+/// Returns the rows about the requests that were left out, and the traffic between the nodes.
+pub(crate) fn rows(plan: &Plan, judged: &Judged) -> Vec<(&'static str, String)> {
+    let functions = workloads::find(&plan.workload).map_or(&[][..], |workload| workload.functions);
+    let omitted = functions.iter().map(|it| it.name).filter(|it| !plan.passes_on("functions", it));
+    let (omitted, mut rows) = (omitted.collect::<Vec<_>>().join(", "), Vec::new());
+    if !omitted.is_empty() {
+        rows.push(("not tested", format!("{omitted}, which the client does not support")));
+    }
+    let [sent, affected] =
+        [PACKETS, AFFECTED].map(|it| grouped(judged.goals.get(it).copied().unwrap_or(0)));
+    if plan.nodes.len() > 1 {
+        rows.push((
+            "packets",
+            format!("{sent} between nodes, {affected} of them affected by faults"),
+        ));
+    }
+    rows
 }
 
 /// Returns warnings that the faults tested less than it may seem.
@@ -43,7 +56,8 @@ pub(crate) fn doubts(plan: &Plan, judged: &Judged) -> Vec<String> {
     if let Some(us) = longest.filter(|_| judged.word == Word::Held && plan.nodes.len() > 1) {
         let (seconds, tenths) = (us / 1_000_000, us / 100_000 % 10);
         doubts.push(format!(
-            "no partition or pause lasted over {seconds}.{tenths} s: servers with longer timeouts never failed over"
+            "the longest partition or pause took {seconds}.{tenths} s, so a server with a longer \
+             timeout would not have failed over"
         ));
     }
     doubts

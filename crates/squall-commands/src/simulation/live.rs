@@ -189,7 +189,7 @@ impl Source for Live {
             "seed": format!("0x{:x}", self.base.seed),
             "clock": "wall",
             "functions": names(&functions(&self.base)),
-            "can": ["finish"],
+            "can": if actions::can_lose_power(&self.base) { &["finish", "power"][..] } else { &["finish"] },
         }))
     }
 
@@ -245,11 +245,13 @@ impl Source for Live {
             | Action::Step
             | Action::Back(_)
             | Action::Return => {
-                return Err(
+                let text = if self.base.has_servers() {
+                    "real servers run on the wall clock, so this command needs the simulator"
+                } else {
                     "external programs run on the wall clock, which cannot be paused or rewound; \
                      use built-in nodes (--impl) for this command"
-                        .to_owned(),
-                );
+                };
+                return Err(text.to_owned());
             }
             _ => {}
         }

@@ -52,7 +52,11 @@ pub(crate) const COMMAND_FILE: &str = "command.txt";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
-    run_request(args, Request::of(args)?)
+    match run_request(args, Request::of(args)?) {
+        // The servers were still starting, so there is nothing to report.
+        Err(_) if args.cluster.is_some() && stop::is_asked() => Ok(INTERRUPTED),
+        result => result,
+    }
 }
 
 /// Runs a test whose report omits Maelstrom's closing line, which only scripts need.

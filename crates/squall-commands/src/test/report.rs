@@ -397,14 +397,13 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
             grouped(info)
         ),
     );
-    if let Some(functions) = shown.plan.text_knob("functions") {
-        let functions = functions.replace(',', ", ");
-        let who = if judged.has_servers() { "client" } else { "node" };
-        row("functions", &format!("only {functions}: the {who} declares no others"));
-    }
     if judged.has_servers() {
-        row("packets", &servers::traffic(judged));
-    } else if let Some(per_op) = figure(&judged.results, "msgs-per-op") {
+        servers::rows(shown.plan, judged).iter().for_each(|(name, text)| row(name, text));
+    } else if let Some(functions) = shown.plan.text_knob("functions") {
+        let functions = functions.replace(',', ", ");
+        row("functions", &format!("only {functions}: the node declares no others"));
+    }
+    if let Some(per_op) = figure(&judged.results, "msgs-per-op").filter(|_| !judged.has_servers()) {
         let total = figure(&judged.results, "server-messages").unwrap_or_default();
         let total = total.parse().map_or(total, grouped);
         let per_op = per_op.parse().map_or(per_op, |n: f64| format!("{n:.2}"));
@@ -418,8 +417,12 @@ fn figures(shown: &Shown<'_>, paint: Paint, out: &mut String) {
         row(name, &text);
     }
     let faults: Vec<_> =
-        judged.faults.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-    row("faults", &if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
+        judged.faults.iter().map(|(kind, count)| format!("{kind}\u{a0}{count}")).collect();
+    let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
+    // A no-break space keeps each count with its fault.
+    for (at, line) in wrapped(&faults, COLUMNS - MARGIN, "").iter().enumerate() {
+        row(if at == 0 { "faults" } else { "" }, &line.replace('\u{a0}', " "));
+    }
     if judged.has_servers() {
         for doubt in servers::doubts(shown.plan, judged) {
             let lines = wrapped(&doubt, COLUMNS - MARGIN - 2, "");

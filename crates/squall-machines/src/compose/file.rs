@@ -48,6 +48,8 @@ pub struct Service {
     pub is_job: bool,
     /// The number of containers that the file asks for.
     pub replicas: u64,
+    /// Whether it joins the network of another container.
+    pub is_sidecar: bool,
     /// The host paths that it can write to.
     pub writable_binds: Vec<String>,
     pub(crate) hostname: String,
@@ -104,6 +106,7 @@ impl Service {
                 .as_u64()
                 .or(service["scale"].as_u64())
                 .unwrap_or(1),
+            is_sidecar: service["network_mode"].as_str().is_some_and(|mode| mode.contains(':')),
             writable_binds: items(&service["volumes"]).filter_map(writable_bind).collect(),
             hostname: text(&service["hostname"]).unwrap_or_else(|| name.to_owned()),
             aliases: [name.to_owned()].into_iter().chain(aliases).collect(),

@@ -17,7 +17,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType};
 use nix::unistd::{getegid, geteuid, sethostname};
 
-use super::{Devices, disk, send};
+use super::{Devices, Inject, disk, send};
 use crate::protocol::{CHUNK_BYTES, Frame, Identity, Role};
 use crate::switch::RETRANSMISSION_LIMIT;
 
@@ -97,7 +97,7 @@ fn bring_up_loopback() -> nix::Result<()> {
 
 /// Creates the machine's only route: a TUN device whose packets go to the switch. Returns the
 /// function that injects packets from the switch.
-pub(super) fn network(ip: Ipv4Addr) -> io::Result<Box<dyn Fn(&[u8])>> {
+pub(super) fn network(ip: Ipv4Addr) -> io::Result<Inject> {
     let device = tun_rs::DeviceBuilder::new().name("eth0").mtu(MTU).ipv4(ip, 24, None).build_sync();
     let device = Arc::new(device.map_err(cannot("create a network device with /dev/net/tun"))?);
     let reader = Arc::clone(&device);

@@ -27,11 +27,13 @@ use crate::protocol::{Control, Frame, Role};
 /// The hidden subcommand that calls [`main`].
 const SUBCOMMAND: &str = "__holder";
 
+/// Injects a packet into the machine's network.
+type Inject = Box<dyn Fn(&[u8])>;
+
 /// The parts of a machine that exist only with some back ends.
 #[derive(Default)]
 struct Devices {
-    /// Injects a packet into the machine's network.
-    network: Option<Box<dyn Fn(&[u8])>>,
+    network: Option<Inject>,
     disk: Option<Box<dyn Power + Send>>,
 }
 

@@ -115,7 +115,12 @@ impl ClusterFile {
                 it.remedy
             ))
         })?;
-        let compose = ComposeFile::read(path).map_err(|text| invalid(Error { line: 0, text }))?;
+        let compose = ComposeFile::read(path).map_err(|mut text| {
+            if root.get("x-squall").is_some_and(|settings| settings.get("http").is_some()) {
+                text.push_str("; note that Compose needs quotes around statuses, as in \"200\"");
+            }
+            invalid(Error { line: 0, text })
+        })?;
         Self::of(path, root, Some(compose), overrides).map_err(invalid)
     }
 

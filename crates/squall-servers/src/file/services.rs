@@ -36,6 +36,11 @@ pub(super) fn read(
                 entry.error(format!("{name} is scaled; write one service for each replica"))
             );
         }
+        if service.is_sidecar {
+            return Err(entry.error(format!(
+                "{name} shares another container's network, but every node needs its own"
+            )));
+        }
         let port = match (own_port(entry)?, common) {
             _ if is_helper(service) => None,
             (Some(own), _) => own,

@@ -79,13 +79,14 @@ pub struct Scene {
     votes: (u64, Option<Vec<String>>),
     end_us: u64,
     wording: Option<crate::Wording>,
+    is_real_time: bool,
 }
 
 impl Scene {
     /// Creates a scene that contains only the actors in `header`.
     #[must_use]
     pub fn new(header: &Header) -> Self {
-        let mut scene = Self::default();
+        let mut scene = Self { is_real_time: header.clock == "wall", ..Self::default() };
         for member in &header.actors {
             if member.role != Role::Fault {
                 scene.actor(&member.name, member.role);

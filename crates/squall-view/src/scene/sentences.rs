@@ -80,6 +80,10 @@ impl Scene {
         let is_first = line.incarnation.unwrap_or(0) == 0;
         let (tone, text) = match line.what_is_done.as_deref().unwrap_or_default() {
             "start" if !is_first => (Tone::Heal, format!("{node} was restarted.")),
+            // In the simulator, losing power is an ordinary part of being killed.
+            "kill" if self.is_real_time && line.power == Some(true) => {
+                (Tone::Fault, format!("{node} lost power."))
+            }
             "kill" => (Tone::Fault, format!("{node} was killed.")),
             "pause" => (Tone::Fault, format!("{node} was paused.")),
             "resume" => (Tone::Heal, format!("{node} was resumed.")),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-pub(super) const PAGE_BYTES: u64 = 4_096;
+const ZEROS: [u8; 4_096] = [0; 4_096];
+pub(super) const PAGE_BYTES: u64 = ZEROS.len() as u64;
 
 type Page = Box<[u8]>;
 
@@ -40,7 +41,7 @@ impl Contents {
         for (page, range) in pieces(offset, offset.saturating_add(count).min(self.length)) {
             match self.pages.get(&page) {
                 Some(page) => bytes.extend_from_slice(&page[range]),
-                None => bytes.extend_from_slice(&vec![0; range.len()]),
+                None => bytes.extend_from_slice(&ZEROS[range]),
             }
         }
         bytes
@@ -51,7 +52,7 @@ impl Contents {
         for (page, range) in pieces(offset, end) {
             let (piece, rest) = bytes.split_at(range.len());
             self.undo.entry(page).or_insert_with(|| self.pages.get(&page).cloned());
-            let empty = || vec![0; PAGE_BYTES as usize].into();
+            let empty = || ZEROS.into();
             self.pages.entry(page).or_insert_with(empty)[range].copy_from_slice(piece);
             bytes = rest;
         }
@@ -63,7 +64,7 @@ impl Contents {
             self.undo.entry(page).or_insert(Some(bytes));
         }
         if length < self.length && self.pages.contains_key(&(length / PAGE_BYTES)) {
-            self.write(length, &vec![0; (PAGE_BYTES - length % PAGE_BYTES) as usize]);
+            self.write(length, &ZEROS[usize::try_from(length % PAGE_BYTES).unwrap_or(0)..]);
         }
         self.length = length;
     }

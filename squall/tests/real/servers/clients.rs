@@ -1,0 +1,73 @@
+//! Adapters, and the clients for squall's own systems.
+
+use std::fs;
+use std::process::Command;
+
+use super::{BRIEF, example, test};
+use crate::running::{each, results};
+use crate::shell::Shell;
+use crate::skip::skip;
+
+#[test]
+fn own_systems_hold_under_all_faults() {
+    each(&["queue", "chat", "raft-kv", "store"], |system| {
+        let Some(_) = example() else { return };
+        let shell = Shell::new();
+        shell.run("new cluster squall --dir .").assert_code(0);
+        test(&shell, &format!("{system}.toml --time-limit 10 --rate 60")).assert_code(0);
+        let struck = &results(&shell)["faults"]["struck"];
+        assert!(["kill", "power", "pause"].iter().all(|it| struck[it].is_u64()), "{struck}");
+    });
+}
+
+#[test]
+fn the_generated_adapters_hold_and_find_stale_reads() {
+    let tsc = ["tsc", "--noCheck", "--target", "es2022", "--module", "nodenext", "adapter.ts"];
+    let builds: [(&str, &[&str], &str); 3] = [
+        ("python", &["true"], "namespaces"),
+        ("go", &["go", "build", "-o", "adapter", "."], "proxies"),
+        ("ts", &tsc, "namespaces"),
+    ];
+    each(&builds, |(language, build, network)| {
+        let Some(_) = example() else { return };
+        let shell = Shell::new();
+        shell.run(&format!("new {language} adapter --dir .")).assert_code(0);
+        let Ok(built) =
+            Command::new(build[0]).args(&build[1..]).current_dir(shell.path("")).output()
+        else {
+            return skip(&format!("{} not found", build[0]));
+        };
+        assert!(built.status.success(), "{built:?}");
+        let args = format!(
+            "cluster.toml --nemesis partition --time-limit 5 --recovery 1 --network {network}"
+        );
+        test(&shell, &args).assert_code(0);
+        let stale = shell.read("cluster.toml").replace("env = { ", "env = { READS = \"local\", ");
+        fs::write(shell.path("cluster.toml"), stale).unwrap();
+        test(&shell, &format!("{args} --rate 200")).assert_code(1);
+    });
+}
+
+#[test]
+fn an_adapter_that_fails_is_reported_with_its_output() {
+    let Some(_) = example() else { return };
+    let shell = Shell::new();
+    shell.run("new python adapter --dir .").assert_code(0);
+    let original = shell.read("cluster.toml");
+    let cases = [
+        (
+            "echo no module named x >&2",
+            "the adapter exited; its log ends with:\n  no module named x",
+        ),
+        ("echo hello; cat", "the adapter printed a line that is not a response: hello"),
+    ];
+    for (command, message) in cases {
+        fs::write(shell.path("cluster.toml"), original.replace("python3 adapter.py", command))
+            .unwrap();
+        let ended = test(&shell, &format!("cluster.toml {BRIEF}"));
+        assert!(
+            ended.assert_code(69).err.contains(&format!("cluster.toml:3: {message}")),
+            "{ended:?}"
+        );
+    }
+}

@@ -1,0 +1,154 @@
+//! The faults, the back ends, and cleaning up.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::{BRIEF, RUN, data_directories, edit, example, schedule, test};
+use crate::running::{Running, results, wait_for};
+
+const ALL: &str = r#"
+{ do = "partition", nodes = ["n2"], at = "0.2s", for = "0.6s" },
+{ do = "partition-one-way", nodes = ["n1"], at = "1.5s", for = "0.6s" },
+{ do = "delay", by = "50ms", at = "3s", for = "1s" },
+{ do = "drop", percent = 50, at = "4s", for = "1s" },
+{ do = "pause", nodes = ["n1"], at = "5s", for = "0.5s" },
+{ do = "kill", at = "6s", for = "0.2s" },
+"#;
+
+#[test]
+fn namespaces_and_proxies_inject_every_fault_and_agree_on_the_verdicts() {
+    let Some(shell) = example() else { return };
+    schedule(&shell, ALL, &[]);
+    for (network, named) in [("namespaces", "in namespaces"), ("proxies", "behind proxies")] {
+        test(&shell, &format!("test.toml --time-limit 7 --network {network}"))
+            .assert_code(0)
+            .assert_says(named);
+        let each = json!({ "partition": 1, "partition-one-way": 1, "delay": 1, "drop": 1, "pause": 1, "kill": 1 });
+        assert_eq!(results(&shell)["faults"]["struck"], each, "{network}");
+        test(&shell, &format!("weak.toml --network {network}")).assert_code(1);
+    }
+}
+
+/// A node that appends to three files for as long as it runs, and first prints their sizes.
+const WRITER: &str = r#"
+[nodes.writer]
+run = """
+cd {dir}; touch buffered fsync osync
+echo sizes $(stat -c %s buffered fsync osync)
+while sleep 0.05; do
+  echo | dd of=fsync oflag=append conv=notrunc,fsync status=none
+  echo | dd of=osync oflag=append,sync conv=notrunc status=none
+  echo >> buffered
+done"""
+
+[http.read]"#;
+
+#[test]
+fn a_power_loss_discards_only_unsynced_writes_and_a_kill_discards_none() {
+    let Some(shell) = example() else { return };
+    let faults = r#"{ do = "power", nodes = ["writer"], at = "2s", for = "0.1s" },
+        { do = "kill", nodes = ["writer"], at = "4s", for = "0.1s" }"#;
+    schedule(&shell, faults, &[("[http.read]", WRITER)]);
+    test(&shell, "test.toml --time-limit 5").assert_code(0).assert_says("kill 1, power 1");
+    let log = shell.read("store/latest/node-logs/writer.log");
+    let numbers = |line: &str| line.split(' ').skip(1).map(|it| it.parse().unwrap()).collect();
+    let sizes: Vec<Vec<i64>> =
+        log.lines().filter(|it| it.starts_with("sizes")).map(numbers).collect();
+    let [_, after_power, after_kill] = &sizes[..] else { panic!("{log}") };
+    let lost = |sizes: &[i64]| sizes[1] - sizes[0];
+    assert!(lost(after_power) > 3 && after_power[1] - after_power[2] <= 1, "{log}");
+    assert!(lost(after_kill) <= lost(after_power) + 1 && after_kill[0] > after_power[0], "{log}");
+}
+
+#[test]
+fn power_is_refused_where_it_would_only_be_a_kill() {
+    let Some(shell) = example() else { return };
+    let ended = test(&shell, "strong.toml --nemesis power --network proxies");
+    assert!(ended.assert_code(69).err.contains("cannot discard unsynced writes"), "{ended:?}");
+}
+
+#[test]
+fn nothing_outlives_squall_when_it_is_killed() {
+    for network in ["namespaces", "proxies"] {
+        let Some(shell) = example() else { return };
+        // One process leaves its session, and all of n1 is paused.
+        let daemon = r#"run = "(setsid sleep 600 &); python3 server.py""#;
+        schedule(
+            &shell,
+            r#"{ do = "pause", nodes = ["n1"], at = "0s", for = "60s" }"#,
+            &[(RUN, daemon)],
+        );
+        let line =
+            format!("test --cluster test.toml --time-limit 60 --log-net-recv --network {network}");
+        let running = Running::start(&shell, &line);
+        wait_for("a response", || (shell.read("out") + &shell.read("err")).contains("error"));
+        running.wait_for_processes(10);
+        assert!(data_directories(&shell) >= 3);
+        running.signal("KILL");
+        running.assert_nothing_left();
+        wait_for("the data to be removed", || data_directories(&shell) == 0);
+    }
+}
+
+#[test]
+fn a_node_has_no_route_out_and_is_not_root() {
+    let Some(shell) = example() else { return };
+    let report =
+        format!("first = \"(id -u; hostname; cat /proc/net/route) > {{name}}.txt\"\n{RUN}");
+    edit(&shell, &[(RUN, &report)]);
+    test(&shell, &format!("test.toml {BRIEF}"));
+    let text = shell.read("n2.txt");
+    let lines: Vec<Vec<_>> =
+        text.lines().map(|line| line.split_whitespace().take(2).collect()).collect();
+    // The only route leads to 198.18.0.0.
+    assert_eq!(lines, [&["1000"][..], &["n2"], &["Iface", "Destination"], &["eth0", "000012C6"]]);
+}
+
+#[test]
+fn a_server_that_exits_is_a_node_error_and_its_output_stays_text() {
+    let Some(shell) = example() else { return };
+    let once = r#"run = """
+mkdir {dir}/started && exec python3 server.py
+printf '<script>alert(1)</script>\\033[2J corrupt log\\n'; exit 3
+"""
+"#;
+    schedule(
+        &shell,
+        r#"{ do = "kill", nodes = ["n3"], at = "0.5s", for = "0.1s" }"#,
+        &[(RUN, once)],
+    );
+    let ended = test(&shell, "test.toml --time-limit 3 --recovery 0");
+    ended.assert_code(76).assert_says("exit status 3").assert_says("corrupt log");
+    assert!(!ended.out.contains('\u{1b}'));
+    shell.run("view latest --out run.html").assert_code(0);
+    for page in ["run.html", "store/latest/timeline.html", "store/latest/messages.svg"] {
+        assert!(!shell.read(page).contains("<script>alert"), "{page}");
+    }
+}
+
+#[test]
+fn a_run_has_junit_and_can_be_replayed_with_a_new_configuration() {
+    let Some(shell) = example() else { return };
+    test(&shell, "weak.toml --junit junit.xml").assert_code(1);
+    assert!(shell.read("junit.xml").contains("<failure"));
+    shell.run("analyze latest").assert_code(1);
+    fs::copy(shell.path("strong.toml"), shell.path("weak.toml")).unwrap();
+    let replayed = Running::start(&shell, "replay latest").finish(120).ended;
+    replayed.assert_code(0).assert_says("was broken, now held");
+}
+
+#[test]
+fn faults_can_be_typed_in_squall_play() {
+    let Some(shell) = example() else { return };
+    let script = "write x 7 at n2\npower n1\nread x at n1\nstart n1\nwait 4s\nread x at n3\n\
+                  isolate n3\nwait 1s\nread x at n3\nheal\nfinish\n";
+    let line = "play --cluster strong.toml --no-page --recovery 1 --seed 1";
+    let ended = Running::typed(&shell, line, script).finish(120).ended;
+    ended
+        .assert_code(0)
+        .assert_says("n1 lost power.")
+        .assert_says("n1: cannot connect")
+        .assert_says("You read x = 7 at n3");
+    assert_eq!(results(&shell)["faults"]["struck"], json!({ "partition": 1, "power": 1 }));
+}

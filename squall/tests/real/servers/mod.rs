@@ -1,0 +1,70 @@
+//! `squall test --cluster`, on the service of the `http` example and on squall's own systems.
+//! `cargo xtask servers` runs the examples with third-party servers.
+
+mod clients;
+mod faults;
+mod files;
+mod rules;
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::running::{Running, python};
+use crate::shell::{Ended, Shell};
+use crate::skip::skip;
+
+/// The `run` line of the `http` example.
+const RUN: &str = "run = \"python3 server.py\"";
+/// The flags for a run without faults that is as short as possible.
+const BRIEF: &str = "--nemesis none --time-limit 1 --recovery 0";
+
+/// Returns a shell in a copy of the `http` example, or `None` if this machine cannot run it.
+fn example() -> Option<Shell> {
+    python("clusters/http/server.py")?;
+    let shell = Shell::new();
+    let found = shell.run("doctor --json").json();
+    if let Some(power) = found.iter().find(|it| it["name"] == "power" && it["state"] != "ok") {
+        skip(&format!("no namespaces or FUSE: {}", power["text"]));
+        return None;
+    }
+    shell.run("new cluster http --dir .").assert_code(0);
+    Some(shell)
+}
+
+/// Writes `test.toml`, a copy of `strong.toml` with these replacements.
+fn edit(shell: &Shell, replacements: &[(&str, &str)]) {
+    let mut text = shell.read("strong.toml");
+    for (old, new) in replacements {
+        assert!(text.contains(old), "{old:?} is not in {text}");
+        text = text.replacen(old, new, 1);
+    }
+    fs::write(shell.path("test.toml"), text).unwrap();
+}
+
+/// Writes `test.toml`, a copy of `strong.toml` with this schedule and these other replacements.
+fn schedule(shell: &Shell, faults: &str, others: &[(&str, &str)]) {
+    let original = shell.read("strong.toml");
+    let old = original.lines().find(|line| line.starts_with("faults")).unwrap();
+    edit(shell, &[&[(old, format!("faults = [{faults}]").as_str())], others].concat());
+}
+
+/// Runs `squall test --cluster` with these arguments, and checks that it leaves nothing behind.
+#[track_caller]
+fn test(shell: &Shell, args: &str) -> Ended {
+    let ended = Running::start(shell, &format!("test --seed 1 --cluster {args}")).finish(120).ended;
+    assert_eq!(data_directories(shell), 0);
+    ended
+}
+
+fn data_directories(shell: &Shell) -> usize {
+    let entries = fs::read_dir(shell.path("")).unwrap().flatten();
+    entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("squall-")).count()
+}
+
+/// Returns the operation events in the latest run's trace.
+fn operations(shell: &Shell) -> Vec<Value> {
+    let trace = shell.read("store/latest/trace.jsonl");
+    let lines = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    lines.filter(|line| line["k"] == "op").collect()
+}

@@ -1,0 +1,127 @@
+//! The rules against wrong verdicts.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use super::{BRIEF, RUN, edit, example, operations, schedule, test};
+use crate::running::results;
+
+const KILL: &str = r#"{ do = "kill", nodes = ["n3"], at = "0.5s", for = "0.3s" }"#;
+
+/// squall's queue behind a mapping that has no priorities, delays, keys, limits or dead letters.
+const PLAIN_QUEUE: &str = r#"
+workload = "queue"
+concurrency = 4
+faults = [{ do = "pause", at = "1s", for = "0.7s" }]
+
+[nodes.n1]
+port = 3000
+peer_port = 17001
+run = "squall run queue --me n1 --members {members} --listen {ip}:{port} --data {dir} --insecure"
+
+[http.enqueue]
+ask = "POST /task"
+body = { type = "test", payload = "{job}", maxRetries = 100 }
+202 = { id = "/taskId" }
+
+[http.dequeue]
+ask = "POST /dequeue"
+body = { workerId = "{client}", leaseMs = "{lease_ms}", waitMs = 0 }
+200 = { id = "/id", job = "/payload", token = "/lease/token" }
+204 = "not-yet"
+
+[http.complete]
+ask = "POST /complete/{id}"
+body = { lease = "{token}" }
+200 = {}
+409 = "precondition-failed"
+"#;
+
+#[test]
+fn only_what_the_client_passes_on_is_promised() {
+    let Some(shell) = example() else { return };
+    fs::write(shell.path("test.toml"), PLAIN_QUEUE).unwrap();
+    test(&shell, "test.toml --time-limit 4 --recovery 1 --rpc-timeout 0.5")
+        .assert_code(0)
+        .assert_says("not tested fail, heartbeat, dead_letters");
+    let is_enqueue = |op: &serde_json::Value| op["f"] == "enqueue" && op["do"] == "invoke";
+    let enqueued: Vec<_> = operations(&shell).into_iter().filter(is_enqueue).collect();
+    assert!(enqueued.len() > 16, "{enqueued:?}");
+    // Each job has only its value, and is enqueued once.
+    for (job, op) in (1..).zip(&enqueued) {
+        assert_eq!(op["value"], serde_json::json!({ "job": job }));
+    }
+}
+
+#[test]
+fn a_node_that_never_comes_back_is_not_held() {
+    let Some(shell) = example() else { return };
+    let once = r#"run = "mkdir {dir}/started || exec sleep 600; python3 server.py""#;
+    schedule(&shell, KILL, &[(RUN, once)]);
+    test(&shell, "test.toml --time-limit 3 --recovery 0")
+        .assert_code(2)
+        .assert_says("no final request succeeded on n3");
+}
+
+#[test]
+fn final_requests_go_to_every_node_and_are_retried() {
+    let Some(shell) = example() else { return };
+    let slow = r#"run = "mkdir {dir}/started || sleep 6; python3 server.py""#;
+    schedule(&shell, KILL, &[(RUN, slow)]);
+    test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
+    let last: Vec<_> = operations(&shell).into_iter().filter(|op| op["final?"] == true).collect();
+    let nodes = |outcome: &str| {
+        let ended = last.iter().filter(|op| op["do"] == outcome);
+        ended.map(|op| op["to"].as_str().unwrap()).collect::<BTreeSet<_>>()
+    };
+    assert_eq!(nodes("ok"), ["n1", "n2", "n3"].into());
+    assert!(nodes("fail").contains("n3"), "{last:?}");
+}
+
+#[test]
+fn a_partition_that_drops_no_packet_does_not_count() {
+    let Some(shell) = example() else { return };
+    // The backups talk only to the primary.
+    let idle = r#"{ do = "partition", nodes = ["n2"], from = ["n3"], at = "0.5s", for = "1s" }"#;
+    schedule(&shell, idle, &[]);
+    for network in ["namespaces", "proxies"] {
+        test(&shell, &format!("test.toml --time-limit 3 --recovery 0 --network {network}"))
+            .assert_code(2)
+            .assert_says("no fault took effect: partition");
+        assert_eq!(results(&shell)["faults"]["in-force"], serde_json::json!([]));
+    }
+}
+
+#[test]
+fn short_partitions_get_a_warning_about_longer_timeouts() {
+    let Some(shell) = example() else { return };
+    let ended = test(&shell, "strong.toml --nemesis partition --time-limit 5");
+    ended.assert_code(0).assert_says("the longest partition or pause took 0.");
+    assert!(!test(&shell, &format!("strong.toml {BRIEF}")).out.contains("longest"));
+}
+
+#[test]
+fn there_is_no_advice_about_messages_that_squall_cannot_see() {
+    let Some(shell) = example() else { return };
+    let ended = test(&shell, "weak.toml");
+    ended.assert_code(1).assert_says("not-linearizable");
+    assert!(!ended.out.replace("messages.svg", "").contains("message"), "{}", ended.out);
+    assert!(results(&shell)["advice"].is_null());
+}
+
+#[test]
+fn a_connection_that_bypasses_the_proxies_makes_the_verdict_unknown() {
+    let Some(shell) = example() else { return };
+    // The backups learn the primary's real port from a file.
+    let direct = r#"run = """
+echo {port} > {name}.port; until [ -s n1.port ]; do sleep 0.1; done
+MEMBERS=n1=127.0.0.1:$(cat n1.port) python3 server.py
+"""
+"#;
+    edit(&shell, &[(RUN, direct)]);
+    test(&shell, "test.toml --nemesis none --time-limit 3 --recovery 0 --network proxies")
+        .assert_code(2)
+        .assert_says("? unknown")
+        .assert_says("bypassed the proxies");
+    shell.run("analyze latest").assert_code(2).assert_says("bypassed the proxies");
+}

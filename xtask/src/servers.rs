@@ -1,0 +1,71 @@
+//! Runs the examples of `squall new cluster` on real servers, and checks their verdicts.
+
+use std::path::{Path, PathBuf};
+use std::thread;
+
+use crate::measure::{Program, Scratch, squall};
+use crate::{Error, say};
+
+/// Each example with a weak and a strong configuration, and the anomaly that the weak one shows.
+const PAIRS: &[(&str, &str)] = &[
+    ("etcd", "not-linearizable"),
+    ("redis", "lost"),
+    ("redis-sentinel", "forgotten-write"),
+    ("redis-cluster", "forgotten-write"),
+    ("postgres", "lost-update"),
+    ("beanstalkd", "lost-job"),
+    ("http", "not-linearizable"),
+];
+/// The files of the example with squall's own systems.
+const OWN: [&str; 4] = ["queue.toml", "chat.toml", "raft-kv.toml", "store.toml"];
+
+/// A cluster file, and the anomaly that it must show, or `None` if it must hold.
+type Case = (&'static str, &'static str, Option<&'static str>);
+
+/// Runs each file with `runs` seeds, two at a time, and returns whether all verdicts were as
+/// expected. `is_third_party` leaves out squall's own systems, which the test suite covers.
+///
+/// # Errors
+/// Fails if squall cannot be built or started.
+pub fn run(runs: u64, binary: Option<PathBuf>, is_third_party: bool) -> Result<bool, Error> {
+    let squall = binary.map_or_else(squall, Ok)?;
+    let pair = |&(name, anomaly)| [(name, "weak.toml", Some(anomaly)), (name, "strong.toml", None)];
+    let own = OWN.iter().filter(|_| !is_third_party).map(|file| ("squall", *file, None));
+    let cases: Vec<Case> = PAIRS.iter().flat_map(pair).chain(own).collect();
+    let mut is_right = true;
+    for two in cases.chunks(2) {
+        let results: Vec<_> = thread::scope(|scope| {
+            let threads: Vec<_> =
+                two.iter().map(|case| scope.spawn(|| check(&squall, *case, runs))).collect();
+            threads.into_iter().map(|thread| thread.join().unwrap_or(Ok(false))).collect()
+        });
+        for result in results {
+            is_right &= result?;
+        }
+    }
+    Ok(is_right)
+}
+
+fn check(squall: &Path, (name, file, anomaly): Case, runs: u64) -> Result<bool, Error> {
+    let scratch = Scratch::new(&format!("{name}-{file}"))?;
+    let command = || Program::new(squall).in_folder(scratch.path());
+    command().args(["new", "cluster", name, "--dir", "."]).run_checked()?;
+    let (mut right, mut longest) = (0, 0.0_f64);
+    for seed in 1..=runs {
+        let ran = command().args(["test", "--cluster", file, "--seed", &seed.to_string()]).run()?;
+        longest = longest.max(ran.wall.as_secs_f64());
+        let is_shown =
+            |anomaly| ran.code == Some(1) && ran.stdout.contains(&format!("  {anomaly}: "));
+        if anomaly.map_or(ran.code == Some(0), is_shown) {
+            right += 1;
+        } else {
+            say(&format!("{}{}", ran.stdout, ran.stderr))?;
+        }
+    }
+    let verdict =
+        anomaly.map_or_else(|| "held".to_owned(), |anomaly| format!("broken ({anomaly})"));
+    say(&format!(
+        "{name:<15} {file:<13} {verdict} in {right} of {runs} runs, each within {longest:.0} s"
+    ))?;
+    Ok(right == runs)
+}
