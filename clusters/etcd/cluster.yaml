@@ -1,4 +1,5 @@
 # Three etcd members in containers. Everything but x-squall is an ordinary Compose file.
+# Build the image first: docker build --tag squall-example-etcd .
 x-squall:
   workload: lin-kv
   client: { use: etcd, serializable: <<true|false>> }
@@ -11,7 +12,6 @@ x-squall:
 
 x-member: &member
   image: squall-example-etcd
-  build: .
   expose: [2379]
   environment:
     ETCD_DATA_DIR: /data

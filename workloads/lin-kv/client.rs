@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_check::Outcome;
 use squall_check::checkers::Reading;
 use squall_check::linear::NilRead;
-use squall_node::Random;
+use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::Body;
@@ -62,6 +62,8 @@ struct LinKv {
     has_cas: bool,
     next_key: u64,
     groups: BTreeMap<usize, Group>,
+    /// For real servers, the number of keys that each worker has read back in the final phase.
+    read_back: Option<BTreeMap<usize, u64>>,
 }
 
 #[derive(Clone)]
@@ -74,7 +76,17 @@ impl LinKv {
     fn new(plan: &Plan) -> Self {
         let functions = plan.text_knob("functions").unwrap_or("read,write,cas");
         let has_cas = functions.split(',').any(|f| f == "cas");
-        Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: BTreeMap::new() }
+        let read_back = plan.has_servers().then(BTreeMap::new);
+        Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: BTreeMap::new(), read_back }
+    }
+
+    /// Returns a worker's next final read. Every key is read through every node, because a key that
+    /// was retired during an outage would otherwise hide a loss of data.
+    fn read_back(&mut self, worker: usize) -> Option<Request> {
+        let count = self.read_back.as_mut()?.entry(worker).or_default();
+        let keys = if worker < self.nodes { self.next_key.max(1) } else { 1 };
+        *count += 1;
+        (*count <= keys).then(|| read(*count - 1))
     }
 
     fn key(&mut self, at: Turn) -> u64 {
@@ -109,7 +121,14 @@ impl Machine for LinKv {
         })
     }
 
+    fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
+        self.read_back(at.worker).map(|request| (Duration::ZERO, request))
+    }
+
     fn last(&mut self, at: Turn) -> Option<Request> {
+        if self.read_back.is_some() {
+            return self.read_back(at.worker);
+        }
         let key = self.key(at);
         if at.worker % (2 * self.nodes) < self.nodes {
             return Some(read(key));

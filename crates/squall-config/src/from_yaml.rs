@@ -90,11 +90,14 @@ fn scalar(text: String, style: TScalarStyle) -> Value {
     if style != TScalarStyle::Plain {
         return text.into();
     }
-    match Yaml::from_str(&text) {
+    let value: Value = match Yaml::from_str(&text) {
         Yaml::Integer(number) => number.into(),
         Yaml::Boolean(flag) => flag.into(),
         Yaml::Null => Value::Null,
         real @ Yaml::Real(_) => real.as_f64().into(),
-        _ => text.into(),
-    }
+        _ => return text.into(),
+    };
+    // YAML 1.1 leaves strings such as `08` and `1e3` unquoted, and they must not change.
+    let printed = value.to_string();
+    if value.is_number() && printed != text { text.into() } else { value }
 }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 
 use crate::backend::new_directory_name;
-use crate::compose::Project;
+use crate::compose::{ComposeStep, Project};
 use crate::protocol::{Control, Identity, Port, Role};
 use crate::proxies::{self, Proxies};
 use crate::remote::Remote;
@@ -199,13 +199,13 @@ impl Machines {
         self.holders[machine].ask(|id| Control::Run { id, launch }).await.map(drop)
     }
 
-    /// Starts all containers, if the machines are containers. Compose's output goes to `log`.
+    /// Runs a step of Compose, if the machines are containers. Its output goes to `log`.
     ///
     /// # Errors
     /// Fails if Compose does.
-    pub async fn start_containers(&self, log: &Path) -> io::Result<()> {
+    pub async fn compose(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
         match &self.project {
-            Some(project) => project.up(log).await,
+            Some(project) => project.up(step, log).await,
             None => Ok(()),
         }
     }
@@ -222,6 +222,15 @@ impl Machines {
             Change::Resume => Control::Resume,
         };
         self.holders[node].send(control).await;
+    }
+
+    /// Waits until all earlier changes to a node have taken effect.
+    pub async fn settle(&self, node: usize) {
+        match &self.project {
+            Some(project) => project.settle(node).await,
+            // A holder handles requests in order.
+            None => drop(self.holders[node].ask(|id| Control::Ports { id }).await),
+        }
     }
 
     /// Makes everything on all disks durable.

@@ -112,7 +112,12 @@ impl Cluster {
                     Order::Request { node, client, body } => self.sessions.submit(node, client, body),
                     Order::Change(node, change) => self.change(node, change, &mut running[node]).await,
                     Order::Disconnect(client) => self.sessions.disconnect(&client),
-                    Order::Final => self.sessions.begin_final_phase(),
+                    Order::Final => {
+                        for node in 0..running.len() {
+                            self.machines.settle(node).await;
+                        }
+                        self.sessions.begin_final_phase();
+                    }
                     Order::Stop => break,
                 },
                 Some(exit) = exits.recv() => {

@@ -111,6 +111,8 @@ impl Connector {
 
     /// Waits until a node accepts connections. A node without a port is always ready.
     pub(crate) async fn port_opens(&self, node: usize) {
+        // Until a kill has taken effect, the previous server still has the port open.
+        self.machines.settle(node).await;
         let Some(port) = self.machines.nodes()[node].machine.port else { return };
         while self.machines.connect(node, port).await.is_err() {
             sleep(POLL).await;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use squall_clients::adapter::Adapter;
 use squall_clients::{Abilities, Sent};
 use squall_config::Error;
-use squall_machines::{Blueprint, Change, Exit, Launch, Machines, Status};
+use squall_machines::{Blueprint, Change, ComposeStep, Exit, Launch, Machines, Status};
 use squall_node::{Refusal, code};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::plain;
@@ -147,8 +147,17 @@ impl Startup<'_> {
         step: impl Future<Output = T>,
         late: impl FnOnce() -> Problem,
     ) -> Result<T, Problem> {
+        let limit_ms = self.connector.setting.plan.number_knob("init_timeout_ms").unwrap_or(0);
+        self.wait_up_to(limit_ms, step, late).await
+    }
+
+    async fn wait_up_to<T>(
+        &mut self,
+        limit_ms: u64,
+        step: impl Future<Output = T>,
+        late: impl FnOnce() -> Problem,
+    ) -> Result<T, Problem> {
         let Connector { setting, machines, .. } = &self.connector;
-        let limit_ms = setting.plan.number_knob("init_timeout_ms").unwrap_or(0);
         let (begun, mut step) = (Instant::now(), Box::pin(step));
         while begun.elapsed().as_millis() < limit_ms.into() {
             if let Ok(result) = timeout(POLL, &mut step).await {
@@ -217,10 +226,13 @@ impl Startup<'_> {
     async fn start_servers(&mut self) -> Result<Vec<Vec<Launch>>, Problem> {
         let Connector { setting, machines, .. } = self.connector.clone();
         let log = setting.logs.join("docker-compose.log");
-        machines
-            .start_containers(&log)
-            .await
-            .map_err(|error| problem(0, error.to_string(), &log))?;
+        let late = || problem(0, "Compose did not start all services".to_owned(), &log);
+        let failed = |error: std::io::Error| problem(0, error.to_string(), &log);
+        // Building and pulling images may take any amount of time.
+        self.wait_up_to(u64::MAX, machines.compose(ComposeStep::Create, &log), late)
+            .await?
+            .map_err(failed)?;
+        self.wait(machines.compose(ComposeStep::Start, &log), late).await?.map_err(failed)?;
         let mut all = Vec::new();
         for (index, node) in setting.file.nodes.iter().enumerate() {
             let log = &machines.nodes()[index].log;
@@ -272,11 +284,10 @@ impl Startup<'_> {
             abilities =
                 self.wait(adapter.init(&init), late).await?.map_err(|error| failed(&error.text))?;
             let known: Vec<_> = setting.workload.functions.iter().map(|it| it.name).collect();
-            if let Some(other) =
-                abilities.functions.iter().flatten().find(|it| !known.contains(&it.as_str()))
-            {
+            let is_known = |name: &String| known.contains(&name.as_str());
+            if abilities.functions.as_ref().is_some_and(|names| !names.iter().any(is_known)) {
                 let (workload, known) = (setting.workload.name, known.join(", "));
-                let text = format!("the adapter supports {other}, but {workload} has only {known}");
+                let text = format!("the adapter supports none of {workload}'s requests: {known}");
                 return Err(Error { line: command.line, text }.into());
             }
             self.connector.adapters.insert(node, adapter);

@@ -7,7 +7,7 @@ use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
 use squall_history::Value;
 use squall_node::ActorId;
 use squall_world::faults::{Act, FAULTS};
-use squall_world::{ClockKind, Plan, Recorded, RecordedWhat, Turn, node_id};
+use squall_world::{ClockKind, EventPlan, Plan, Recorded, RecordedWhat, Turn, node_id};
 
 use crate::clients::Timeouts;
 use crate::run::is_program;
@@ -110,15 +110,18 @@ fn start(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
     FaultSpan { begin_ns, end_ns: end_ns.min(begin_ns.saturating_add(longest)) }
 }
 
+/// Returns the name by which the user asked for a fault.
+fn name<'e>(plan: &Plan, event: &'e EventPlan) -> &'e str {
+    let is_power = plan.has_servers() && event.words.get("power") == Some(&true.into());
+    if is_power { POWER } else { &event.what }
+}
+
 /// Counts the faults that took effect, by kind.
 pub(crate) fn counts(plan: &Plan, recorded: &[Recorded]) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for entry in recorded {
         if let RecordedWhat::Fault { event, begins: true, strikes: true } = entry.what {
-            let event = &plan.events[event];
-            let is_power = plan.has_servers() && event.words.get("power") == Some(&true.into());
-            let name = if is_power { POWER } else { &event.what };
-            *counts.entry(name.to_owned()).or_insert(0) += 1;
+            *counts.entry(name(plan, &plan.events[event]).to_owned()).or_insert(0) += 1;
         }
     }
     counts
@@ -146,11 +149,11 @@ pub(crate) fn not_exercised_outcome(
     if plan.events.is_empty() || !counts.is_empty() {
         return None;
     }
-    let asked: BTreeSet<_> = plan.events.iter().map(|event| event.what.as_str()).collect();
+    let asked: BTreeSet<_> = plan.events.iter().map(|event| name(plan, event)).collect();
     let asked: Vec<_> = asked.into_iter().collect();
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if plan.has_servers() {
-        "network faults affect only traffic between nodes; use kill, pause or power, or run longer"
+        "run longer (--time-limit); a network fault also needs traffic between the nodes"
     } else if waited {
         "make sure that the faults' triggers occur: compare \"when\" in the plan with the trace"
     } else if asked.iter().all(|name| is_impossible(plan, name)) {

@@ -44,6 +44,10 @@ pub fn recovery_for(main_ms: u64) -> u64 {
 
 /// Returns a reason if the run ended so early that missing data may still have been in transit.
 pub(crate) fn too_short(plan: &Plan, run: &Account) -> Option<Reason> {
+    if plan.has_servers() && plan.nodes.len() == 1 {
+        // A single server has no peer to get its data from.
+        return None;
+    }
     let is_silent = run.net.servers.msg == 0 && !plan.has_servers();
     if plan.nodes.len() > 1 && is_silent && !run.struck.contains_key("kill") {
         // If nodes exchange no messages and none was restarted, there is nothing to wait for.

@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | `write` | `[key value]` | |
 //! | `delete` | `[key nil]` | |
-//! | `read` | `[key nil]` | `[key value]`; the value is nil if the key is missing |
+//! | `read` | `[key nil]` | `[key value]`; if the key is missing, the value is nil or the read fails with `key-does-not-exist` |
 //!
 //! | class | weakest level | rule |
 //! |---|---|---|
@@ -126,11 +126,14 @@ pub fn check(history: &History, promise: Promise, options: &linear::Options) -> 
     let (mut keys, mut problems) = (BTreeMap::<&Value, Key<'_>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| ["read", "write", "delete"].contains(&op.f())) {
         let is_read = op.f() == "read";
-        if is_read && op.outcome() != Kind::Ok {
+        let has_value = is_read && op.outcome() == Kind::Ok;
+        if is_read && !has_value && !found_no_key(op) {
             continue;
         }
-        match parts(if is_read { op.value() } else { &op.invocation.value }, options.is_keyed) {
-            Some((key, value)) if is_read => keys.entry(key).or_default().reads.push((op, value)),
+        match parts(if has_value { op.value() } else { &op.invocation.value }, options.is_keyed) {
+            Some((key, value)) if is_read => {
+                keys.entry(key).or_default().reads.push((op, if has_value { value } else { NIL }));
+            }
             Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add(op, NIL),
             Some((key, value)) => keys.entry(key).or_default().add(op, value),
             None if problems.len() < PROBLEMS_MAX => problems.push(op.misfit(EXPECTED)),
@@ -164,6 +167,12 @@ pub fn check(history: &History, promise: Promise, options: &linear::Options) -> 
 }
 
 const NIL: &Value = &Value::Nil;
+
+/// Returns whether a read failed because its key is missing, which is the same as reading nil.
+fn found_no_key(read: Op<'_>) -> bool {
+    let name = read.error().map(|error| error.as_list().and_then(<[_]>::first).unwrap_or(error));
+    read.outcome() == Kind::Fail && name.and_then(Value::as_text) == Some("key-does-not-exist")
+}
 
 fn parts(value: &Value, is_keyed: bool) -> Option<(&Value, &Value)> {
     if is_keyed { value.as_pair() } else { Some((NIL, value)) }

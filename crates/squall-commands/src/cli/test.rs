@@ -95,7 +95,7 @@ pub struct TestArgs {
         help_heading = "Real servers",
         conflicts_with_all = [
             "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "node_cwd",
-            "law_breaker", "lww_replicas", "double", "log_stderr"
+            "law_breaker", "lww_replicas", "double", "log_stderr", "retries"
         ]
     )]
     pub(crate) cluster: Option<PathBuf>,

@@ -41,6 +41,9 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("rpc_timeout", "2"),
 ];
 
+/// The default number of clients is at least this, so that even a single server sees races.
+const CLIENTS_MIN: u64 = 5;
+
 /// The parts of a test that only real servers have.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
@@ -249,6 +252,9 @@ fn complete(
     }
     args.nil_read.get_or_insert_with(|| "initial".to_owned());
     let mut settings = parse(&args, nodes, NodeChoice::Program(path))?;
+    if args.concurrency.is_none() {
+        settings.concurrency *= CLIENTS_MIN.div_ceil(settings.concurrency);
+    }
     let fault =
         |name: &String| squall_world::faults::find(if name == POWER { "kill" } else { name });
     settings.faults = names.iter().filter_map(fault).collect();

@@ -2,7 +2,7 @@
 
 use squall_servers::{Backend, Knob};
 use squall_terminal::out::grouped;
-use squall_workbench::{Judged, Word, workloads};
+use squall_workbench::{Judged, POWER, Word, workloads};
 use squall_world::faults::Act;
 use squall_world::real::{AFFECTED, PACKETS};
 use squall_world::{End, Plan, node_id};
@@ -40,7 +40,7 @@ pub(crate) fn rows(plan: &Plan, judged: &Judged) -> Vec<(&'static str, String)> 
     rows
 }
 
-/// Returns warnings that the faults tested less than it may seem.
+/// Returns notes on what the faults did and did not test.
 pub(crate) fn doubts(plan: &Plan, judged: &Judged) -> Vec<String> {
     let mut doubts = Vec::new();
     let is_due = |at_us: Option<u64>| at_us < Some(plan.phases.main_ms * 1_000);
@@ -48,6 +48,10 @@ pub(crate) fn doubts(plan: &Plan, judged: &Judged) -> Vec<String> {
     let idle = (planned.clone().count() as u64).saturating_sub(judged.faults.values().sum());
     if idle > 0 && judged.end == End::Done {
         doubts.push(format!("{idle} more affected nothing, and did not count"));
+    }
+    if judged.word == Word::Broken && judged.faults.contains_key(POWER) {
+        let text = "if the test holds with --nemesis kill, the server acknowledges writes before it syncs them";
+        doubts.push(text.to_owned());
     }
     let acts = planned
         .filter_map(|event| Some((event.load(&|name| node_id(&plan.nodes, name)).ok()?, event)));

@@ -48,8 +48,9 @@ pub struct Service {
     pub is_job: bool,
     /// The number of containers that the file asks for.
     pub replicas: u64,
-    /// Whether it joins the network of another container.
-    pub is_sidecar: bool,
+    /// The key with which it shares another container's network, or reaches into a container
+    /// outside the project.
+    pub shares: Option<&'static str>,
     /// The host paths that it can write to.
     pub writable_binds: Vec<String>,
     pub(crate) hostname: String,
@@ -86,6 +87,15 @@ fn writable_bind(volume: &Value) -> Option<String> {
     (source.starts_with('/') && !mode.split(',').any(|it| it == "ro")).then(|| source.to_owned())
 }
 
+fn shared(service: &Value) -> Option<&'static str> {
+    let starts = |value: &Value, prefix| value.as_str().is_some_and(|it| it.starts_with(prefix));
+    let is_outside = |key: &&str| {
+        items(&service[*key]).chain([&service[*key]]).any(|it| starts(it, "container:"))
+    };
+    let sidecar = starts(&service["network_mode"], "service:").then_some("network_mode");
+    sidecar.or_else(|| ["network_mode", "volumes_from", "pid", "ipc"].into_iter().find(is_outside))
+}
+
 impl Service {
     fn of(name: &str, service: &Value, all: &Value) -> Self {
         let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -106,7 +116,7 @@ impl Service {
                 .as_u64()
                 .or(service["scale"].as_u64())
                 .unwrap_or(1),
-            is_sidecar: service["network_mode"].as_str().is_some_and(|mode| mode.contains(':')),
+            shares: shared(service),
             writable_binds: items(&service["volumes"]).filter_map(writable_bind).collect(),
             hostname: text(&service["hostname"]).unwrap_or_else(|| name.to_owned()),
             aliases: [name.to_owned()].into_iter().chain(aliases).collect(),

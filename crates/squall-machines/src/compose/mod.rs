@@ -16,6 +16,7 @@ use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
 use tokio::task::{spawn_blocking, spawn_local};
 
 pub use self::file::{ComposeFile, Service};
@@ -24,12 +25,12 @@ use crate::switch::{self, RETRANSMISSION_LIMIT};
 use crate::{Change, Exit};
 
 /// Waits for stdin to close, then removes the project named `$1` and its directory `$2`. The other
-/// arguments are the Compose command. The first loop gives up on an `up` that is still running.
+/// arguments are the Compose command. The last line of input names a process group to kill first.
 const CLEAN_UP: &str = r#"
 project=$1 dir=$2
 shift 2
-read -r up && read -r finished || kill -9 "-$up"
-read -r _
+while read -r line; do running=$line; done
+[ -z "$running" ] || kill -9 "-$running"
 docker ps --all --quiet --filter "name=^/?$project-" | xargs docker rm --force --volumes
 "$@" --project-name "$project" --file "$dir/compose.json" down --volumes --rmi local
 docker image rm "$project"
@@ -74,6 +75,22 @@ pub(crate) fn find() -> Result<&'static [&'static str], String> {
     commands.into_iter().find(works).ok_or_else(|| "Docker Compose is not installed".to_owned())
 }
 
+/// A step in starting the services.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ComposeStep {
+    /// Builds or pulls the images, and creates the containers.
+    Create,
+    /// Starts the containers in the order of their dependencies.
+    Start,
+}
+
+/// An entry in a service's queue.
+#[derive(Debug)]
+enum Job {
+    Apply(Change),
+    Notify(oneshot::Sender<()>),
+}
+
 /// The containers of one run.
 #[derive(Debug)]
 pub(crate) struct Project {
@@ -83,7 +100,7 @@ pub(crate) struct Project {
     /// Removes the project when its stdin closes, even if squall is killed.
     janitor: std::cell::RefCell<Child>,
     /// Each service's queue of changes, which Docker must apply in order.
-    changes: Vec<UnboundedSender<Change>>,
+    changes: Vec<UnboundedSender<Job>>,
     exits: UnboundedSender<Exit>,
     has_started: Cell<bool>,
 }
@@ -137,20 +154,25 @@ impl Project {
         command
     }
 
-    /// Builds and starts all services. Compose's output goes to `log`.
-    pub(crate) async fn up(&self, log: &Path) -> io::Result<()> {
+    /// Runs a step of `up`. Compose's output is appended to `log`.
+    pub(crate) async fn up(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
         let mut command = self.file.command(&self.dir.join("compose.json"));
-        let log = File::create(log)?;
-        command.args(["up", "--detach"]).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        command.arg("up").args(match step {
+            // An image that already exists may be out of date.
+            ComposeStep::Create => ["--no-start", "--build"],
+            ComposeStep::Start => ["--detach", "--no-recreate"],
+        });
+        let log = File::options().create(true).append(true).open(log)?;
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         let mut child = command.process_group(0).spawn()?;
         self.tell_janitor(&child.id().to_string());
-        self.has_started.set(true);
+        self.has_started.set(step == ComposeStep::Start);
         let status = spawn_blocking(move || child.wait()).await??;
-        self.tell_janitor("finished");
+        self.tell_janitor("");
         if !status.success() {
             return Err(io::Error::other("Compose could not start the services"));
         }
-        for node in 0..self.file.services.len() {
+        for node in (0..self.file.services.len()).filter(|_| step == ComposeStep::Start) {
             watch(self.file.container(node), (node, 0), self.exits.clone());
         }
         Ok(())
@@ -163,7 +185,14 @@ impl Project {
     }
 
     pub(crate) fn change(&self, node: usize, change: Change) {
-        self.changes[node].send(change).ok();
+        self.changes[node].send(Job::Apply(change)).ok();
+    }
+
+    /// Waits until Docker has applied all changes to a service.
+    pub(crate) async fn settle(&self, node: usize) {
+        let (sender, done) = oneshot::channel();
+        self.changes[node].send(Job::Notify(sender)).ok();
+        done.await.ok();
     }
 
     /// Writes a service's output so far to a file.
@@ -186,15 +215,18 @@ impl Drop for Project {
 }
 
 /// Starts the task that applies changes to a container.
-fn control(
-    container: String,
-    node: usize,
-    exits: &UnboundedSender<Exit>,
-) -> UnboundedSender<Change> {
+fn control(container: String, node: usize, exits: &UnboundedSender<Exit>) -> UnboundedSender<Job> {
     let (sender, mut changes) = unbounded_channel();
     let (exits, container) = (exits.clone(), Rc::<str>::from(container));
     spawn_local(async move {
-        while let Some(change) = changes.recv().await {
+        while let Some(job) = changes.recv().await {
+            let change = match job {
+                Job::Apply(change) => change,
+                Job::Notify(done) => {
+                    done.send(()).ok();
+                    continue;
+                }
+            };
             let verb = match change {
                 Change::Start { .. } => "start",
                 Change::Kill { .. } => "kill",

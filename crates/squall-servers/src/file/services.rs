@@ -36,10 +36,11 @@ pub(super) fn read(
                 entry.error(format!("{name} is scaled; write one service for each replica"))
             );
         }
-        if service.is_sidecar {
-            return Err(entry.error(format!(
-                "{name} shares another container's network, but every node needs its own"
-            )));
+        if let Some(key) = service.shares {
+            let text = format!(
+                "{name} uses another container through {key}, but every node must be separate"
+            );
+            return Err(entry.get(key).unwrap_or(entry).error(text));
         }
         let port = match (own_port(entry)?, common) {
             _ if is_helper(service) => None,

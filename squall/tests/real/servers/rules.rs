@@ -79,6 +79,31 @@ fn final_requests_go_to_every_node_and_are_retried() {
 }
 
 #[test]
+fn data_that_is_lost_in_a_long_outage_is_read_back() {
+    let Some(shell) = example() else { return };
+    // Timeouts during the pause make the clients move on to new keys.
+    let faults =
+        r#"{ do = "pause", at = "2s", for = "3s" }, { do = "kill", at = "5s", for = "9s" }"#;
+    schedule(&shell, faults, &[(RUN, r#"run = "rm -f {dir}/*; python3 server.py""#)]);
+    test(&shell, "test.toml --time-limit 6 --rpc-timeout 0.2")
+        .assert_code(1)
+        .assert_says("read nil");
+}
+
+#[test]
+fn a_store_that_answers_404_after_losing_its_data_is_broken() {
+    let Some(shell) = example() else { return };
+    let forgetful = r#"run = "rm -f {dir}/*; python3 server.py""#;
+    let changes = [(RUN, forgetful), ("count = 3", "count = 1"), ("lin-kv", "store")];
+    schedule(&shell, r#"{ do = "kill", at = "1s", for = "9s" }"#, &changes);
+    let text = shell.read("test.toml");
+    fs::write(shell.path("test.toml"), text.split("[http.cas]").next().unwrap()).unwrap();
+    test(&shell, "test.toml --consistency durable --time-limit 3 --recovery 0")
+        .assert_code(1)
+        .assert_says("forgotten-write");
+}
+
+#[test]
 fn a_partition_that_drops_no_packet_does_not_count() {
     let Some(shell) = example() else { return };
     // The backups talk only to the primary.
