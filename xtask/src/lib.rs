@@ -2,6 +2,7 @@
 //!
 //! - [`cases`]: small third-party inputs with their expected results.
 //! - [`checks`]: `verify`, which runs all checks, and `fix`, which applies automatic fixes.
+//! - [`dist`]: packages for people who have no Rust.
 //! - [`fuzz`]: short fuzzing runs.
 //! - [`lessons`]: tests of the course.
 //! - [`long`]: long-running tests under faults.
@@ -13,6 +14,7 @@ pub mod cases;
 pub mod challenges;
 pub mod checks;
 pub mod control;
+pub mod dist;
 pub mod fuzz;
 pub mod lessons;
 pub mod long;

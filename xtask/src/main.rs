@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Options};
-use xtask::{Error, cases, challenges, checks, control, fuzz, long, servers, tell};
+use xtask::{Error, cases, challenges, checks, control, dist, fuzz, long, servers, tell};
 
 /// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
@@ -23,6 +23,16 @@ enum Verb {
     Verify,
     /// Formats the code and applies Clippy's suggestions.
     Fix,
+    /// Builds a Python wheel, an npm package and an archive of the binary. Needs maturin and npm.
+    Dist {
+        /// Build portable packages for this target. Linux targets need ziglang [default: this
+        /// machine's ordinary release build].
+        #[arg(long, value_name = "TRIPLE", value_parser = dist::TARGETS.map(|(triple, ..)| triple))]
+        target: Option<String>,
+        /// Directory for the packages.
+        #[arg(long, value_name = "DIR", default_value = "target/dist")]
+        out: PathBuf,
+    },
     /// Compares the checkers with brute force on millions of histories. Takes half an hour.
     Oracles,
     /// Runs `cargo mutants` on the checkers, to find bugs that no test would catch.
@@ -192,6 +202,7 @@ fn run(verb: Verb) -> Result<bool, Error> {
     match verb {
         Verb::Verify => checks::verify(),
         Verb::Fix => checks::fix(),
+        Verb::Dist { target, out } => dist::run(target.as_deref(), &out),
         Verb::Oracles => checks::oracles(),
         Verb::Mutants { args } => long::mutants(&args),
         Verb::Soak { seeds, .. } => long::soak(seeds),

@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Installs each package of `cargo xtask dist` outside the checkout, with no Rust on PATH, and
+# completes lesson 1 with it.
+#
+#   .ci/packages.sh DIR
+set -euo pipefail
+
+packages=$(cd "${1:?usage: .ci/packages.sh DIR}" && pwd)
+solution=$(cd "$(dirname "$0")/../lessons/01-echo/solution/python" && pwd)/node.py
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+cd "$dir"
+
+python3 -m pip install --quiet --no-index --target wheel "$packages"/*.whl
+npm install --silent --offline --global --prefix npm "$packages"/*-npm.tgz
+mkdir -p archive/bin
+tar -xzf "$packages"/*.tar.gz --strip-components 1 -C archive/bin
+
+mkdir tools
+ln -s "$(python3 -c 'import sys; print(sys.executable)')" tools/python3
+for kind in wheel npm archive; do
+  (
+    export PATH=$dir/$kind/bin:$dir/tools:/usr/bin:/bin
+    if command -v cargo; then echo 'Rust is still on PATH' && exit 1; fi
+    mkdir "course-$kind" && cd "course-$kind"
+    squall learn start 1 --lang python >/dev/null
+    cat "$solution" >01-echo/node.py
+    cd 01-echo
+    squall learn check >report || { cat report && exit 1; }
+    echo "$kind: $(squall --version) completes lesson 1"
+  )
+done

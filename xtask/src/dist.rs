@@ -1,0 +1,110 @@
+//! Packages the binary for people who have no Rust: as a wheel, an npm package and an archive.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use crate::measure::{Program, Scratch};
+use crate::{Error, root, say};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The files that accompany the binary.
+const DOCUMENTS: [&str; 3] = ["README.md", "LICENSE-APACHE", "LICENSE-MIT"];
+
+/// Each supported target, with npm's names for its operating system and processor.
+pub const TARGETS: [(&str, &str, &str); 4] = [
+    ("x86_64-unknown-linux-gnu", "linux", "x64"),
+    ("aarch64-unknown-linux-gnu", "linux", "arm64"),
+    ("x86_64-apple-darwin", "darwin", "x64"),
+    ("aarch64-apple-darwin", "darwin", "arm64"),
+];
+
+fn io_error(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
+    move |error| Error::Io(path.display().to_string(), error)
+}
+
+/// Builds the packages in `out`. Without a `target`, they hold this machine's ordinary release
+/// build, which on Linux needs a C library as new as this machine's.
+///
+/// # Errors
+/// Fails if maturin, Python, npm or tar is missing or fails.
+pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
+    let host = Program::new("rustc").args(["--print", "host-tuple"]).run_checked()?.stdout;
+    let triple = target.unwrap_or(host.trim());
+    let found = TARGETS.iter().find(|(known, ..)| *known == triple);
+    let (_, os, cpu) =
+        found.ok_or_else(|| Error::Usage(format!("there are no packages for {triple}")))?;
+    let (scratch, out) = (Scratch::new("dist")?, std::path::absolute(out).map_err(io_error(out))?);
+    fs::create_dir_all(&out).map_err(io_error(&out))?;
+    let wheel = wheel(target, scratch.path())?;
+    let name = format!("squall-{VERSION}-{os}-{cpu}");
+    let contents = scratch.path().join(&name);
+    unpack(&wheel, &contents)?;
+
+    let archive = out.join(format!("{name}.tar.gz"));
+    Program::new("tar")
+        .args(["-czf"])
+        .args([&archive])
+        .args([&name])
+        .in_folder(scratch.path())
+        .run_checked()?;
+    say(&archive.display().to_string())?;
+
+    // Each platform's package is self-contained, so installing it needs no registry or script.
+    let manifest = json!({
+        "name": "squall", "version": VERSION, "license": env!("CARGO_PKG_LICENSE"),
+        "description": "Learn, test and run distributed systems",
+        "bin": { "squall": "squall" }, "os": [os], "cpu": [cpu],
+    });
+    let path = contents.join("package.json");
+    fs::write(&path, format!("{manifest:#}\n")).map_err(io_error(&path))?;
+    let packed =
+        Program::new("npm").args(["pack", "--silent"]).in_folder(&contents).run_checked()?;
+    let packages = [
+        (contents.join(packed.stdout.trim()), out.join(format!("{name}-npm.tgz"))),
+        (wheel.clone(), out.join(wheel.file_name().unwrap_or_default())),
+    ];
+    for (from, to) in packages {
+        fs::copy(from, &to).map_err(io_error(&to))?;
+        say(&to.display().to_string())?;
+    }
+    Ok(true)
+}
+
+/// Builds the wheel in a new subdirectory of `scratch`, and returns its path.
+fn wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
+    Program::new("maturin").args(["--version"]).run().map_err(|_| {
+        Error::Program("maturin is missing; install it with: pip install maturin ziglang".into())
+    })?;
+    let out = scratch.join("wheel");
+    let mut maturin = Program::new("maturin").args(["build", "--release", "--locked"]);
+    maturin = maturin.args(["--manifest-path", "squall/Cargo.toml", "--out"]).args([&out]);
+    if let Some(target) = target {
+        maturin = maturin.args(["--strip", "--target", target]);
+        if target.contains("linux") {
+            // zig links against glibc 2.17, so the binary also runs on old distributions.
+            maturin = maturin.args(["--zig", "--compatibility", "manylinux2014"]);
+        }
+    }
+    maturin.run_checked()?;
+    let first = fs::read_dir(&out).map_err(io_error(&out))?.flatten().next();
+    first.map(|file| file.path()).ok_or_else(|| Error::Answer("maturin wrote no wheel".into()))
+}
+
+/// Fills a new directory with the wheel's binary and the documents, so that all packages hold the
+/// same bytes.
+fn unpack(wheel: &Path, contents: &Path) -> Result<(), Error> {
+    let unpacked = wheel.with_extension("unpacked");
+    Program::new("python3")
+        .args(["-m", "zipfile", "--extract"])
+        .args([wheel, &unpacked])
+        .run_checked()?;
+    fs::create_dir(contents).map_err(io_error(contents))?;
+    let binary = unpacked.join(format!("squall-{VERSION}.data/scripts/squall"));
+    Program::new("install").args(["-m", "755"]).args([&binary, contents]).run_checked()?;
+    for document in DOCUMENTS {
+        fs::copy(root().join(document), contents.join(document)).map_err(io_error(contents))?;
+    }
+    Ok(())
+}
