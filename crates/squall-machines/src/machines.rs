@@ -8,7 +8,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::task::spawn_local;
+use tokio::task::{spawn_blocking, spawn_local};
 
 use crate::backend::new_directory_name;
 use crate::compose::{ComposeStep, Project};
@@ -16,7 +16,7 @@ use crate::protocol::{Control, Identity, Port, Role};
 use crate::proxies::{self, Proxies};
 use crate::remote::Remote;
 use crate::switch::{self, Switch};
-use crate::{Backend, Blueprint, Change, Exit, Launch, Placed, Status, Stream};
+use crate::{Backend, Blueprint, Change, Exit, Launch, Placed, Status, Stream, sockets};
 
 /// The machines of a run. Dropping them kills their processes and removes their data.
 #[derive(Debug)]
@@ -228,8 +228,7 @@ impl Machines {
     pub async fn settle(&self, node: usize) {
         match &self.project {
             Some(project) => project.settle(node).await,
-            // A holder handles requests in order.
-            None => drop(self.holders[node].ask(|id| Control::Ports { id }).await),
+            None => drop(self.holders[node].ask(|id| Control::Barrier { id }).await),
         }
     }
 
@@ -248,7 +247,7 @@ impl Machines {
             let found = holder.ask(|id| Control::Ports { id }).await.unwrap_or_default();
             ports.extend(found.into_iter().map(|port| (port, node)));
         }
-        proxies.inspect(ports);
+        proxies.inspect(ports, &spawn_blocking(sockets::connections).await.unwrap_or_default());
         proxies.bypass().map(|(node, port)| match port {
             Port::Tcp(port) => {
                 (node, format!("a process that connected to port {port} bypassed the proxies"))

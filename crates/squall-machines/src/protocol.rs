@@ -79,6 +79,10 @@ pub(crate) enum Control {
     Sync {
         id: u32,
     },
+    /// Does nothing, but is answered only after all earlier changes.
+    Barrier {
+        id: u32,
+    },
     /// Asks for the ports on which the machine's processes listen.
     Ports {
         id: u32,

@@ -123,10 +123,9 @@ impl Proxies {
 
     /// Looks for connections to the nodes that squall did not make. `ports` lists the ports on
     /// which each node is known to listen.
-    pub(crate) fn inspect(&self, ports: Vec<(Port, usize)>) {
+    pub(crate) fn inspect(&self, ports: Vec<(Port, usize)>, connections: &BTreeSet<(u16, u16)>) {
         let (mut listeners, known) = (self.listeners.borrow_mut(), self.known.borrow());
         listeners.extend(ports);
-        let connections = sockets::connections();
         let foreign = connections.difference(&known).flat_map(|(a, b)| [*a, *b]).map(Port::Tcp);
         // Datagrams cannot be traced, so any UDP port counts.
         let udp = listeners.keys().copied().filter(|port| matches!(port, Port::Udp(_)));

@@ -8,30 +8,31 @@ use nix::unistd::Pid;
 
 use crate::protocol::Port;
 
-/// The state of a listening TCP socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
+/// The end of the remote address of a socket that listens.
+const NO_REMOTE_PORT: &str = ":0000 ";
 
 /// A row of `/proc/net/tcp` or `/proc/net/udp`.
 struct Socket {
     ports: (u16, u16),
     is_listening: bool,
-    /// The target of a link to the socket in `/proc/PID/fd`.
-    link: String,
+    /// For a listening socket, the number by which links in `/proc/PID/fd` refer to it.
+    inode: u64,
 }
 
-fn table(protocol: &str) -> Vec<Socket> {
+/// Returns the sockets of a protocol whose rows contain `needle`. A busy computer has tens of
+/// thousands, so the others are not parsed.
+fn table(protocol: &str, needle: &str) -> Vec<Socket> {
     let read = |version| fs::read_to_string(format!("/proc/net/{protocol}{version}"));
     let text = read("").unwrap_or_default() + &read("6").unwrap_or_default();
     let port = |address: &str| u16::from_str_radix(address.rsplit_once(':')?.1, 16).ok();
     let socket = |line: &str| {
-        let fields: Vec<_> = line.split_whitespace().collect();
-        Some(Socket {
-            ports: (port(fields.get(1)?)?, port(fields.get(2)?)?),
-            is_listening: *fields.get(3)? == LISTEN,
-            link: format!("socket:[{}]", fields.get(9)?),
-        })
+        let mut fields = line.split_ascii_whitespace().skip(1);
+        let ports = (port(fields.next()?)?, port(fields.next()?)?);
+        let is_listening = ports.1 == 0;
+        let inode = if is_listening { fields.nth(6)?.parse().ok()? } else { 0 };
+        Some(Socket { ports, is_listening, inode })
     };
-    text.lines().filter_map(socket).collect()
+    text.lines().filter(|line| line.contains(needle)).filter_map(socket).collect()
 }
 
 /// Returns the ports on which these processes accept connections or datagrams.
@@ -39,9 +40,11 @@ pub(crate) fn listening(pids: &[Pid]) -> Vec<Port> {
     let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
     let links = files.flatten().flatten().flat_map(|file| fs::read_link(file.path()));
     let links: BTreeSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
-    let owned = |protocol| table(protocol).into_iter().filter(|it| links.contains(&it.link));
-    let tcp = owned("tcp").filter(|it| it.is_listening).map(|it| Port::Tcp(it.ports.0));
-    let udp = owned("udp").filter(|it| it.ports.1 == 0).map(|it| Port::Udp(it.ports.0));
+    let is_owned =
+        |it: &Socket| it.is_listening && links.contains(&format!("socket:[{}]", it.inode));
+    let owned = |protocol| table(protocol, NO_REMOTE_PORT).into_iter().filter(is_owned);
+    let tcp = owned("tcp").map(|it| Port::Tcp(it.ports.0));
+    let udp = owned("udp").map(|it| Port::Udp(it.ports.0));
     tcp.chain(udp).collect()
 }
 
@@ -49,7 +52,11 @@ pub(crate) fn listening(pids: &[Pid]) -> Vec<Port> {
 /// up to a minute, in the state `TIME_WAIT`.
 pub(crate) fn connections() -> BTreeSet<(u16, u16)> {
     if cfg!(target_os = "linux") {
-        return table("tcp").into_iter().filter(|it| !it.is_listening).map(|it| it.ports).collect();
+        return table("tcp", "")
+            .into_iter()
+            .filter(|it| !it.is_listening)
+            .map(|it| it.ports)
+            .collect();
     }
     let output = Command::new("netstat").args(["-an", "-p", "tcp"]).output();
     parse_netstat(&String::from_utf8_lossy(&output.map(|it| it.stdout).unwrap_or_default()))

@@ -22,7 +22,9 @@ use crate::host::Mailbox;
 use crate::sessions::Sessions;
 use crate::{ClusterFile, Knob, finding, startup};
 
-/// How often to look for traffic that bypasses the proxies, and to update the packet counts.
+/// The pause between two searches for traffic that bypasses the proxies.
+const BYPASS_INTERVAL: Duration = Duration::from_secs(5);
+/// How often to update the packet counts.
 const TICK: Duration = Duration::from_secs(1);
 /// The number of lines, and at most bytes, shown from the end of a log.
 const TAIL_LINES: usize = 10;
@@ -106,6 +108,12 @@ impl Cluster {
     ) -> Option<(String, String)> {
         let mut running = vec![Some(0); mailboxes.len()];
         let mut ticks = tokio::time::interval(TICK);
+        let machines = Rc::clone(&self.machines);
+        tokio::task::spawn_local(async move {
+            while machines.find_bypass().await.is_none() {
+                tokio::time::sleep(BYPASS_INTERVAL).await;
+            }
+        });
         loop {
             tokio::select! {
                 order = orders.recv() => match order.unwrap_or(Order::Stop) {
@@ -127,10 +135,7 @@ impl Cluster {
                         self.report(&exit, &mailboxes[exit.node]).await;
                     }
                 }
-                _ = ticks.tick() => {
-                    self.machines.find_bypass().await;
-                    mailboxes.iter().for_each(Mailbox::ring);
-                }
+                _ = ticks.tick() => mailboxes.iter().for_each(Mailbox::ring),
             }
         }
         let (node, what) = self.machines.find_bypass().await?;

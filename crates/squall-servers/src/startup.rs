@@ -229,9 +229,9 @@ impl Startup<'_> {
         let late = || problem(0, "Compose did not start all services".to_owned(), &log);
         let failed = |error: std::io::Error| problem(0, error.to_string(), &log);
         // Building and pulling images may take any amount of time.
-        self.wait_up_to(u64::MAX, machines.compose(ComposeStep::Create, &log), late)
-            .await?
-            .map_err(failed)?;
+        for step in [ComposeStep::Build, ComposeStep::Pull] {
+            self.wait_up_to(u64::MAX, machines.compose(step, &log), late).await?.map_err(failed)?;
+        }
         self.wait(machines.compose(ComposeStep::Start, &log), late).await?.map_err(failed)?;
         let mut all = Vec::new();
         for (index, node) in setting.file.nodes.iter().enumerate() {

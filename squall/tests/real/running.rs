@@ -96,6 +96,16 @@ impl<'a> Running<'a> {
         wait_for(&format!("{count} processes"), || marked(&self.mark).len() >= count);
     }
 
+    /// Waits until one of this command's processes has been paused.
+    #[track_caller]
+    pub(crate) fn wait_for_pause(&self) {
+        let is_paused = |pid: &String| {
+            fs::read_to_string(format!("/proc/{pid}/status"))
+                .is_ok_and(|it| it.contains("(stopped)"))
+        };
+        wait_for("a paused process", || marked(&self.mark).iter().any(is_paused));
+    }
+
     /// Waits until a subdirectory of `folder` contains a non-empty file called `name`.
     #[track_caller]
     pub(crate) fn wait_for_file(&self, folder: &str, name: &str) {

@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::{Map, Value, json};
 use squall_config::Entry;
 
-use super::{find, output};
+use super::{docker, find, output};
 
 /// The keys of a service that conflict with a holder's network, or would hide a fault.
 const REPLACED: &[&str] = &[
@@ -147,6 +147,15 @@ impl ComposeFile {
             .args(["--project-name", &self.project, "--file"])
             .arg(file);
         command
+    }
+
+    /// Returns the names of the services whose images are not on this machine.
+    pub(super) fn missing_images(&self) -> Vec<&str> {
+        let is_missing = |name: &&str| {
+            let image = self.resolved["services"][*name]["image"].as_str();
+            image.is_some_and(|image| docker(["image", "inspect", image]).is_err())
+        };
+        self.services.iter().map(|service| service.name.as_str()).filter(is_missing).collect()
     }
 
     pub(super) fn container(&self, node: usize) -> String {

@@ -78,8 +78,10 @@ pub(crate) fn find() -> Result<&'static [&'static str], String> {
 /// A step in starting the services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ComposeStep {
-    /// Builds or pulls the images, and creates the containers.
-    Create,
+    /// Builds the images that have a Dockerfile.
+    Build,
+    /// Pulls the images that are still missing.
+    Pull,
     /// Starts the containers in the order of their dependencies.
     Start,
 }
@@ -154,14 +156,18 @@ impl Project {
         command
     }
 
-    /// Runs a step of `up`. Compose's output is appended to `log`.
+    /// Runs a step in starting the services. Compose's output is appended to `log`.
     pub(crate) async fn up(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
         let mut command = self.file.command(&self.dir.join("compose.json"));
-        command.arg("up").args(match step {
+        match step {
             // An image that already exists may be out of date.
-            ComposeStep::Create => ["--no-start", "--build"],
-            ComposeStep::Start => ["--detach", "--no-recreate"],
-        });
+            ComposeStep::Build => command.arg("build"),
+            ComposeStep::Pull => match self.file.missing_images() {
+                missing if missing.is_empty() => return Ok(()),
+                missing => command.arg("pull").args(missing),
+            },
+            ComposeStep::Start => command.args(["up", "--detach"]),
+        };
         let log = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         let mut child = command.process_group(0).spawn()?;

@@ -105,7 +105,11 @@ impl Supervisor {
                 self.disk.iter().for_each(|disk| disk.sync());
                 done(id, Vec::new());
             }
-            Control::Ports { id } => done(id, sockets::listening(&descendants(getpid()))),
+            Control::Barrier { id } => done(id, Vec::new()),
+            // Listing a busy computer's sockets takes seconds, and must not delay a fault.
+            Control::Ports { id } => {
+                thread::spawn(move || done(id, sockets::listening(&descendants(getpid()))));
+            }
             _ => {}
         }
     }

@@ -79,10 +79,9 @@ fn nothing_outlives_squall_when_it_is_killed() {
             r#"{ do = "pause", nodes = ["n1"], at = "0s", for = "60s" }"#,
             &[(RUN, daemon)],
         );
-        let line =
-            format!("test --cluster test.toml --time-limit 60 --log-net-recv --network {network}");
+        let line = format!("test --cluster test.toml --time-limit 60 --network {network}");
         let running = Running::start(&shell, &line);
-        wait_for("a response", || (shell.read("out") + &shell.read("err")).contains("error"));
+        running.wait_for_pause();
         running.wait_for_processes(10);
         assert!(data_directories(&shell) >= 3);
         running.signal("KILL");
@@ -148,7 +147,7 @@ fn faults_can_be_typed_in_squall_play() {
     ended
         .assert_code(0)
         .assert_says("n1 lost power.")
-        .assert_says("n1: cannot connect")
+        .assert_says("You were refused by n1")
         .assert_says("You read x = 7 at n3");
     assert_eq!(results(&shell)["faults"]["struck"], json!({ "partition": 1, "power": 1 }));
 }

@@ -157,6 +157,7 @@ fn homes(tree: &Tree) -> Vec<Finding> {
         let home = match floor(name) {
             Some(_) if name == "squall" => String::from("squall"),
             Some(_) if name == "squall-workloads" => String::from("workloads"),
+            Some(_) if name == "squall-clients" => String::from("clients"),
             Some(_) if name == "squall-benchmarks" => String::from("versus/benchmarks"),
             Some(_) => format!("crates/{name}"),
             None if name == "xtask" => String::from("xtask"),
@@ -225,12 +226,13 @@ struct Few {
     why: &'static str,
 }
 
-/// Returns `true` if the member serves clients over sockets. This covers the two crates shared by
+/// Returns `true` if the member may use sockets. This covers the two crates shared by
 /// all systems, the systems themselves, the other crates listed here, and the binary.
 fn serves(member: &Member) -> bool {
     let name = member.name.strip_prefix("squall-").unwrap_or(&member.name);
     ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"]
         .contains(&name)
+        || ["machines", "clients", "servers"].contains(&name)
         || is_system(&member.folder)
 }
 
