@@ -19,7 +19,7 @@ use crate::Exit;
 use crate::protocol::{CHUNK_BYTES, Control, Frame, Port, Status};
 use crate::switch::Switch;
 
-/// Maximum number of frames that wait for a holder. Packets are then dropped, and other frames wait.
+/// Maximum number of frames that wait for a holder. Further packets are dropped.
 const QUEUE_MAX: usize = 4_096;
 /// Maximum number of chunks that wait for a client to read them. Beyond that, the stream is closed.
 const BACKLOG_MAX: usize = 4_096;

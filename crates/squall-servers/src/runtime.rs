@@ -117,8 +117,12 @@ impl Cluster {
         loop {
             tokio::select! {
                 order = orders.recv() => match order.unwrap_or(Order::Stop) {
-                    Order::Request { node, client, body } => self.sessions.submit(node, client, body),
-                    Order::Change(node, change) => self.change(node, change, &mut running[node]).await,
+                    Order::Request { node, client, body } => {
+                        self.sessions.submit(node, client, body);
+                    }
+                    Order::Change(node, change) => {
+                        self.change(node, change, &mut running[node]).await;
+                    }
                     Order::Disconnect(client) => self.sessions.disconnect(&client),
                     Order::Final => {
                         for node in 0..running.len() {

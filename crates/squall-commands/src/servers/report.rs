@@ -50,7 +50,8 @@ pub(crate) fn doubts(plan: &Plan, judged: &Judged) -> Vec<String> {
         doubts.push(format!("{idle} more affected nothing, and did not count"));
     }
     if judged.word == Word::Broken && judged.faults.contains_key(POWER) {
-        let text = "if the test holds with --nemesis kill, the server acknowledges writes before it syncs them";
+        let text = "if the test holds with --nemesis kill, the server acknowledges writes before \
+                    it syncs them";
         doubts.push(text.to_owned());
     }
     let acts = planned

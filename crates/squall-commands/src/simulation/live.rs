@@ -182,6 +182,8 @@ impl Live {
 
 impl Source for Live {
     fn about(&self) -> Value {
+        let has_power = actions::can_lose_power(&self.base);
+        let can: &[&str] = if has_power { &["finish", "power"] } else { &["finish"] };
         crate::about::with_layout(json!({
             "kind": "play",
             "workload": self.base.workload,
@@ -189,7 +191,7 @@ impl Source for Live {
             "seed": format!("0x{:x}", self.base.seed),
             "clock": "wall",
             "functions": names(&functions(&self.base)),
-            "can": if actions::can_lose_power(&self.base) { &["finish", "power"][..] } else { &["finish"] },
+            "can": can,
         }))
     }
 

@@ -1,8 +1,8 @@
 //! The holder: a helper process that stands for one machine.
 //!
 //! It starts and signals the machine's processes, passes its packets to and from the switch, and
-//! relays the clients' connections. It exits when its stdin closes, and takes all processes with it,
-//! so nothing outlives squall even if squall is killed.
+//! relays the clients' connections. It exits when its stdin closes, and takes all processes with
+//! it, so nothing outlives squall even if squall is killed.
 
 #[cfg(target_os = "linux")]
 mod disk;

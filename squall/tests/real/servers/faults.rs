@@ -24,7 +24,9 @@ fn namespaces_and_proxies_inject_every_fault_and_agree_on_the_verdicts() {
         test(&shell, &format!("test.toml --time-limit 7 --network {network}"))
             .assert_code(0)
             .assert_says(named);
-        let each = json!({ "partition": 1, "partition-one-way": 1, "delay": 1, "drop": 1, "pause": 1, "kill": 1 });
+        let each = json!({
+            "partition": 1, "partition-one-way": 1, "delay": 1, "drop": 1, "pause": 1, "kill": 1,
+        });
         assert_eq!(results(&shell)["faults"]["struck"], each, "{network}");
         test(&shell, &format!("weak.toml --network {network}")).assert_code(1);
     }

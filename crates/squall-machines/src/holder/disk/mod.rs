@@ -163,7 +163,7 @@ impl Filesystem for Disk {
         _: Owner, reply: ReplyCreate,
     ) {
         match self.tree().create((parent, name), FileType::RegularFile, mode) {
-            Ok(file) => reply.created(TTL, &file, Generation(0), FileHandle(0), FopenFlags::empty()),
+            Ok(new) => reply.created(TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty()),
             Err(error) => reply.error(error),
         }
     }
@@ -244,7 +244,8 @@ impl Filesystem for Disk {
         let Some(directory) = tree.inodes.get(&ino) else { return reply.error(Errno::ENOENT) };
         // Inode numbers serve as offsets, because they stay valid while entries are removed.
         let mut entries = vec![(1, OsStr::new("."), ino), (2, OsStr::new(".."), ino)];
-        let mut children: Vec<_> = directory.children.iter().map(|(name, ino)| (*ino, name)).collect();
+        let children = directory.children.iter().map(|(name, ino)| (*ino, name));
+        let mut children: Vec<_> = children.collect();
         children.sort();
         for (child, name) in children {
             // Hard links to one file get consecutive offsets.
