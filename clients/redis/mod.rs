@@ -110,9 +110,8 @@ impl Redis {
         let swapped: Convert = |reply| if reply == 1 { Ok(Value::Null) } else { Err(mismatch()) };
         let (command, convert): (&[&str], Convert) = match (kind(request), workload) {
             ("read", "g-set") => (&["SMEMBERS", SHARED_KEY], |reply| {
-                Ok(
-                    json!({ "value": reply.as_array().into_iter().flatten().map(stored).collect::<Value>() }),
-                )
+                let elements = reply.as_array().into_iter().flatten().map(stored);
+                Ok(json!({ "value": elements.collect::<Value>() }))
             }),
             ("add", "g-set") => (&["SADD", SHARED_KEY, &element], done),
             ("read", "g-counter" | "pn-counter") => (&["GET", SHARED_KEY], |reply| {
