@@ -15,7 +15,10 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
         programs: STARTERS,
     }),
     checker: Some("owner-mutex"),
-    former_promises: &["the lock is held by one client at a time, who gives it back"],
+    former_promises: &[
+        "the lock is held by one client at a time, who gives it back",
+        "one client at a time holds the lock, and only the holder releases it",
+    ],
     wording,
     ..Descriptor::new(&client::LOCK, NODES)
 };
