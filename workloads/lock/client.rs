@@ -1,8 +1,8 @@
 //! `lock`: a single lock that at most one client holds at a time.
 //!
 //! Every client alternates between locking and unlocking. The history calls these operations
-//! `acquire` and `release`, as other tools do. Only the holder sends `unlock`: a node may acknowledge
-//! and ignore any other, so the history could not show whether it had an effect.
+//! `acquire` and `release`, as other tools do. Only the holder sends `unlock`: a node may
+//! acknowledge and ignore any other, so the history could not show whether it had an effect.
 //!
 //! Clients send no requests to a node that is down. A client that held the lock when its node was
 //! killed therefore still holds it after the restart, and other clients can test whether the node
