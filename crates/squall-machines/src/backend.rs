@@ -23,7 +23,7 @@ pub enum Backend {
 /// The reason why a feature is unavailable.
 #[derive(Clone, Debug)]
 pub struct Unavailable {
-    /// What failed.
+    /// A description of the failure.
     pub why: String,
     /// How to enable the feature.
     pub remedy: &'static str,

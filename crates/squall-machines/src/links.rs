@@ -29,7 +29,7 @@ pub struct Traffic {
     pub affected: u64,
 }
 
-/// What happens to a packet.
+/// The effect of the active faults and the latency on one packet.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Fate {
     pub(crate) is_lost: bool,

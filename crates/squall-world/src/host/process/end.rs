@@ -135,7 +135,7 @@ impl Process {
     /// incarnation is over.
     pub(super) fn ended(&self, buffers: &mut ReadBuffers<'_>) -> bool {
         let mut end = lock(&self.end);
-        // Whoever killed the process reads its remaining output, so it only needs to be reaped.
+        // A killed process only needs to be reaped here; `finish` reads its remaining output.
         if !end.is_over && end.was_killed {
             end.is_over = end.reap(Duration::ZERO).is_some();
         }
