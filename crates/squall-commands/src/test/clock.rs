@@ -7,9 +7,9 @@ use std::sync::Arc;
 use squall_workbench::{
     Clock, Judged, NodeChoice, Settings, Talk, listen, plan_with, timer_is_here,
 };
-use squall_world::{End, Finding, OWN_TIME, ProcessSpec};
+use squall_world::{End, Finding, OWN_TIME, Plan, ProcessSpec};
 
-use super::running::create_temp_dir;
+use super::running::{create_temp_dir, is_suspect, run_once};
 use squall_terminal::exit::Failure;
 use squall_terminal::names::unknown;
 
@@ -103,7 +103,9 @@ impl Timing {
             asserts: Vec::new(),
             ..settings.clone()
         };
-        let (report, talk) = listen(&Arc::new(plan_with(&calm, 0, self.clock, &[])))?;
+        let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
+        let first = listen(&plan)?;
+        let (report, talk) = if is_suspect(&first.0) { listen(&plan)? } else { first };
         let findings = report.findings.iter().map(|(_, finding)| finding);
         Ok(self.replaced(findings).unwrap_or(Self { talk, ..self }))
     }
@@ -116,6 +118,17 @@ impl Timing {
     /// Returns the real-time fallback if a program used its own clock during a run in virtual time.
     pub(super) fn after(&self, judged: &Judged) -> Option<Self> {
         self.replaced(judged.findings.iter().map(|(finding, _)| finding))
+    }
+
+    /// Like [`Self::after`], for a finding that is not confirmed yet. If a second run does not
+    /// confirm it, returns the current timing, with which the run must be repeated.
+    pub(super) fn for_rerun(
+        &self,
+        plan: &Arc<Plan>,
+        judged: &Judged,
+    ) -> Result<Option<Self>, Failure> {
+        let Some(real) = self.after(judged) else { return Ok(None) };
+        Ok(Some(if is_suspect(&run_once(plan, None)?) { real } else { self.clone() }))
     }
 
     /// Returns the reason why a plan must be rerun in real time, if its virtual-time run revealed

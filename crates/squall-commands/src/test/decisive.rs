@@ -111,9 +111,9 @@ impl Request {
         let kept = Store::new(&self.store).begin(&plan.workload, &stamp())?;
         let (judged, wall) =
             perform(&mut Arc::clone(&plan), &kept, self.loud).inspect_err(|_| kept.abandon())?;
-        if let Some(real) = self.timing.after(&judged) {
+        if let Some(timing) = self.timing.for_rerun(&plan, &judged)? {
             kept.abandon();
-            self.timing = real;
+            self.timing = timing;
             return self.told(make);
         }
         let (folder, why_real) = (kept.path.clone(), self.timing.why.clone());

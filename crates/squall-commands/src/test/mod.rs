@@ -139,9 +139,9 @@ fn once(
         say(&report::start(&plan))?;
     }
     let (judged, wall) = perform(&mut plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
-    if let Some(real) = request.timing.after(&judged) {
+    if let Some(timing) = request.timing.for_rerun(&plan, &judged)? {
         kept.abandon();
-        request.timing = real;
+        request.timing = timing;
         return once(request, seed, junit);
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use squall_servers::Servers;
 use squall_workbench::Habitat;
-use squall_world::{Births, ClockKind, Guard, Plan, Processes, RecordedWhat, Report, World};
+use squall_world::{Births, ClockKind, Guard, OWN_TIME, Plan, Processes, RecordedWhat, Report, World};
 
 use super::now;
 use squall_terminal::exit::Failure;
@@ -54,8 +54,22 @@ fn cannot_create(path: &Path, error: &io::Error) -> Failure {
     Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
 }
 
-/// Runs a plan in virtual time, discarding its programs' log output.
+/// Runs a plan in virtual time, discarding its programs' log output. A run without a trace is
+/// repeated once if a program appeared to use its own clock.
 pub fn in_virtual_time(plan: &Arc<Plan>, trace: Option<Box<dyn Write>>) -> Result<Report, Failure> {
+    let is_repeatable = trace.is_none();
+    let report = run_once(plan, trace)?;
+    if is_repeatable && is_suspect(&report) { run_once(plan, None) } else { Ok(report) }
+}
+
+/// Returns whether a program appeared to use its own clock. A machine that stalls looks the same as
+/// a program that sleeps, so only a second run confirms this.
+pub(super) fn is_suspect(report: &Report) -> bool {
+    report.findings.iter().any(|(_, finding)| finding.code == OWN_TIME)
+}
+
+/// Runs a plan in virtual time exactly once.
+pub(super) fn run_once(plan: &Arc<Plan>, trace: Option<Box<dyn Write>>) -> Result<Report, Failure> {
     let mut world = squall_workbench::build(plan)?;
     if let Some(trace) = trace {
         world.record(trace, &squall_workbench::header(plan));
