@@ -177,6 +177,7 @@ const TSCONFIG: &str = r#"{
     "noImplicitAny": false,
     "types": ["node"],
     "erasableSyntaxOnly": true,
+    "skipLibCheck": true,
     "rewriteRelativeImportExtensions": true
   },
   "files": ["node.ts"]
