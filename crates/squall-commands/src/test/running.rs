@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use squall_servers::Servers;
 use squall_workbench::Habitat;
-use squall_world::{Births, ClockKind, Guard, OWN_TIME, Plan, Processes, RecordedWhat, Report, World};
+use squall_world::{
+    Births, ClockKind, Guard, OWN_TIME, Plan, Processes, RecordedWhat, Report, World,
+};
 
 use super::now;
 use squall_terminal::exit::Failure;
