@@ -128,7 +128,12 @@ impl Timing {
         judged: &Judged,
     ) -> Result<Option<Self>, Failure> {
         let Some(real) = self.after(judged) else { return Ok(None) };
-        Ok(Some(if is_suspect(&run_once(plan, None)?) { real } else { self.clone() }))
+        if !judged.findings.iter().any(|(finding, _)| finding.may_be_a_stall()) {
+            return Ok(Some(real));
+        }
+        let again = run_once(plan, None)?;
+        let is_confirmed = again.findings.iter().any(|(_, finding)| finding.code == OWN_TIME);
+        Ok(Some(if is_confirmed { real } else { self.clone() }))
     }
 
     /// Returns the reason why a plan must be rerun in real time, if its virtual-time run revealed

@@ -11,9 +11,7 @@ use std::time::Duration;
 
 use squall_servers::Servers;
 use squall_workbench::Habitat;
-use squall_world::{
-    Births, ClockKind, Guard, OWN_TIME, Plan, Processes, RecordedWhat, Report, World,
-};
+use squall_world::{Births, ClockKind, Guard, Plan, Processes, RecordedWhat, Report, World};
 
 use super::now;
 use squall_terminal::exit::Failure;
@@ -57,17 +55,16 @@ fn cannot_create(path: &Path, error: &io::Error) -> Failure {
 }
 
 /// Runs a plan in virtual time, discarding its programs' log output. A run without a trace is
-/// repeated once if a program appeared to use its own clock.
+/// repeated once if a program appeared to sleep.
 pub fn in_virtual_time(plan: &Arc<Plan>, trace: Option<Box<dyn Write>>) -> Result<Report, Failure> {
     let is_repeatable = trace.is_none();
     let report = run_once(plan, trace)?;
     if is_repeatable && is_suspect(&report) { run_once(plan, None) } else { Ok(report) }
 }
 
-/// Returns whether a program appeared to use its own clock. A machine that stalls looks the same as
-/// a program that sleeps, so only a second run confirms this.
+/// Returns whether a run has a finding that a second run must confirm.
 pub(super) fn is_suspect(report: &Report) -> bool {
-    report.findings.iter().any(|(_, finding)| finding.code == OWN_TIME)
+    report.findings.iter().any(|(_, finding)| finding.may_be_a_stall())
 }
 
 /// Runs a plan in virtual time exactly once.

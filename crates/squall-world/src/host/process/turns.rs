@@ -21,7 +21,7 @@ use super::child::{Process, ReadBuffers};
 use super::linux::{busy_time, own_queue_time};
 use super::poller::{self, READ_BYTES};
 use super::speech::NodeInfo;
-use crate::host::Output;
+use crate::host::{Finding, Output};
 
 /// The service that receives end-of-turn messages; see `docs/timer.md`.
 const SERVICE: &str = "timer";
@@ -170,7 +170,7 @@ impl Turns {
         let Some(awake) = awake_time(process) else { return };
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > SLEPT_MAX && slept > *waited / 2 {
-            let own = format!("it waited for {} ms while handling messages", slept.as_millis());
+            let own = format!("it waited for {} {WHILE_HANDLING}", slept.as_millis());
             self.keeps_time(node_info, &own, out);
         }
     }
@@ -242,6 +242,17 @@ fn turn_timeout(process: &Process) -> Duration {
 
 /// The code for findings about a process that uses its own clock.
 pub const OWN_TIME: &str = "SQ15";
+/// The end of the finding about a process that slept.
+const WHILE_HANDLING: &str = "ms while handling messages";
+
+impl Finding {
+    /// Returns whether a stalled machine could have caused this finding. It looks the same as a
+    /// program that sleeps, so only a second run can tell them apart.
+    #[must_use]
+    pub fn may_be_a_stall(&self) -> bool {
+        self.code == OWN_TIME && self.what.ends_with(WHILE_HANDLING)
+    }
+}
 
 /// Returns `true` for an end-of-turn message.
 pub(super) fn is_end_of_turn(name: &str, dest: &str) -> bool {
